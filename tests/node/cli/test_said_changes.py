@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, join, refused, told, until
@@ -63,7 +64,12 @@ def test_offers_rest_while_somebody_is_away(pair: Pair, capsys: Capture) -> None
     paused = told(anna, capsys, "pause ladder for 3 days")
     assert paused.startswith("Paused until")
     assert "bench" not in paused
-    for typed in ("pause for two weeks", "holiday until january 6", "Urlaub bis 8. Januar"):
+    one, other = (datetime.now(UTC) + timedelta(days=days) for days in (16, 18))
+    for typed in (
+        "pause for two weeks",
+        f"holiday until {one:%B %d}",
+        f"Urlaub bis {other:%d.%m.}",
+    ):
         assert told(anna, capsys, typed).count("Paused until") == 2, typed
     assert told(anna, capsys, "I am back").count("Now") == 2
     away = told(anna, capsys, "I am away next week")
