@@ -38,10 +38,13 @@ from passby.node.formats.sentence import Sentence, read_sentence
 from passby.node.formats.times import local_zone, parse_until, parse_window
 from passby.node.home.config import Config
 from passby.node.home.places import OwnPlaces
+from passby.node.reading.choices import Around
 from passby.node.reading.meant import as_json, meant
 from passby.node.reading.offered import CARRIED, offer_text
 from passby.node.reading.reader import KnownHere, read
 from passby.node.reading.reading import Question
+from passby.node.reading.steps import beside, steps_in
+from passby.node.reading.subjects import Subject
 from passby.protocol.errors import UsageError
 
 T = TypeVar("T")
@@ -280,6 +283,7 @@ class ReadingApi(RunningPart):
         names: returns the names of neighbours, and of what is on offer or agreed.
         understood: makes a lot of what is offered or asked for.
         has_borrowed: tells whether something on loan is here, which nobody shall sell by mistake.
+        subjects: returns all that a sentence can be about.
     """
 
     def __init__(
@@ -288,23 +292,28 @@ class ReadingApi(RunningPart):
         names: Callable[[], tuple[Iterable[str], Iterable[str]]],
         understood: UnderstoodApi,
         has_borrowed: Callable[[], bool],
+        subjects: Callable[[], list[Subject]] = list,
     ) -> None:
         super().__init__(running)
         self._names = names
         self._understood = understood
         self._has_borrowed = has_borrowed
+        self._subjects = subjects
 
     @route("POST /v1/read")
     async def read(
         self,
         words: Annotated[str, Meta(min_length=1, max_length=4 * SENTENCE_MAX)],
         commands: Annotated[tuple[str, ...], Meta(max_length=400)] = (),
+        *,
+        steps: bool = False,
     ) -> Json:
         """Return what a sentence says, or what must be asked first.
 
         Args:
             words: as they were typed.
             commands: first words that are commands where it was typed, and no part of a sentence.
+            steps: read it against what is open, too, and say which steps it means there.
         """
         config, (people, things) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)
@@ -312,6 +321,10 @@ class ReadingApi(RunningPart):
         now = Now(self._node.clock(), local_zone(), habits.month_first)
         found = await trio.to_thread.run_sync(meant, words.split(), frozenset(commands), now, known)
         answer = as_json(found)
+        if steps:
+            around = Around(self._subjects(), self._node.market.meanings.same, now, known)
+            parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), around)
+            answer["steps"] = [part.as_json() for part in beside(found, parts, commands)]
         if found.reading is None or not found.line or found.line[0] not in _PUBLISHING:
             return answer
         command = found.line[0]

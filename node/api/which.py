@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Literal
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.lots import BookLot, Side
@@ -40,6 +40,7 @@ from passby.node.formats.prices import show_money
 from passby.node.formats.times import local_zone, show_moment, show_until
 from passby.node.market.offer_entries import put_by
 from passby.node.participant import Participant
+from passby.node.reading.subjects import STEPS_OF_LOTS, Subject, between_people
 from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
@@ -164,6 +165,23 @@ class WhichApi(NodePart):
         """Return the names of people who are known here, and of own offers."""
         own = [one.name for one in self._own(*Side) if one.name]
         return [one.name for one in self._people() if one.name], own
+
+    def subjects(self, threads: Iterable[Json]) -> list[Subject]:
+        """Return all that a sentence can be about."""
+        trades = (
+            one | {"is_rated": one["fulfilled"] and self._is_rated(one)} for one in self._trades()
+        )
+        found = between_people(trades, self._talking.quotes(), threads)
+        lots: dict[Literal["own", "offer", "request"], list[Candidate]] = {
+            "own": self._own(*Side),
+            "offer": self._others_offers(),
+            "request": self._others_requests(),
+        }
+        return found + [
+            Subject(kind, one.id, one.name, one.who, STEPS_OF_LOTS[kind])
+            for kind, there in lots.items()
+            for one in there
+        ]
 
     def _otherwise(self, words: Sequence[str], there: list[Candidate]) -> BestNamed | None:
         """Return what is meant by “the first”, or by another word for the thing: ladder, Leiter."""
@@ -293,10 +311,13 @@ class WhichApi(NodePart):
 
     # --- trades ------------------------------------------------------------------------------
 
-    def _of_trades(self, purpose: str) -> _Tiers:
+    def _trades(self) -> list[Json]:
         newest = self._trading.newest(WHICH_TRADES_MAX)
         is_open = self._trading.newest(only_open=True)
-        trades = list({trade["id"]: trade for trade in (*is_open, *newest)}.values())
+        return list({trade["id"]: trade for trade in (*is_open, *newest)}.values())
+
+    def _of_trades(self, purpose: str) -> _Tiers:
+        trades = self._trades()
         fitting = [trade for trade in trades if self._fits(purpose, trade)]
         still = [trade for trade in trades if trade["state"] not in _GONE]
         if purpose in {"say", "trade"}:

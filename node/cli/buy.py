@@ -10,7 +10,7 @@ import click
 
 from passby.node.api.seen import seen_in_lot
 from passby.node.cli import show
-from passby.node.cli.command import Session, command, run_instead
+from passby.node.cli.command import Session, agree, command, run_instead
 from passby.node.cli.lot_lines import is_single, listed_by, loan, named, price_of, taking
 from passby.node.cli.market import found_otherwise
 from passby.node.cli.questions import question
@@ -104,7 +104,7 @@ def buy_command(
             )
         seen = seen_in_lot(lot, lot["remaining"] if much is None else much, show.now_ms())
         click.echo(line)
-        click.confirm(question(seen if quote is None else [quote], when), abort=True)
+        agree(question(seen if quote is None else [quote], when))
         if quote is None:  # what an owner has promised does not change
             body["seen"] = seen
     elif quote is None:

@@ -12,12 +12,13 @@ from typing import Any, Final
 import click
 
 from passby.node.cli import show
-from passby.node.cli.answered import offer_as_said
-from passby.node.cli.command import Session, clean, command, run_instead
+from passby.node.cli.command import Session, agree, clean, command, run_instead
 from passby.node.cli.files import photo_option, taken_photos
 from passby.node.cli.heard_line import heard
 from passby.node.cli.lot_lines import is_single, named, price_of
 from passby.node.cli.lots import close_if_sure
+from passby.node.cli.shown_first import will_do
+from passby.node.cli.small_ads import offer_as_said
 from passby.node.cli.typed import amount_option, in_unit, measure_of, moment_option, span_option
 from passby.node.cli.typed_lot import changed_line, read_news, typed_fields
 from passby.node.cli.which import can_be_done, is_named, thing_in, which
@@ -207,6 +208,11 @@ def _for_each(
     else:
         found = [*own["paused"], *own["paused_ahead"]]
     lots = list(dict.fromkeys(one["id"] for one in found))
+    if lots and session.is_unseen:
+        agree(
+            "\n".join(will_do(session, f"/v1/lots/{one}/{step}", body) + "?" for one in lots),
+            default=True,
+        )
     answers = [session.post(f"/v1/lots/{one}/{step}", body) for one in lots]
     nothing = [say("There is nothing to {step}.", step=step)]
     session.out({"lots": answers}, lambda: [_shown(session, one) for one in answers] or nothing)

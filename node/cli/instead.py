@@ -21,8 +21,6 @@ WORDLESS: Final = frozenset(
 """Commands that take no sentence."""
 VAGUE: Final = frozenset({"want", "my", "no", "change", "stop", "start", "get"})
 """First words that are a command only where the sentence tells of no deed."""
-SPEAKING: Final = frozenset({"say", "ask"})
-"""Commands that send a message, also where a step is meant that is more than words."""
 INFORMING: Final = frozenset({"totals", "news", "messages", "owed"})
 """What somebody wants to see who says "show", and finds no goods."""
 SENTENCE_MIN: Final = 3

@@ -24,6 +24,24 @@ def named(lot: dict[str, Any]) -> str:
     return clean(lot["name"] or "?") + lent + clean(goes)
 
 
+def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
+    """Return what a lot says, in one line: name, amount, price, times and text."""
+    unit = lot["unit"]
+    parts = [named(lot), "" if is_single(lot) else show.amount(lot["amount"], unit), price_of(lot)]
+    if lot.get("per_person"):
+        share = show.amount(lot["per_person"], unit).removesuffix(" pc")
+        parts.append(say("{amount} a person", amount=share))
+    if lot.get("window"):
+        parts.append(show.window(lot["window"]))
+    if lot.get("best_before_ms"):
+        parts.append(say("best before {time}", time=show.until(lot["best_before_ms"])))
+    if lot.get("until_ms"):
+        parts.append(say("ends {time}", time=show.until(lot["until_ms"])))
+    if every_s:
+        parts.append(say("again every {span}", span=show.every(every_s)))
+    return ", ".join(part for part in [*parts, clean(lot.get("text") or "")] if part)
+
+
 def loan(lot: dict[str, Any]) -> str:
     """Return until when a thing is lent, or for how long from its hand-over."""
     from passby.node.formats.said_lot import lent_until_ms

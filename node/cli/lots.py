@@ -9,10 +9,10 @@ from typing import Any
 import click
 
 from passby.node.cli import show
-from passby.node.cli.command import TYPED, F, Session, clean, command, run_instead
+from passby.node.cli.command import TYPED, F, Session, agree, clean, command, run_instead
 from passby.node.cli.files import photo_option, taken_photos
 from passby.node.cli.instead import words_end
-from passby.node.cli.lot_lines import is_single, match_lines, named, price_of, together_lines
+from passby.node.cli.lot_lines import match_lines, price_of, said_of, together_lines
 from passby.node.cli.trade_state import day
 from passby.node.cli.typed import measure_option
 from passby.node.cli.typed_lot import ANY, check_no_door_words, read_lot
@@ -240,7 +240,7 @@ def close_if_sure(session: Session, lot: str) -> None:
     question = say("Is “{name}” gone, and no longer on offer for good?", name=name)
     if not session.can_ask:
         raise UsageError(question, session.line(f"close {show.short(lot)}"))
-    click.confirm(question, abort=True)
+    agree(question)
     _close(session, lot)
 
 
@@ -372,21 +372,7 @@ def _example(lot: dict[str, Any]) -> str:
 def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
     """Return what was understood, and how to correct it."""
     identity, unit = show.short(result["id"]), lot["unit"]
-    parts = [named(lot), "" if is_single(lot) else show.amount(lot["amount"], unit), price_of(lot)]
-    if "per_person" in lot:
-        share = show.amount(lot["per_person"], unit).removesuffix(" pc")
-        parts.append(say("{amount} a person", amount=share))
-    if "window" in lot:
-        parts.append(show.window(lot["window"]))
-    if "best_before_ms" in lot:
-        parts.append(say("best before {time}", time=show.until(lot["best_before_ms"])))
-    if "until_ms" in lot:
-        parts.append(say("ends {time}", time=show.until(lot["until_ms"])))
-    if every_s := result.get("repeats_every_s"):
-        parts.append(say("again every {span}", span=show.every(every_s)))
-    if "text" in lot:
-        parts.append(clean(lot["text"]))
-    said = ", ".join(part for part in parts if part)
+    said = said_of(lot, result.get("repeats_every_s"))
     line = say("On offer: {what}.", what=said)
     if lot["side"] == "request":
         line = say("You ask for: {what}.", what=said)
@@ -443,7 +429,7 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
         if not session.can_ask:
             again = session.line(f"offer --mine {' '.join(words)}")
             raise UsageError(question, say("If so: {command}", command=again))
-        click.confirm(question, abort=True)
+        agree(question)
         return
 
 

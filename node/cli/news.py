@@ -7,7 +7,7 @@ from typing import Any, Final
 import click
 
 from passby.node.cli import show
-from passby.node.cli.command import CommandGroup, Session, clean, command
+from passby.node.cli.command import CommandGroup, Session, agree, clean, command
 from passby.node.cli.lot_lines import listed_by, named, price_of
 from passby.node.cli.typed import change
 from passby.node.cli.which import which
@@ -135,7 +135,7 @@ def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
         )
     if session.can_ask:
         click.echo(say("To {name}: {text}", name=who, text=text))
-        click.confirm(say("Send it?"), default=True, abort=True)
+        agree(say("Send it?"), default=True)
     answer = session.post(f"/v1/trades/{trade['id']}/say", {"text": text})
     session.out(answer, lambda: [say("Sent to {name}: {text}", name=who, text=text)])
 

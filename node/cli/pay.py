@@ -102,13 +102,15 @@ def _of_price(session: Session, words: Sequence[str], price: TypedPrice) -> str 
 
 @command("refund", "passby refund ida 10 euro", "passby refund sledge 5 euro")
 @click.argument("words", nargs=-1, metavar="[WHOM OR WHAT] PRICE")
-def refund_command(session: Session, *, words: tuple[str, ...]) -> None:
+@click.option("--reason", metavar="TEXT", hidden=True, help="What it is for.")
+def refund_command(session: Session, *, words: tuple[str, ...], reason: str | None = None) -> None:
     """Say how much money you have given back.
 
     passby moves no money. Both of you find it among the messages of the trade, and in your totals.
     """
     named = price_in(session, words, bare=True)
-    one, reason = _refunded(session, named.rest)
+    one, why = _refunded(session, named.rest)
+    reason = reason or why
     trade = session.get(f"/v1/trades/{one}")
     paid = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
     if not paid:

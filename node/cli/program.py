@@ -17,14 +17,19 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from passby.node.cli.command import Session, SpokenCommand, clean, home_option, translated
+from passby.node.cli.command import (
+    Session,
+    SpokenCommand,
+    clean,
+    home_option,
+    translated,
+)
 from passby.node.cli.files import file_typed
 from passby.node.cli.instead import (
     ALIASES,
     MEANT,
     NO_SENTENCE,
     OPTIONS,
-    SPEAKING,
     VAGUE,
     MeantLineError,
     OpenSentenceError,
@@ -88,6 +93,12 @@ SHELL_WORDS: Final = frozenset({"passby", "chmod", "sudo", "kill", "pip"})
 """The first words of hints that are commands to copy."""
 
 _ID: Final = re.compile(r"(?=.*[0-9])(?=.*[a-f])[0-9a-f]{6,64}")
+_BEGIN_SENTENCES: Final = frozenset(
+    {"offer", "give", "lend", "request", "swap", "buy", "bid", "quote", "edit"}
+    | {"accept", "cancel", "later", "handover", "receive", "return", "pay", "refund", "rate"}
+    | {"close", "say", "ask", "answer", "pause", "resume", "move"}
+)
+"""Commands behind which people go on as they speak."""
 INTERRUPTED: Final = 130
 """128 + SIGINT, as in shells."""
 
@@ -115,19 +126,16 @@ class Commands(SpokenCommand, click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """Find the command, also by another name, or say which one was probably meant."""
-        args = _unquoted(args)
-        if args[0] != "read":  # which takes any sentence as it is
-            args = _answering(ctx, args) or line_of(args, _home_of(ctx, args))
+        args, home = _unquoted(args), _home_of(ctx, args)
+        if _is_sentence(args):
+            from passby.node.cli.sentence_steps import last_line
+
+            args = last_line(Session(home, as_json="--json" in args), args)
+        elif args[0] != "read":  # which takes any sentence as it is
+            args = line_to_run(args, home)
         if args[0] == "help":
             click.echo(ctx.get_help())
             ctx.exit()
-        if self.get_command(ctx, args[0]) is None and not args[0].startswith("-"):
-            said = " ".join(args[: words_end(args)]).split()
-            # An id follows a command, and not the name of a thing.
-            if len(said) < 2 or (len(said) == 2 and _ID.fullmatch(said[1])):
-                raise no_command(args[0])
-            # "drill 28 euro" begins with something that is on offer.
-            args = ["edit", "--said", *args]
         return super().resolve_command(ctx, args)
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -158,16 +166,30 @@ def _unquoted(args: list[str]) -> list[str]:
     return [*args[0].split(), *args[1:]] if args[0].split() else args
 
 
-def _answering(ctx: click.Context, args: list[str]) -> list[str] | None:
-    """Return the line that a sentence means as an answer to what is open, if it is one."""
-    end, first = words_end(args), args[0].casefold()
-    is_command = first in {*COMMANDS, *UNLISTED} - VAGUE
-    is_said = first in SPEAKING and "--json" not in args  # a program says what it means
-    if len(" ".join(args[:end]).split()) < 2 or (is_command and not is_said):
-        return None
-    from passby.node.cli.answered import answered_line
+def _is_sentence(args: list[str]) -> bool:
+    """Tell whether words are to be read against what is open.
 
-    return answered_line(ctx, args, end)
+    Who names an id or an option behind a command says what they mean, and so does a program.
+    """
+    end, first = words_end(args), args[0].casefold()
+    if len(" ".join(args[:end]).split()) < 2 or first in NO_SENTENCE:
+        return False
+    if first not in {*COMMANDS, *UNLISTED} - VAGUE:
+        return not (first in ALIASES and _has_id(args))
+    is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)
+    return first in _BEGIN_SENTENCES and not is_exact
+
+
+def line_to_run(args: list[str], home: Path | None) -> list[str]:
+    """Return what `line_of` does; words that begin with no command are about an offer."""
+    line = line_of(args, home)
+    if line[0] in {*COMMANDS, *UNLISTED, "help"} or line[0].startswith("-"):
+        return line
+    said = " ".join(line[: words_end(line)]).split()
+    # An id follows a command, and not the name of a thing.
+    if len(said) < 2 or (len(said) == 2 and _ID.fullmatch(said[1])):
+        raise no_command(line[0])
+    return ["edit", "--said", *line]  # "drill 28 euro"
 
 
 def line_of(args: list[str], home: Path | None = None) -> list[str]:

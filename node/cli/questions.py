@@ -11,7 +11,8 @@ import click
 
 from passby.node.api.seen import seen_in_trade
 from passby.node.cli import show
-from passby.node.cli.command import Session, clean
+from passby.node.cli.command import Session, agree, clean
+from passby.node.cli.shown_first import much_of
 from passby.node.cli.trade_state import day, seen
 from passby.node.cli.typed import moment_option
 from passby.node.formats.instants import from_ms, to_ms
@@ -78,7 +79,7 @@ def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = Fal
         return
     if not session.can_ask:
         raise UsageError(question, session.line(f"cancel {show.short(trade['id'])}"))
-    click.confirm(question, abort=True)
+    agree(question)
 
 
 # Another day, without saying which: the other side is asked for one, and all stays agreed.
@@ -245,7 +246,7 @@ def post_as_seen(session: Session, path: str, body: dict[str, Any]) -> Any:
                 raise
             if body["seen"] is not None:
                 click.echo(clean(changed.message))
-            click.confirm(question(changed.now, given=len(body.get("given", ()))), abort=True)
+            agree(question(changed.now, given=len(body.get("given", ()))))
             body = {**body, "seen": changed.now}
 
 
@@ -259,21 +260,14 @@ def question(seen: list[dict[str, Any]], when: str | None = None, *, given: int 
     """
     told, more = [], len(seen) > 1
     for one in seen[: len(seen) - given]:
-        told.append(_much(one, is_named=more))
+        told.append(much_of(one, is_named=more))
         if one["total_minor"]:
             told.append(show.money(one["total_minor"], one["currency"]))
     what = ", ".join([*told, *([when] if when else [])])
     if not given:
         return say("Ask for {what}?", what=what)
-    mine = ", ".join(_much(one, is_named=True) for one in seen[len(seen) - given :])
+    mine = ", ".join(much_of(one, is_named=True) for one in seen[len(seen) - given :])
     return say("Give {mine} for {what}?", mine=mine, what=what)
-
-
-def _much(one: dict[str, Any], *, is_named: bool) -> str:
-    much, name = show.amount(one["amount"], one["unit"]), clean(one["name"] or "")
-    if (one["amount"], one["unit"]) == (1, "H87"):
-        return name or much
-    return f"{much} {name}".strip() if is_named else much
 
 
 def is_known(session: Session, body: dict[str, Any]) -> bool:
@@ -317,17 +311,17 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str
             }
             session.note(say("  They pay {price}, as they asked; today it is {now}.", **told))
             if session.can_ask:
-                click.confirm(say("Say yes to {price}?", **told), abort=True)
+                agree(say("Say yes to {price}?", **told))
             break
     else:
         if is_named and session.can_ask and _has_asked_before(session, trade):
             (leg,) = trade["legs"][:1]
             told = {
                 "who": show.who(trade["taker_name"], trade["taker"]),
-                "what": _much(leg, is_named=True),
+                "what": much_of(leg, is_named=True),
                 "price": show.money(leg["total_minor"] or 0, leg["currency"]),
             }
-            click.confirm(say("{who} asks for {what} now, {price}. Say yes?", **told), abort=True)
+            agree(say("{who} asks for {what} now, {price}. Say yes?", **told))
     return _compared(trade, seen_in_trade(trade))
 
 
@@ -347,7 +341,7 @@ def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
     until_ms = asked["until_ms"]
     if session.can_ask:
         told = {"who": show.who(asked["name"], asked["party"]), "day": day(until_ms)}
-        click.confirm(say("{who} asks for {day}. Say yes?", **told), abort=True)
+        agree(say("{who} asks for {day}. Say yes?", **told))
     return {"until_ms": until_ms} | _compared(trade, [{"until_ms": until_ms}])
 
 

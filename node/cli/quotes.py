@@ -9,8 +9,7 @@ import click
 
 from passby.node.api.seen import seen_in_lot
 from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command
-from passby.node.cli.reply_words import BIDDEN
+from passby.node.cli.command import Session, agree, clean, command
 from passby.node.cli.typed import (
     amount_option,
     deal_in,
@@ -25,6 +24,7 @@ from passby.node.cli.typed import (
 from passby.node.cli.which import can_be_done, thing_in, which
 from passby.node.formats.ids import is_id
 from passby.node.reading.command_phrases import plain
+from passby.node.reading.reply_words import BIDDEN
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.units import Unit
@@ -88,7 +88,7 @@ def quote_command(
     price = show.money(given["total_minor"], given.pop("currency"))
     if amount is None and session.can_ask and (line := _asked_anew(session, about, to)):
         click.echo(line)
-        click.confirm(say("Answer with {price}?", price=price), abort=True)
+        agree(say("Answer with {price}?", price=price))
     if valid is not None:
         given["valid_within_s"] = max(1, (moment_option(valid) - show.now_ms()) // 1000)
     if place is not None:
@@ -171,9 +171,7 @@ def offer_price(
                 "price": show.money(total_minor, currency),
                 "now": show.money(asked["total_minor"], currency),
             }
-            click.confirm(
-                say("It costs {now} now. Offer {price} all the same?", **told), abort=True
-            )
+            agree(say("It costs {now} now. Offer {price} all the same?", **told))
     body = {
         "lot": lot,
         "total_minor": total_minor,
@@ -223,7 +221,7 @@ def check_price(session: Session, said: dict[str, Any]) -> None:
     if session.can_ask:
         click.echo(price_line(said))
         price = show.money(said["total_minor"], said["currency"])
-        click.confirm(say("Say yes to {price}?", price=price), abort=True)
+        agree(say("Say yes to {price}?", price=price))
 
 
 def refuse_bid(

@@ -160,8 +160,11 @@ def propose_command(
 
 def ask_for(session: Session, body: dict[str, Any]) -> None:
     """Ask for an offer, and say what comes next."""
-    if session.can_ask and not body.keys() & {"seen", "quote"} and not is_known(session, body):
-        body["seen"] = None
+    if session.can_ask and not body.keys() & {"seen", "quote"}:
+        if session.is_unseen or not is_known(session, body):
+            body["seen"] = None
+    elif session.is_unseen and "quote" in body:
+        take_quote(session, [body["quote"]])
     trade = post_as_seen(session, "/v1/trades", body)
     tell(session, trade)
     if "respond_within_s" not in body and not session.as_json:

@@ -12,7 +12,6 @@ import click
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli import show
 from passby.node.cli.command import clean
-from passby.node.cli.heard_answer import open_matters, spoken_of
 from passby.node.cli.lot_lines import named, price_of
 from passby.node.cli.typed import (
     amount_option,
@@ -25,7 +24,7 @@ from passby.node.cli.typed import (
     span_option,
     typed_gtin,
 )
-from passby.node.cli.which import NamedThing, number_chosen, retyped
+from passby.node.cli.which import NamedThing, can_be_done, number_chosen, retyped
 from passby.node.formats.lot_fields import FIELDS, terms_json
 from passby.node.formats.readings import TwoReadings, habits_of
 from passby.node.formats.times import local_zone
@@ -349,6 +348,9 @@ _READ: Final[dict[Kind, Callable[[Any], Any]]] = {
 # The four words of the door are for one person: no sentence that holds them is ever published.
 
 
+_AT_DOOR: Final = frozenset({"handover", "return"})
+
+
 def check_no_door_words(session: Session, words: Sequence[str]) -> None:
     """Refuse to publish a sentence that ends in a code, while something waits for one."""
     from passby.protocol.secret import CODE_WORDS, is_code
@@ -357,16 +359,12 @@ def check_no_door_words(session: Session, words: Sequence[str]) -> None:
     code = [plain(word) for word in said[-CODE_WORDS:]]
     if len(said) <= CODE_WORDS or not is_code(code):
         return
-    waiting = [
-        one for one in open_matters(session) if one.is_turn("handover") or one.is_turn("return")
-    ]
-    if not waiting:
+    step = next((one for one in sorted(_AT_DOOR) if can_be_done(session, one, [])), None)
+    if step is None:
         return
-    one = (spoken_of(" ".join(said), waiting) or waiting)[0]
-    step = "handover" if one.is_turn("handover") else "return"
     raise UsageError(
         say("These may be the four words of the door, so nothing is published."),
-        session.line(f"{step} {one.id[:8]} {' '.join(code)}")
+        session.line(f"{step} {' '.join(code)}")
         + "\n"
         + say("If they are goods, say “free” or a price behind them."),
     )

@@ -143,7 +143,7 @@ def number_chosen(most: int) -> int:
     Raises:
         Abort: they choose none, by Enter or "n".
     """
-    from passby.node.cli.reply_words import NO
+    from passby.node.reading.reply_words import NO
 
     question = say("Number; Enter leaves it")
     while True:
@@ -166,7 +166,7 @@ def chosen_line(
     """
     shown = [(clean(about), line) for about, line in found[:_SHOWN_MAX]]
     if not session.can_ask:
-        lines = [f"{session.line(shlex.join(_short(line)))}  {about}" for about, line in shown]
+        lines = [f"{session.line(shlex.join(shortened(line)))}  {about}" for about, line in shown]
         raise UsageError(question, "\n".join(lines))
     click.echo(question)
     for at, (about, _) in enumerate(shown, 1):
@@ -174,7 +174,8 @@ def chosen_line(
     return shown[number_chosen(len(shown)) - 1][1]
 
 
-def _short(line: Sequence[str]) -> list[str]:
+def shortened(line: Sequence[str]) -> list[str]:
+    """Return a command line with its ids as lists show them."""
     return [word[:8] if is_id(word) else word for word in line]
 
 

@@ -21,7 +21,7 @@ from passby.node.formats.prices import DECIMALS
 from passby.node.formats.word_tables import words
 from passby.node.reading.offered import CARRIED, counted, offer_text
 from passby.node.reading.reading import ReadSentence
-from passby.node.reading.said import TypedWord, words_of
+from passby.node.reading.said import words_of
 from passby.protocol.language import say
 
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}
@@ -105,7 +105,7 @@ _WITH_REASON: Final = {"later": "--text", "cancel": "--reason"}
 # --- values --------------------------------------------------------------------------------
 
 
-def _amount(value: Any, unit: str | None) -> str:
+def amount_typed(value: Any, unit: str | None) -> str:
     """Return an amount as commands take it: "1500 g", "1.5 hours", "2 pieces"."""
     name = _UNITS.get(unit or "piece", unit or "")
     return f"{value} {name.removesuffix('s') if value == 1 else name}"
@@ -123,7 +123,7 @@ def _price(values: dict[str, Any], field: str = "price") -> str:
     per, unit = values.get("per"), values.get("per_unit")
     if per is None:
         return money
-    return f"{money} in all" if per == "all" else f"{money} per {_amount(per, unit)}"
+    return f"{money} in all" if per == "all" else f"{money} per {amount_typed(per, unit)}"
 
 
 def _thing(values: dict[str, Any]) -> list[str]:
@@ -140,9 +140,9 @@ def _how_much(found: ReadSentence) -> list[str]:
     """Return the amount as an option; who says "a muffin" wants one."""
     values = found.values
     if "amount" in values:
-        return ["--amount", _amount(values["amount"], values.get("unit"))]
+        return ["--amount", amount_typed(values["amount"], values.get("unit"))]
     first = found.words.get("thing", "").casefold().split()[:1]
-    return ["--amount", _amount(1, None)] if first and first[0] in _A else []
+    return ["--amount", amount_typed(1, None)] if first and first[0] in _A else []
 
 
 def _told_when(found: ReadSentence, fields: tuple[str, ...] = ("at",)) -> list[str]:
@@ -208,7 +208,7 @@ def _counted(values: dict[str, Any], field: str, unit: str) -> list[str]:
     name = values.get(unit, "piece")
     if field not in values:
         return []
-    return [str(values[field])] if name == "piece" else _amount(values[field], name).split()
+    return [str(values[field])] if name == "piece" else amount_typed(values[field], name).split()
 
 
 def _seats(found: ReadSentence) -> list[str]:
@@ -226,17 +226,20 @@ def _bid(found: ReadSentence) -> list[str]:
 def _later(found: ReadSentence) -> list[str]:
     """Return the line for another time; an hour alone is one on the day that was agreed."""
     when = _when(found.values).split()
-    said = words_of(found.words.get("at", ""))
-    has_day = len(when) != _DAY_AND_HOUR or any(_tells_day(word) for word in said) or not said
-    return ["later", *_about(found), *(when if has_day else when[1:])]
+    said = found.words.get("at", "")
+    is_whole = len(when) != _DAY_AND_HOUR or has_day(said) or not said
+    return ["later", *_about(found), *(when if is_whole else when[1:])]
 
 
 _DAY_AND_HOUR: Final = 2
 
 
-def _tells_day(word: TypedWord) -> bool:
-    named = WEEKDAYS.keys() | MONTHS.keys() | DAYS_ON.keys() | HOLIDAYS.keys()
-    return word.low.rstrip(".") in named | set(HOURS_TODAY) or "-" in word.low or "/" in word.low
+def has_day(time: str) -> bool:
+    """Tell whether the words of a time name a day, and not only an hour."""
+    named = WEEKDAYS.keys() | MONTHS.keys() | DAYS_ON.keys() | HOLIDAYS.keys() | set(HOURS_TODAY)
+    return any(
+        word.low.rstrip(".") in named or {"-", "/"} & set(word.low) for word in words_of(time)
+    )
 
 
 def _accept(found: ReadSentence) -> list[str]:
@@ -254,30 +257,30 @@ def _quote(found: ReadSentence) -> list[str]:
 
 def _edit(found: ReadSentence) -> list[str]:
     """Return the change in the words that `edit` takes, since it knows how the offer is now."""
-    values, line = found.values, ["edit", *_thing(found.values)]
+    values, changes = found.values, []
     if "name" in values:
         return ["edit", str(values["thing"]), "--name", str(values["name"])]
     if "price" in values:
-        line += ["to", *_price(values).split()]
+        changes.append(f"to {_price(values)}")
     if "price_by" in values:
         by = values["price_by"]
         money = _price({"price": abs(by), "currency": values.get("currency", "EUR")})
-        line += [*money.split(), "cheaper" if by < 0 else "dearer"]
+        changes.append(f"{money} {'cheaper' if by < 0 else 'dearer'}")
     if "percent" in values:
         by = values["percent"]
-        line += [f"{abs(by)}%", "cheaper" if by < 0 else "dearer"]
+        changes.append(f"{abs(by)}% {'cheaper' if by < 0 else 'dearer'}")
     if "amount" in values:
-        line += ["only", *_amount(values["amount"], values.get("unit")).split(), "left"]
+        changes.append(f"only {amount_typed(values['amount'], values.get('unit'))} left")
     if "amount_by" in values:
         by = values["amount_by"]
         much = _counted({**values, "amount_by": abs(by)}, "amount_by", "unit")
         values.get("unit")
-        line += [*much, "gone" if by < 0 else "more"]
+        changes.append(" ".join([*much, "gone" if by < 0 else "more"]))
     if "lasts" in values:
-        line += [f"{values['lasts'] / 24:g}", "days", "longer"]
+        changes.append(f"{values['lasts'] / 24:g} days longer")
     if when := _when(values):
-        line += ["until", *when.split()]
-    return line
+        changes.append(f"until {when}")
+    return ["edit", *_thing(values), *", ".join(changes).split()]
 
 
 def _pause(found: ReadSentence) -> list[str]:
@@ -320,7 +323,7 @@ def _rule(found: ReadSentence) -> list[str] | None:
     line = ["wish", "save", *_thing(values), "--buy"]
     much = next((key for key in ("at_most", "amount") if key in values), "")
     if much:
-        line += ["--amount", _amount(values[much], values.get("unit"))]
+        line += ["--amount", amount_typed(values[much], values.get("unit"))]
     if "every" in values:
         line += ["--every", str(values["every"])]
     if "price" in values:

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from passby.node.formats.moments import Now
 
-_READ: Final = listed("""
+OF_THE_READER: Final = listed("""
     offer give lend swap ride request book buy bid quote edit accept cancel later handover receive
     return pay refund rate close say ask answer pause resume totals owed wish block dispute remind
 """)
@@ -136,7 +136,7 @@ def _meant(words: Sequence[str], commands: Collection[str], now: Now, known: Kno
         return Meant(tuple(said.line) if said else ())
     found = read(text, now, known)
     if isinstance(found, Question):
-        is_home = said is not None and said.line[0] not in _READ
+        is_home = said is not None and said.line[0] not in OF_THE_READER
         is_clear = said is not None and (found.is_left or is_home or said.line[0] in _ASKING)
         if said and said.line[0] == "later" and _CLOSED & set(_bare_words(said.names)):
             is_clear = False  # "get me a tent" names no trade that could be put off
@@ -183,8 +183,9 @@ def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> b
     if found.do in _PUBLISHED and said.line[0] in ("later", "cancel"):
         return False  # "I have a tent to lend, friday" is no reason for another day
     if said.line[0] == "book" and found.do in _SOUGHT:
-        return True  # to look comes before others are asked
-    is_home = said.line[0] not in _READ
+        # To look comes before others are asked, unless it is said what for and when.
+        return line[0] != "request" or "price" not in found.values
+    is_home = said.line[0] not in OF_THE_READER
     if line[0] != said.line[0]:
         return is_home or all(map(is_plain, said.names))
     return line[0] in ("dispute", "ask") or said.line[1:2] == ["first"]

@@ -77,20 +77,23 @@ class KnownHere(NamedTuple):
     things: Collection[str] = ()
 
 
-def read(text: str, now: Now, known: KnownHere | None = None) -> ReadSentence | Question:
+def read(
+    text: str, now: Now, known: KnownHere | None = None, *, do: str = ""
+) -> ReadSentence | Question:
     """Return what a sentence means, or what must be asked first.
 
     Args:
         text: what was typed.
         now: from when "tomorrow" counts, and the clock on the wall.
         known: what the home knows; people write as most do where it is None.
+        do: the deed, where something else than the words has told it.
     """
     if len(text) > SENTENCE_MAX:
         return Question(say("Say it in at most {most} characters.", most=SENTENCE_MAX))
     if not TOKEN.search(text):
         return Question(say("What do you want to do?"))
     try:
-        return _read(text, now, known or KnownHere())
+        return _read(text, now, known or KnownHere(), do)
     except UnclearError as unclear:
         return unclear.question
 
@@ -107,10 +110,10 @@ def likely_deed(text: str) -> str:
     return max(deeds, key=deeds.__getitem__)
 
 
-def _read(text: str, now: Now, known: KnownHere) -> ReadSentence:
+def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
     deeds, tagged = network().labelled(text)
     try:
-        do, then = _deed(_by_price(deeds, tagged), text)
+        do, then = (told, "") if told else _deed(_by_price(deeds, tagged), text)
     except UnclearError:  # a word that nobody knows may be why
         for word in words_of(
             "".join(text[one.start : one.end] + " " for one in tagged if not one.label)
@@ -118,8 +121,7 @@ def _read(text: str, now: Now, known: KnownHere) -> ReadSentence:
             if not _is_idle(word):
                 raise left_over(word.text) from None
         raise
-    writing = Writing(known.currency, known.habits.mark, _language(text))
-    found = _CollectedValues(do, text, now, writing)
+    found = _CollectedValues(do, text, now, writing_of(text, known))
     for one in tagged:
         found.take(_known(one, text, known))
     values = found.values_together()
@@ -242,10 +244,11 @@ def _ask_if_missed(idle: list[str], values: dict[str, Any], known: KnownHere) ->
             raise left_over(missed[0])
 
 
-def _language(text: str) -> str:
-    """Return the language with most small words of a sentence; English where none has any."""
+def writing_of(text: str, known: KnownHere) -> Writing:
+    """Return how a sentence writes money, in the language of which it has most small words."""
     said = [word.low for word in words_of(text)]
-    return max(_SMALL, key=lambda one: sum(word in _SMALL[one] for word in said))
+    language = max(_SMALL, key=lambda one: sum(word in _SMALL[one] for word in said))
+    return Writing(known.currency, known.habits.mark, language)
 
 
 def _is_idle(word: TypedWord) -> bool:

@@ -95,6 +95,8 @@ _SAID_SO: Final = {
     r"(?<=for )(?:the )?(?:next|coming)(?= \w+ \w+)": "",
     r"(?<=\w )(?:all day(?: long)?|ganztags)|(?:all day(?: long)?|ganztags)(?= \w)": "",
     "all week": "this week",
+    r"(?:up to|at most|max(?:imum)?|bis zu|höchstens|maximal|maximaal)"
+    r"(?= \w+ (?:hour|day|week|stunde|tag|woche|uur|dag|weke))": "",
     r"(?<=\w )eve": "evening",
 }
 """Expressions that are read in another form."""
@@ -358,7 +360,7 @@ def _begun(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
         begun = _point(low[1:], now)
         if begun is not None and "until" not in begun.fields:
             return SaidMeaning({"from": begun.fields.get("at")}, begun.doubt)
-    if low[0] in _FOR or low[:2] == ("over", "the"):
+    if low[0] in _FOR or (low[0] == "over" and not WEEKENDS.isdisjoint(low[1:2])):
         low = low[1 + (low[1:2] != () and low[1] in ("the", "das", "de", "het", "den")) :]
     return _point(low, now) if low else None
 

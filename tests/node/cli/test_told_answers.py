@@ -41,7 +41,7 @@ def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(
     until(lambda: "60.00 EUR" in told(anna, capsys, "prices"))
     until(lambda: "apples" in told(anna, capsys, "trades"))
     question, *lines = refused(anna, capsys, "tell Bo no, the apples are for my mother")
-    assert question == "passby: Bo waits for your answer. What do you mean?"
+    assert question == "passby: What do you mean?"
     assert "cancel" in lines[0]
     assert "--reason=no, the apples are for my mother" in lines[0]
     assert " say " in lines[1]
@@ -49,7 +49,7 @@ def test_a_yes_or_no_told_to_who_waits_for_it_is_shown_as_the_step(
     assert ["cancel" in line for line in lines] == [True, True, False]
     assert "PROPOSED" in told(anna, capsys, "trade show apples")
     _, line, _ = refused(anna, capsys, "tell Bo no, 60 is too little, but 70 is fine")
-    assert run(shlex.split(line.split("  70.00 EUR for")[0])[1:]) == 0
+    assert run(shlex.split(line.split("  70.00 EUR,")[0])[1:]) == 0
     assert "You ask 70.00 EUR from Bo" in capsys.readouterr().out
     at_terminal(anna, "tell Bo no, the apples are for my mother", "1")
     until(lambda: "apples" not in told(bo, capsys, "trades"))
@@ -87,10 +87,10 @@ def test_less_that_came_is_confirmed_and_money_goes_back_for_it(
     told(anna, capsys, f"handover eggs {code}")
     until(lambda: bo.says(capsys, "trade", "show", "eggs")["legs"][0]["handed_over"])
     for typed in ("I got only three eggs", "I only got 3 eggs from Anna, not 4"):
-        question, line, _ = refused(bo, capsys, typed)
-        assert question == "passby: Confirm that less came?"
+        question, line, *_ = refused(bo, capsys, typed)
+        assert question == "passby: What do you mean?"
         assert "--amount '3 pieces'" in line
-    assert run(shlex.split(line.split("  3 pc of")[0])[1:]) == 0
+    assert run(shlex.split(line.split("  it has come")[0])[1:]) == 0
     assert bo.says(capsys, "trade", "show", "eggs")["legs"][0]["received_amount"] == 3
     until(lambda: anna.says(capsys, "trade", "show", "eggs")["legs"][0]["received"])
     told(anna, capsys, "receive eggs --money")
@@ -105,7 +105,7 @@ def test_a_price_that_is_asked_about_can_be_offered(pair: Pair, capsys: Capture)
     typed = "ask Anna if she would take 60 euros for the desk instead of 80"
     _, bid, only = refused(bo, capsys, typed)
     assert " ask " in only
-    assert run(shlex.split(bid.split("  60.00 EUR,")[0])[1:]) == 0
+    assert run(shlex.split(bid.split("  offer a price")[0])[1:]) == 0
     assert "You offer Anna 60.00 EUR for desk" in capsys.readouterr().out
     assert "is it dry" in told(bo, capsys, "ask desk is it dry")
 
@@ -122,7 +122,7 @@ def test_another_day_that_is_told_can_be_asked_for(pair: Pair, capsys: Capture) 
     when = (datetime.now(UTC) + timedelta(days=3)).date()
     typed = f"tell Anna {when} at 10:00 suits me for the firewood"
     question, later, only = refused(bo, capsys, typed)
-    assert question == "passby: Do you ask for that, or only tell them?"
+    assert question == "passby: What do you mean?"
     assert " say " in only
     assert run(shlex.split(later.split(f"  {when}")[0])[1:]) == 0
     capsys.readouterr()
@@ -130,7 +130,7 @@ def test_another_day_that_is_told_can_be_asked_for(pair: Pair, capsys: Capture) 
     assert not asked["said"]
     assert anna.says(capsys, "trade", "show", "potatoes")["day_asked"] is None
     assert run(shlex.split(only.split("  only a message")[0])[1:]) == 0
-    assert "Anna, about firewood" in capsys.readouterr().out
+    assert f"{when} at 10:00 suits me" in capsys.readouterr().out
     assert "at the gate" in told(bo, capsys, "tell Anna I am at the gate at six today")
 
 
@@ -147,8 +147,9 @@ def test_what_is_said_on_the_way_to_the_door_is_done(pair: Pair, capsys: Capture
     asked = bo.says(capsys, "trade", "show", "tiles")["day_asked"]["until_ms"]
     assert day(asked) == f"{wanted:%Y-%m-%d}"
     _, handed, paid = refused(anna, capsys, "Bo took the 25 tiles and paid")
-    assert "handover tiles Bo" in handed
-    assert "receive --money Bo" in paid
+    trade = anna.says(capsys, "trade", "show", "tiles")["id"][:8]
+    assert f"handover {trade}" in handed
+    assert f"receive --money {trade}" in paid
     code = bo.says(capsys, "trade", "show", "tiles")["code"]
     told(anna, capsys, f"Bo has the tiles now, he says {code}")
     until(lambda: bo.says(capsys, "trade", "show", "tiles")["legs"][0]["handed_over"])
@@ -172,7 +173,7 @@ def test_whose_thing_it_is_and_what_it_goes_for_is_heeded(pair: Pair, capsys: Ca
     until(lambda: "pressure washer" in told(bo, capsys, "book --wanted"))
     typed = "Anna can have my pressure washer until Sunday evening"
     question, lend, only = refused(bo, capsys, typed)
-    assert question == "passby: Do you put it on offer, or only tell them?"
+    assert question == "passby: What do you mean?"
     assert " lend " in lend
     assert run(shlex.split(only.split("  only a message")[0])[1:]) == 0
     until(lambda: "until Sunday evening" in told(anna, capsys, "messages"))
@@ -186,10 +187,10 @@ def test_a_price_that_is_told_is_shown_as_the_change_it_may_be(pair: Pair, capsy
     finds(bo, capsys, "wall paint")
     told(bo, capsys, "ask wall paint is it white")
     until(lambda: "is it white" in told(anna, capsys, "messages"))
-    question, change, only = refused(anna, capsys, "the wall paint can go for 8 euros")
+    question, change, *_, only = refused(anna, capsys, "the wall paint can go for 8 euros")
     assert question == "passby: What do you mean?"
     assert " say " in only
-    assert run(shlex.split(change.split("  wall paint for")[0])[1:]) == 0
+    assert run(shlex.split(change.split("  change your")[0])[1:]) == 0
     assert "8.00 EUR" in told(anna, capsys, "book --own")
 
 
@@ -209,10 +210,10 @@ def test_a_day_that_names_nobody_may_be_for_who_has_written_last(
             finds(gert, capsys, "wheelbarrow")
             told(gert, capsys, "ask wheelbarrow can I come tomorrow at 18:00?")
             until(lambda: "can I come" in told(eva, capsys, "messages"))
-            question, for_gert, for_finn = refused(eva, capsys, "tomorrow at 18:00 is fine")
-    assert question == "passby: Whom do you mean?"
-    assert "Gert, wheelbarrow" in for_gert
-    assert " later " in for_finn
+            question, *lines = refused(eva, capsys, "tomorrow at 18:00 is fine")
+    assert question == "passby: What do you mean?"
+    assert any("only a message, wheelbarrow, Gert" in line for line in lines)
+    assert any(" later " in line and "radishes, Finn" in line for line in lines)
 
 
 def test_a_listing_word_behind_a_command_shows_what_one_has(pair: Pair, capsys: Capture) -> None:

@@ -1,4 +1,4 @@
-"""Words by which an answer tells what it says: yes, no, another price, thanks; see `replies`.
+"""Words by which an answer tells what it says: yes, no, another price, thanks.
 
 They are in lower case and without accents, in English, German, Dutch, French and Spanish.
 """
@@ -52,4 +52,8 @@ A: Final = words(_TABLES["a"])
 JOINING: Final = words(_TABLES["joining"])
 LONGER: Final = words(_TABLES["longer"])
 SPANS: Final = words(_TABLES["spans"])
+FREE: Final = phrases(_TABLES["free"])
+HIM: Final = words(_TABLES["him"])
+ANYBODY: Final = words(_TABLES["anybody"])
+TO_COME: Final = phrases(_TABLES["to_come"])
 BESIDE_STARS: Final = THANKS | BESIDE | words(_TABLES["beside_stars"])

@@ -1,17 +1,28 @@
-"""What somebody says who answers: yes or no, a price, a time, or a question."""
+"""Answers to what is open, in the forms that programs of before ask for."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from enum import StrEnum
+from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from passby.node.cli import reply_words as known
+import click
+
 from passby.node.cli.command import Session
-from passby.node.cli.trade_state import day_to_agree, seen
+from passby.node.cli.sentence_steps import read_as_steps
+from passby.node.cli.small_ads import is_ad, is_talk, offer_as_said
+from passby.node.cli.trade_state import day, day_to_agree, seen
+from passby.node.cli.typed import moment_option
+from passby.node.cli.which import chosen_line
+from passby.node.formats.word_tables import words as words_in
+from passby.node.reading import reply_words as known
 from passby.node.reading.command_phrases import plain
 from passby.protocol.errors import UsageError
+from passby.protocol.language import say
+
+__all__ = ["is_ad", "is_talk", "offer_as_said"]
 
 _TELLING: Final = known.YES | known.NO | known.SORRY | known.THANKS
 
@@ -112,12 +123,6 @@ def begins_as_answer(words: Sequence[str]) -> bool:
     """Tell whether a sentence begins with yes, no, sorry or thanks, or gives stars."""
     bare = [plain(word) for word in " ".join(words).split()]
     return bool(_opening(bare, ())) or bool(set(bare) & known.STARS)
-
-
-def is_talk(words: Sequence[str]) -> bool:
-    """Tell whether somebody speaks to another: that never puts anything on offer."""
-    bare = [plain(word) for word in " ".join(words).split()]
-    return bool(_opening(bare, ())) or bool(set(bare) & (known.TALKING | known.YOURS))
 
 
 def heard(session: Session, said: list[str], names: Collection[str]) -> HeardAnswer:
@@ -309,3 +314,94 @@ def _traded(trade: dict[str, Any]) -> Matter:
     elif stage is MatterStage.UNDER_WAY and any(leg["back_by_ms"] for leg in trade["legs"]):
         stage = MatterStage.LENT
     return Matter(stage, trade["id"], legs[0]["name"] or "?", name or key[:8], key, gives, trade)
+
+
+def is_day(answer: HeardAnswer, moment_ms: int, *, to_hour: bool = False) -> bool:
+    """Tell whether a sentence names the day of a moment, or its hour, too."""
+    size = None if to_hour else len("2026-12-24")
+    for when in answer.times:
+        with suppress(UsageError):
+            if day(moment_option(when))[:size] == day(moment_ms)[:size]:
+                return True
+    return False
+
+
+def said_in(session: Session, one: Matter, text: str) -> list[str]:
+    """Return the line that says something to the other person of a matter."""
+    if one.stage not in _NAMED_PRICES:
+        threads = session.get("/v1/threads", text=one.id)["threads"]
+        return ["say", threads[0]["id"] if threads else one.id, text]
+    threads = session.get("/v1/threads", text=one.who.casefold())["threads"]
+    fitting = [each for each in threads if each["other"] == one.key]
+    same = [each for each in fitting if each["name"] == one.name] or fitting
+    return ["say", same[0]["id"] if same else one.who, text]
+
+
+def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[str]]:
+    """Return the lines that a sentence may mean where something is open; of some commands only."""
+    parts = read_as_steps(session, words).get("steps", ())
+    lines = [one["line"] for part in parts[:1] for one in part["choices"] if one["line"]]
+    return [line for line in lines if not commands or line[0] in commands]
+
+
+def reply(session: Session, words: Sequence[str], meant: str | None = None) -> list[str] | None:
+    """Return the command line that a sentence means as an answer; None if it answers nothing."""
+    del meant  # the node reads that itself
+    for part in read_as_steps(session, words).get("steps", ())[:1]:
+        found = [(one["about"], one["line"]) for one in part["choices"] if one["line"]]
+        if found:
+            return (
+                found[0][1]
+                if part["sure"]
+                else chosen_line(session, say("What do you mean?"), found)
+            )
+    return None
+
+
+def answered_line(ctx: click.Context, args: list[str], end: int) -> list[str] | None:
+    """Return what `reply` does for the words before `end`, with the options behind them."""
+    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    home = Path(told[0]) if told else ctx.params.get("home_path")
+    line = reply(Session(home, as_json="--json" in args), args[:end])
+    return None if line is None else [*line, *args[end:]]
+
+
+def said_to(session: Session, words: Sequence[str]) -> list[list[str]]:
+    """Return the lines that say a sentence to whom it may be for."""
+    return _lines(session, words, "say", "ask")
+
+
+def asked_last(session: Session, words: Sequence[str]) -> list[str] | None:
+    """Return the line that answers who asked last, if a sentence is only words."""
+    lines = _lines(session, words)
+    return lines[0] if lines and lines[0][0] == "say" else None
+
+
+def rating(session: Session, answer: HeardAnswer) -> list[str] | None:
+    """Return the rating that a sentence gives: "thanks Bo, all in order, 4 stars"."""
+    return next(iter(_lines(session, answer.said, "rate")), None)
+
+
+Reading = Callable[[Session, HeardAnswer, Matter], "list[str] | None"]
+"""Returns the command line that a sentence means for a matter; None if it says nothing of it."""
+
+
+def _step(session: Session, answer: HeardAnswer, one: Matter) -> list[str] | None:
+    ids = {one.id, one.said.get("about"), one.said.get("lot")}
+    lines = _lines(session, answer.said)
+    return next((line for line in lines if line[0] != "say" and ids.intersection(line)), None)
+
+
+def _words(session: Session, answer: HeardAnswer, one: Matter) -> list[str] | None:
+    return said_in(session, one, answer.text) if answer.opening or answer.times else None
+
+
+ALL: Final[tuple[Reading, ...]] = (_step, _words)
+"""All readings; the last says only that the words are for the other person."""
+INSTEAD: Final[dict[str, tuple[Reading, ...]]] = dict.fromkeys(
+    words_in(
+        "accept ask bid buy cancel close dispute handover later pay quote receive resume return say"
+    ),
+    (_step,),
+)
+"""What may be said, where something is open, instead of what a sentence means by itself."""

@@ -1,0 +1,105 @@
+"""Takes the steps that the node reads in a sentence, one by one; asks where it may mean several."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from passby.node.cli.command import UNSEEN, agree, clean, run_line
+from passby.node.cli.instead import ALIASES, VAGUE, MeantLineError, words_end
+from passby.node.cli.program import COMMANDS, UNLISTED, line_to_run, passby
+from passby.node.cli.which import chosen_line, shortened
+from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.language import say
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from passby.node.cli.command import Session
+    from passby.node.formats.json_value import Json
+
+_SHOWN_BY_THEMSELVES: Final = frozenset(
+    {"cancel", "accept", "edit", "later", "offer", "give", "lend", "request", "bid"}
+    | {"buy", "rate"}
+)
+"""Commands of which `shown_first` has words for all that they may send."""
+
+
+def last_line(session: Session, args: list[str]) -> list[str]:
+    """Take all steps of a sentence but the last, and return the command line of that one.
+
+    At a terminal each is shown before it is sent, unless the sentence is a command and plain words.
+
+    Raises:
+        UsageError: nobody can be asked; the hint has a line for each step, or each meaning.
+        Abort: the person leaves it.
+    """
+    meta, end = click.get_current_context().meta, words_end(args)
+    words, options, is_agreed = args[:end], args[end:], "--yes" in args
+    answer = read_as_steps(session, words)
+    *before, last = parts = answer.get("steps") or [None]
+    if last is None:
+        line, first = _line(session, words, options), words[0].casefold()
+        is_named = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
+        is_named = is_named and answer.get("sure", True)
+        meta[UNSEEN] = not is_agreed and (not is_named or "question" in answer)
+        return line
+    if before and not (session.can_ask or is_agreed):
+        lines = (
+            f"{session.line(shlex.join(shortened(line)))}  {clean(about)}"
+            for part in parts
+            for about, line in _choices(part)
+        )
+        raise UsageError(say("Those are several steps:"), "\n".join(lines))
+
+    def line_of(number: int, part: Json) -> list[str]:
+        if before:
+            session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
+        found = _choices(part)
+        line = (
+            found[0][1] if part["sure"] else chosen_line(session, say("What do you mean?"), found)
+        )
+        # What is chosen from a list has been seen there, unless its words are still to be read.
+        is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
+        meta[UNSEEN] = not (is_seen or is_agreed)
+        return _line(session, line, options)
+
+    for number, part in enumerate(before, 1):
+        run_line(session, line_of(number, part))
+    return line_of(len(parts), last)
+
+
+_PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
+
+
+def read_as_steps(session: Session, words: Sequence[str]) -> Json:
+    """Return what `POST /v1/read` says of a sentence, with its `steps`; nothing without a node."""
+    body = {"words": " ".join(words), "commands": sorted({*COMMANDS, *UNLISTED}), "steps": True}
+    try:
+        answer: Json = session.post("/v1/read", body) if session.is_running else {}
+    except LocalError:
+        return {}  # it ends just now, or is one of before
+    return answer
+
+
+def _choices(part: Json) -> list[tuple[str, list[str]]]:
+    return [(one["about"], one["line"] or part["words"].split()) for one in part["choices"]]
+
+
+def _line(session: Session, words: list[str], options: list[str]) -> list[str]:
+    """Return the command line of words; one that is not sure only for a person to say yes to."""
+    try:
+        line = line_to_run([*words, *options], session.told)
+    except MeantLineError as error:
+        if error.question or not session.can_ask or "--yes" in options:
+            raise
+        line = [*error.line, *options]
+        if line[0] not in _SHOWN_BY_THEMSELVES:
+            agree(f"passby {shlex.join(error.line)}?")
+    command = passby.get_command(click.get_current_context(), line[0])
+    if command is None or isinstance(command, click.Group):
+        return line
+    has_yes = any("--yes" in one.opts for one in command.params)
+    return [word for word in line if has_yes or word != "--yes"]

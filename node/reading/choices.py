@@ -1,0 +1,227 @@
+"""Which step a clause means, among those that can be taken now.
+
+Each step is as likely as the deeds that say it, times how well the words name its thing and its
+person. So "no, 70" is a price for who has named one, and "Sunday is fine" a yes to who has asked
+for that day.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.node.formats.word_tables import lines_of, tables, words
+from passby.node.reading import reply_words as known
+from passby.node.reading.command_phrases import plain
+from passby.node.reading.step_lines import StepLine, line_alone, line_for
+from passby.node.reading.subjects import STEPS_OF_LOTS
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from passby.node.formats.moments import Now
+    from passby.node.reading.clause import Clause
+    from passby.node.reading.reader import KnownHere
+    from passby.node.reading.subjects import Subject
+
+_TABLES: Final = tables(__file__)
+_SAID_BY: Final = {
+    step: {deed: float(share) for deed, share in (one.split("=") for one in deeds.split())}
+    for step, deeds in lines_of(_TABLES["said_by"]).items()
+}
+_ALONE: Final = words(_TABLES["alone"])
+_DEFINITE: Final = words(_TABLES["definite"])
+_AWAITED: Final = words("accept decline agree take refuse counter")
+"""Steps for which the other side waits."""
+
+UNNAMED: Final = 0.55
+"""How well words fit a thing, or a person, that they do not name while they name no other."""
+NEARLY: Final = 0.6
+"""How surely two names must mean one thing: a bike, a child's bicycle."""
+_MORE: Final = 2.0
+"""What each of these is worth: somebody waits; sum or day are theirs; it was spoken of just now."""
+
+
+class Around(NamedTuple):
+    """What a sentence is read against.
+
+    Attributes:
+        subjects: all that it can be about.
+        same: tells how surely two names mean one thing, 0 to 1.
+        now: from when "tomorrow" counts.
+        home: what the home knows.
+    """
+
+    subjects: Sequence[Subject]
+    same: Callable[[str, str], float]
+    now: Now
+    home: KnownHere
+
+
+class StepChoice(NamedTuple):
+    """One thing that a clause may mean.
+
+    Attributes:
+        step: what is done; a deed of the reader where there is no subject.
+        subject: what it is about; None if the words mean the same whatever is open.
+        likely: compared with others.
+        said: how likely the words say this step, whatever it is about.
+        told: its command line.
+    """
+
+    step: str
+    subject: Subject | None
+    likely: float
+    said: float
+    told: StepLine
+
+
+def choices(said: Clause, around: Around, before: Subject | None = None) -> list[StepChoice]:
+    """Return what a clause may mean, the likeliest first.
+
+    Args:
+        said: the clause.
+        around: what is open.
+        before: what the clause before it was about.
+    """
+    if before and before.who and not said.people:
+        said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
+    names = {name: _names(said, name, around) for name in {one.name for one in around.subjects}}
+    last = max((one for one in around.subjects if one.is_unanswered), key=_at, default=None)
+    found, best = [_alone(said, around)], max(names.values(), default=0)
+    asked_for = {one.name for one in around.subjects if one.steps & _AWAITED}
+    messages: list[StepChoice] = []
+    for one in around.subjects:
+        person = _person_fits(said, one, before)
+        # Who wants a thing is who has asked for it; only then who looks for the like.
+        for step in (
+            sorted(one.steps - {"matches"} if one.name in asked_for else one.steps)
+            if person
+            else ()
+        ):
+            fit = _thing_fits(said, one, step, names[one.name], best)
+            if one == before and not best and (step in ("say", "ask") or not said.things):
+                fit = 1 if step == "say" else _MORE  # "and paid", "and ask if it has nuts"
+            chance = _chance(said, step, one, is_named=bool(names[one.name])) if fit else 0
+            told = line_for(step, one, said, around.now, around.home) if chance > _FAINT else None
+            if told is None:
+                continue
+            waits = step in _AWAITED or (step == "later" and one.day_ms is not None) / 2
+            more = (one.is_unanswered + (one is last)) / 2 if told.is_words else waits
+            likely = chance * fit * person * _MORE ** (told.is_theirs + more)
+            (messages if told.is_words else found).append(
+                StepChoice(step, one, likely, chance, told)
+            )
+    # Words for one person are one choice: they go where the two have spoken last.
+    messages.sort(key=lambda one: (one.likely, _at(one.subject)))
+    found += {one.subject and one.subject.who: one for one in messages}.values()
+    found.sort(key=lambda one: -one.likely)
+    return [one for at, one in enumerate(found) if all(not _is_same(one, it) for it in found[:at])]
+
+
+_FAINT: Final = 0.02
+"""A step that is less likely than this is not looked at."""
+
+
+def _at(one: Subject | None) -> int:
+    return one.at_ms if one else 0
+
+
+def _is_same(one: StepChoice, other: StepChoice) -> bool:
+    return bool(one.told.line) and one.told.line == other.told.line
+
+
+def _alone(said: Clause, around: Around) -> StepChoice:
+    """Return the choice that the words are about nothing that is there."""
+    deeds = {deed: chance for deed, chance in said.deeds.items() if deed.split(":")[0] in _ALONE}
+    deed, likeliest = max(deeds, key=deeds.__getitem__), max(said.deeds, key=said.deeds.__getitem__)
+    chance = sum(one for one in deeds.values() if one > _FAINT)
+    likely = chance * (UNNAMED if said.people else 1) * UNNAMED
+    if likeliest not in _WORDS and said.deeds[likeliest] * _REFUSED > likely:
+        # A step that is clearly said and cannot be taken: its command says why not.
+        deed, chance = likeliest, said.deeds[likeliest]
+        likely = chance * _REFUSED
+    return StepChoice(deed, None, likely, chance, line_alone(deed, said, around.now, around.home))
+
+
+_REFUSED: Final = 0.12
+_WORDS: Final = words("say answer none unclear")
+
+
+def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
+    """Return how likely the words say a step."""
+    shares = _SAID_BY.get(f"{step} {one.kind}") or _SAID_BY[step]
+    if step == "say" and one.is_unanswered and not (one.steps & _AWAITED or said.prices):
+        shares = shares | _SAID_BY["reply"]  # a yes or no to their question
+    if step == "buy" and (said.people or _is_definite(said)):
+        shares = shares | _SAID_BY["theirs"]
+    if step == "edit" and _is_definite(said):
+        shares = shares | _SAID_BY["mine"]
+    chance = sum(said.deeds[deed] * share for deed, share in shares.items())
+    is_spoken_to = said.people or said.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
+    return max(chance, _SPOKEN) if step in ("say", "ask") and (is_spoken_to or is_named) else chance
+
+
+_SPOKEN: Final = 0.1
+"""Whatever is said to somebody, or of a thing of theirs, may be words for them and no more."""
+
+
+def _is_definite(said: Clause) -> bool:
+    before = said.text[: said.text.find(said.things[0])].split() if said.things else []
+    return bool(_DEFINITE.intersection(map(plain, before[-1:])))
+
+
+def _thing_fits(said: Clause, one: Subject, step: str, named: float, best: float) -> float:
+    """Return how well the words name the thing of a subject, 0 to 1.
+
+    Args:
+        said: the clause.
+        one: the subject.
+        step: what would be done with it.
+        named: how surely its name stands in the clause.
+        best: how surely that of any subject does.
+    """
+    if named:
+        is_other = said.is_new_thing and one.kind not in ("offer", "request")
+        return (named / best) ** 2 * (UNNAMED / _MORE if is_other else 1)
+    if best >= NEARLY:
+        return 0
+    if one.kind in STEPS_OF_LOTS:  # there are too many for one to be meant without its name
+        return UNNAMED * (step == "supply" and not said.things)
+    if said.things:  # words may name a part of it: "the frame is 54 cm"
+        return UNNAMED * (step == "say" and not said.is_new_thing)
+    return UNNAMED
+
+
+def _names(said: Clause, name: str, around: Around) -> float:
+    """Return how surely a clause names a thing, 0 to 1."""
+    called = {_stem(word) for word in name.split() if plain(word) not in _DEFINITE | known.JOINING}
+    best = 0.0
+    for thing in said.things if called else ():
+        typed = [_stem(word) for word in thing.split()]
+        if typed[-1] in called or called.issubset(typed):
+            best = max(best, 1 if called == set(typed) else 0.9 if called >= set(typed) else 0.7)
+        elif (
+            same := max(around.same(thing, one) for one in (name, name.rsplit(maxsplit=1)[-1]))
+        ) >= NEARLY:
+            best = max(best, 0.9 * same)
+    if not best and called and _stem(name.rsplit(maxsplit=1)[-1]) in map(_stem, said.bare):
+        # It stands in a reason, or in a message.
+        is_whole = called.issubset(map(_stem, said.bare))
+        return NEARLY / _MORE if said.things else 0.9 if is_whole else 0.7
+    return best
+
+
+def _stem(word: str) -> str:
+    return plain(word).removesuffix("'s").rstrip("s").removesuffix("e")
+
+
+def _person_fits(said: Clause, one: Subject, before: Subject | None) -> float:
+    """Return how well the words name the other person of a subject."""
+    if said.people:
+        fit = float(one.who in said.people) if one.who else UNNAMED / _MORE
+    else:
+        fit = UNNAMED if one.who else 1
+    if before is None or said.things:
+        return fit
+    return fit * _MORE ** (one.who == before.who)

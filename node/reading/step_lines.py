@@ -1,0 +1,419 @@
+"""The command line that takes one step with one subject, with the values that a clause names.
+
+A price, an amount or a day that is said and that the step has no place for makes it no such step.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.node.formats.instants import from_ms
+from passby.node.formats.prices import show_money
+from passby.node.formats.word_tables import lines_of, tables
+from passby.node.reading import meanings
+from passby.node.reading import reply_words as known
+from passby.node.reading.command_phrases import plain
+from passby.node.reading.lines import amount_typed, has_day, line_of
+from passby.node.reading.reader import PUBLISHED, read
+from passby.node.reading.reading import Question
+from passby.node.reading.when import when
+from passby.protocol.language import say
+
+if TYPE_CHECKING:
+    from passby.node.formats.moments import Now
+    from passby.node.reading.clause import Clause
+    from passby.node.reading.reader import KnownHere
+    from passby.node.reading.subjects import Subject
+
+_HAGGLED_MAX: Final = 3
+"""How many times as much or as little as was named a bare number may be, and still be a price."""
+_HOUR_MS: Final = 3_600_000
+_UNITS: Final = {"H87": "piece", "GRM": "g", "MLT": "ml"}
+"""What a reading calls the units of the API in which goods are counted."""
+
+
+class StepLine(NamedTuple):
+    """A step, as it is run and as it is shown.
+
+    Attributes:
+        line: the words behind `passby`; empty where the sentence is to be read by itself.
+        about: what it does, for a person who chooses.
+        is_theirs: the sum or the day that was said is the one that the subject has.
+        is_sure: it can be taken without a choice; else it may be only words.
+    """
+
+    line: list[str]
+    about: str
+    is_theirs: bool = False
+    is_sure: bool = True
+
+    @property
+    def is_words(self) -> bool:
+        """Whether it only sends the words on."""
+        return self.line[:1] in (["say"], ["ask"])
+
+
+class _Asked(NamedTuple):
+    """All that a line is made of."""
+
+    one: Subject
+    said: Clause
+    now: Now
+    home: KnownHere
+
+    def told(self, line: list[str], what: str, **more: bool) -> StepLine:
+        return StepLine(line, ", ".join(filter(None, (what, self.one.name, self.one.who))), **more)
+
+    @property
+    def other_price(self) -> int | None:
+        """The price that is named last, unless it is that of the subject."""
+        theirs = self.one.minor or 0
+        near = range(theirs // _HAGGLED_MAX, theirs * _HAGGLED_MAX + 1)
+        named = [*(minor for minor in self.said.numbers if minor in near), *self.said.prices]
+        return next((minor for minor in reversed(named) if minor != theirs), None)
+
+    @property
+    def is_their_price(self) -> bool:
+        return self.one.minor in (*self.said.prices, *self.said.numbers)
+
+    @property
+    def other_amount(self) -> tuple[int, str] | None:
+        theirs = (self.one.amount, _UNITS.get(self.one.unit, "piece"))
+        return next((much for much in self.said.amounts if much != theirs), None)
+
+    @property
+    def with_time(self) -> list[str]:
+        """The words for the other person, where they say when."""
+        return [f"--text={self.said.text}"] if self.said.time else []
+
+    def money(self, minor: int | None) -> str:
+        return show_money(minor or 0, self.one.currency)
+
+
+def line_for(step: str, one: Subject, said: Clause, now: Now, home: KnownHere) -> StepLine | None:
+    """Return the line that takes a step with a subject; None if the clause cannot mean that."""
+    asked = _Asked(one, said, now, home)
+    make = _LINES.get(step)
+    return make(asked) if make else _of_lot(step, asked)
+
+
+def line_alone(deed: str, said: Clause, now: Now, home: KnownHere) -> StepLine:
+    """Return the choice that a clause is about nothing that is there.
+
+    It has a line only where the reader would not make one by itself, for want of a sure deed.
+    """
+    if deed not in PUBLISHED:
+        return StepLine([], say("something else"))
+    is_wanted = deed in ("request", "borrow", "ride")
+    about = say("ask all neighbours for it") if is_wanted else say("offer it to all neighbours")
+    is_clear = not isinstance(read(said.text, now, home), Question)
+    return StepLine([] if is_clear else _published(deed, said, now, home), about)
+
+
+def _published(deed: str, said: Clause, now: Now, home: KnownHere) -> list[str]:
+    """Return the line that offers something or asks for it; all can have it, whoever is named."""
+    text = said.text
+    for name in said.labels.get("who", ()):
+        text = re.sub(rf"(?i)(?:\b(?:to|for|an|für) )?{re.escape(name)}", "", text, count=1)
+    found = read(" ".join(text.split()), now, home, do=deed)
+    line = [] if isinstance(found, Question) else line_of(found, said.text) or []
+    return [line[0], " ".join(line[1:])] if line and "--text" not in line else line
+
+
+def _of_lot(step: str, asked: _Asked) -> StepLine | None:
+    """Return the step with an offer or a request; without a line where a word is left over."""
+    one, said = asked.one, asked.said
+    found = read(said.text, asked.now, asked.home, do=step)
+    line = None
+    if step == "matches":
+        line = ["matches", one.id]
+    elif step == "edit" and (added := _ADDED.search(said.text)) and not said.prices:
+        line = ["edit", one.id, "--text", added[1]]
+    elif not isinstance(found, Question):
+        values = {key: value for key, value in found.values.items() if key != "who"}
+        line = line_of(found._replace(values=values | {"thing": one.id}), said.text)
+    elif step in ("buy", "bid") and not said.things[1:] and not said.amounts[1:]:
+        line = _taken(step, asked)
+    return asked.told(
+        line or [],
+        " ".join([say(_OF_LOTS[step]), *said.labels.get("price", ())]),
+        is_sure=not isinstance(found, Question) or step != "buy" or not said.numbers,
+    )
+
+
+_ADDED: Final = re.compile(
+    r"(?i)^(?:add|mention|note|put|ergänze|schreib)\b.*?(?: that|,? dass|:) (\S.*)"
+)
+"""What is to stand in an offer besides."""
+_OF_LOTS: Final = lines_of(tables(__file__)["lots"])
+
+
+def _taken(step: str, asked: _Asked) -> list[str] | None:
+    """Return the line that asks for an offer; whatever else is said, its owner reads."""
+    said = asked.said
+    much = [f"--amount={amount_typed(*one)}" for one in said.amounts]
+    named = {*said.prices, *(said.numbers if step == "bid" else ())}
+    if len(named) != (step == "bid") or said.labels.get("per"):
+        return None
+    price = [f"--price={show_money(one, asked.home.currency)}" for one in named]
+    return [step, asked.one.id, *price, *much, f"--text={said.text}"]
+
+
+def _say(asked: _Asked) -> StepLine:
+    one = asked.one
+    line = ["ask", one.id] if one.kind in ("offer", "request") else ["say", one.thread or one.id]
+    is_theirs = _names_their_day(asked, asked.said.time)
+    said, text = asked.said, asked.said.text
+    told = said.labels.get("text", ())
+    if told and said.people and said.deeds["say"] > _TOLD and text.endswith(told[-1]):
+        text = text[text.find(told[0]) :]  # "let Bo know I am on my way"
+    return asked.told([*line, text], say("only a message"), is_theirs=is_theirs)
+
+
+_TOLD: Final = 0.7
+"""How surely a sentence says whom to tell something, for the words before that to be left out."""
+
+
+def _supply(asked: _Asked) -> StepLine | None:
+    """Return the offer for somebody who has asked for what the reader has; or words for them."""
+    said = asked.said
+    if asked.one.who not in said.people:
+        return None
+    deed = max(("lend", "give", "sell", "seats"), key=said.deeds.__getitem__)
+    line = _published(deed, said, asked.now, asked.home)
+    return StepLine(line, say("offer it to all neighbours"), is_sure=False) if line else _say(asked)
+
+
+def _accept(asked: _Asked) -> StepLine | None:
+    one, said = asked.one, asked.said
+    if said.is_question or (said.time and said.has(known.NOT_THEN)):
+        return None
+    if (much := asked.other_amount) and asked.other_price is None:
+        if not one.amount or much[0] > one.amount or much[1] != _UNITS.get(one.unit):
+            return None
+        minor = (one.minor or 0) * much[0] // one.amount
+        told = say("{amount} for {price}", amount=amount_typed(*much), price=asked.money(minor))
+        return asked.told(_price_line(asked, minor), told, is_sure=False)
+    if (price := asked.other_price) is not None:
+        return _counter(asked) if price else None
+    is_free = one.minor and said.has(known.FREE)  # for nothing, or to be had?
+    return asked.told(
+        ["accept", one.id, *asked.with_time],
+        say("yes for {price}", price=asked.money(one.minor)) if one.minor else say("yes"),
+        is_theirs=asked.is_their_price,
+        is_sure=not is_free,
+    )
+
+
+def _decline(asked: _Asked) -> StepLine | None:
+    said = asked.said
+    if asked.other_amount or (said.time and said.has(known.NOT_THEN)):
+        return None  # the day is refused, and not the request
+    if asked.other_price is not None and not asked.said.has(known.SORRY):
+        return None
+    return asked.told(["cancel", asked.one.id, f"--reason={said.text}"], say("no"))
+
+
+def _cancel(asked: _Asked) -> StepLine | None:
+    said = asked.said
+    if said.is_question or (said.time and not said.has(known.CALLING_OFF)):
+        return None
+    return asked.told(["cancel", asked.one.id, "--heard", f"--reason={said.text}"], say("call off"))
+
+
+def _wanted_day(asked: _Asked) -> str | None:
+    """Return the time that is wanted, as `later` takes it; None if it is only refused."""
+    said, one = asked.said, asked.one
+    times = [*said.labels.get("time", ()), *said.labels.get("old", ())]
+    if not said.time or (said.is_denied and len(times) < _TWO and "," not in said.text):
+        return None
+    found = when(said.time, asked.now)
+    if found is None or found.doubt:
+        return said.time if found else None  # the command knows the hour that was agreed
+    if "lasts" in found.fields and not found.fields.keys() & set(_MOMENTS):
+        if one.back_ms is None:
+            return None
+        return from_ms(one.back_ms + found.fields["lasts"] * _HOUR_MS, asked.now.tz).isoformat()[
+            :16
+        ]
+    keys = ("at", "until", "from") if one.back_ms else _MOMENTS
+    moment = str(next((found.fields[key] for key in keys if key in found.fields), ""))
+    return (moment if has_day(said.time) else moment.partition("T")[2] or moment) or None
+
+
+_MOMENTS: Final = ("at", "from", "until")
+_TWO: Final = 2
+
+
+def _is_their_day(asked: _Asked, wanted: str) -> bool:
+    day_ms = asked.one.day_ms
+    return day_ms is not None and from_ms(day_ms, asked.now.tz).isoformat().startswith(wanted)
+
+
+def _names_their_day(asked: _Asked, time: str) -> bool:
+    found = when(time, asked.now) if time and asked.one.day_ms else None
+    return found is not None and _is_their_day(asked, str(found.fields.get("at")))
+
+
+def _agree(asked: _Asked) -> StepLine | None:
+    said, wanted = asked.said, _wanted_day(asked)
+    if said.is_denied or said.prices or asked.other_amount:
+        return None
+    if said.time and not (wanted and _is_their_day(asked, wanted)):
+        return None
+    day = from_ms(asked.one.day_ms or 0, asked.now.tz).isoformat(" ")[:16]
+    return asked.told(["later", asked.one.id], say("yes to {day}", day=day), is_theirs=bool(wanted))
+
+
+def _later(asked: _Asked) -> StepLine | None:
+    wanted = _wanted_day(asked)
+    if wanted is None or _is_their_day(asked, wanted) or asked.other_amount:
+        return None
+    day = wanted.replace("T", " ")
+    is_theirs = any(_names_their_day(asked, one) for one in asked.said.labels.get("old", ()))
+    return asked.told(["later", asked.one.id, day, *asked.with_time], day, is_theirs=is_theirs)
+
+
+def _take(asked: _Asked) -> StepLine | None:
+    """Return the yes to a price that they have named."""
+    one, said = asked.one, asked.said
+    if asked.other_price is not None or asked.other_amount or said.is_question or said.is_denied:
+        return None
+    if said.has(known.TOO_LITTLE):
+        return None
+    line = _price_line(asked, one.minor) if one.kind == "bid" else ["propose", "--quote", one.id]
+    told = say("yes for {price}", price=asked.money(one.minor))
+    return asked.told([*line, *asked.with_time], told, is_theirs=asked.is_their_price)
+
+
+def _price_line(asked: _Asked, minor: int | None) -> list[str]:
+    one, price = asked.one, f"--price={asked.money(minor)}"
+    much = asked.other_amount or (one.amount, _UNITS.get(one.unit, ""))
+    amount = [f"--amount={amount_typed(*much)}"] if much[1] and much != (1, "piece") else []
+    if one.kind == "quote":
+        return ["bid", one.lot, price, *amount]
+    return ["quote", one.lot, price, f"--to={one.key[:12]}", *amount]
+
+
+def _counter(asked: _Asked) -> StepLine | None:
+    one, minor = asked.one, asked.other_price
+    if minor is None and "take" not in one.steps and asked.is_their_price:
+        minor = None if asked.said.is_denied else one.minor  # a yes after all
+    if not minor or asked.said.labels.get("per"):
+        return None
+    if (
+        not asked.said.things
+        and minor != one.minor
+        and (minor < (one.minor or 0)) is (one.kind == "bid")
+    ):
+        return None  # nobody haggles against themselves: the price is for something else
+    line = [*_price_line(asked, minor), *asked.with_time]
+    said = asked.said  # "never mind the 9 euro" names a price, and offers none
+    is_off = sum(said.deeds[deed] for deed in ("decline", "cancel", "close")) > _OFF
+    is_sure = not is_off or said.has(known.NO | known.TOO_LITTLE | known.SORRY)
+    return asked.told(line, asked.money(minor), is_theirs=asked.is_their_price, is_sure=is_sure)
+
+
+_OFF: Final = 0.4
+
+
+def _refuse(asked: _Asked) -> StepLine | None:
+    one, said = asked.one, asked.said
+    if asked.other_price is not None or said.time:
+        return None
+    if one.kind == "quote":
+        return _say(asked)  # a price that nobody takes lapses
+    line = ["cancel", one.id, f"--reason={said.text}"]
+    told = say("no to {price}", price=asked.money(one.minor))
+    return asked.told(line, told, is_theirs=asked.is_their_price)
+
+
+def _handed(step: str, about: Callable[[], str]) -> Callable[[_Asked], StepLine | None]:
+    """Return what makes the line of goods that changed hands; another amount is asked about."""
+
+    def make(asked: _Asked) -> StepLine | None:
+        if asked.said.is_question or (asked.said.is_denied and not asked.other_amount):
+            return None
+        if (much := asked.other_amount) is None or step == "return":
+            return asked.told([step, asked.one.id], about())
+        line = [step, asked.one.id, "--amount", amount_typed(*much)]
+        return asked.told(line, f"{about()}: {line[-1]}", is_sure=False)
+
+    return make
+
+
+def _got_paid(asked: _Asked) -> StepLine | None:
+    said = asked.said
+    if said.is_question or said.is_denied or said.has(known.TO_COME):
+        return None
+    price = asked.other_price
+    paid = [] if price is None else ["--paid", asked.money(price)]
+    told = say("{price} has come", price=asked.money(price or asked.one.minor))
+    line = ["receive", "--money", asked.one.id, *paid]
+    return asked.told(line, told, is_theirs=asked.is_their_price, is_sure=not paid)
+
+
+def _paid(asked: _Asked) -> StepLine | None:
+    one, said = asked.one, asked.said
+    if said.is_denied:
+        return None
+    if said.is_question or said.has(known.TO_COME) or said.bare[0] == "pay":
+        return asked.told(["pay", one.id], say("how to pay"))
+    line = ["receive", "--money", one.id, f"--text={said.text}"]
+    return asked.told(line, say("you have paid"), is_theirs=asked.is_their_price)
+
+
+def _refund(asked: _Asked) -> StepLine:
+    said = asked.said
+    price = asked.money(said.prices[0]).split() if said.prices else []
+    why = " ".join(said.labels.get("why", ()))
+    line = ["refund", asked.one.id, *price, *([f"--reason={why}"] if why else [])]
+    return asked.told(line, say("{price} back", price=" ".join(price)).strip())
+
+
+def _rate(asked: _Asked) -> StepLine | None:
+    said = asked.said
+    found = meanings.stars(" ".join(said.labels.get("stars", ()))) or next(
+        (
+            meanings.stars(said.bare[at - 1])
+            for at, word in enumerate(said.bare)
+            if at and word in known.STARS
+        ),
+        None,
+    )
+    if found is None:
+        return None
+    stars = found.fields["stars"]
+    told = (*said.labels.get("text", ()), *said.labels.get("why", ()))
+    text = ", ".join(one for one in told if plain(one) not in known.THANKS)
+    return asked.told(["rate", asked.one.id, str(stars), *filter(None, [text])], "★" * stars)
+
+
+_LINES: Final[dict[str, Callable[[_Asked], StepLine | None]]] = {
+    "say": _say,
+    "ask": _say,
+    "supply": _supply,
+    "accept": _accept,
+    "decline": _decline,
+    "cancel": _cancel,
+    "agree": _agree,
+    "later": _later,
+    "take": _take,
+    "counter": _counter,
+    "refuse": _refuse,
+    "nobody_came": lambda asked: asked.told(
+        ["cancel", asked.one.id, "nobody", "came"], say("nobody came")
+    ),
+    "handover": _handed("handover", lambda: say("handed over")),
+    "receive": _handed("receive", lambda: say("it has come")),
+    "return": _handed("return", lambda: say("it is back")),
+    "got_paid": _got_paid,
+    "paid": _paid,
+    "refund": _refund,
+    "dispute": lambda asked: asked.told(
+        ["dispute", asked.one.id, asked.said.text], say("complain")
+    ),
+    "rate": _rate,
+}

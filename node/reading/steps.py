@@ -1,0 +1,357 @@
+"""The steps that a sentence means where something is open: "Bo fetched the lamp and paid".
+
+A sentence is parted where each side says a step of its own. Of each part there is one step that is
+clearly likeliest, or a few among which the person chooses.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from passby.node.formats.limits import SENTENCE_MAX
+from passby.node.formats.word_tables import words
+from passby.node.reading import reply_words as known
+from passby.node.reading.choices import StepChoice, choices
+from passby.node.reading.clause import Clause, clause_of, without_code
+from passby.node.reading.command_phrases import plain
+from passby.node.reading.meanings import ARTICLES
+from passby.node.reading.meant import OF_THE_READER
+from passby.node.reading.reader import PUBLISHED, read
+from passby.node.reading.reading import Question
+from passby.node.reading.step_lines import StepLine, line_for
+from passby.node.reading.subjects import STEPS_OF_LOTS
+from passby.node.reading.when import when
+from passby.protocol.language import say
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+
+    from passby.node.reading.choices import Around
+    from passby.node.reading.meant import Meant
+    from passby.node.reading.subjects import Subject
+
+AHEAD: Final = 1.9
+"""How many times likelier than the next a step must be, to be taken without a choice."""
+LIKELY_MIN: Final = 0.08
+"""A step that is less likely than this is only offered."""
+SAID_MIN: Final = 0.5
+"""How likely each part of a sentence must say a step, for it to be parted there."""
+CHOICES_MAX: Final = 4
+"""Steps that a person looks over."""
+JOINTS_MAX: Final = 5
+"""Places at which a sentence is tried to be parted: each doubles the work."""
+
+_AND: Final = "and|but|then|also|plus|und|aber|dann|außerdem|en|maar|et|mais|y|pero"
+_JOINT: Final = re.compile(rf"(?i)(?:[,;.!?]? (?:(?:{_AND}),? )+|[,;.!?] | [-–] )")
+_TELLING: Final = words("tell say write message ask sag sage schreib schreibe frag frage zeg vraag")
+_HIM: Final = known.HIM | words("them ihnen to that dass")
+_EVERY: Final = words(
+    "both all everything everybody everyone beide beiden alle allen alles allebei"
+)
+_ONE_STEP: Final = words("say dispute refund decline cancel nobody_came later agree accept")
+"""Of one trade, two of these are a step and its reason: "I can't come, make it Friday"."""
+
+
+class Part(NamedTuple):
+    """A part of a sentence, and what it may mean.
+
+    Attributes:
+        said: what its words say.
+        found: the likeliest first. One without a line is the words, read by themselves.
+        is_sure: the first is clearly meant.
+    """
+
+    said: Clause
+    found: list[StepChoice]
+    is_sure: bool
+
+    @property
+    def words(self) -> str:
+        """As they were typed."""
+        return self.said.text
+
+    def as_json(self) -> dict[str, Any]:
+        """Return it as the API shows it."""
+        shown = self.found[:1] if self.is_sure else self.found
+        lines = [{"line": one.told.line, "about": one.told.about} for one in shown]
+        return {"words": self.words, "sure": self.is_sure, "choices": lines}
+
+
+def steps_in(text: str, around: Around) -> list[Part]:
+    """Return the parts of a sentence, in the order in which they are to be done."""
+    if len(text) > SENTENCE_MAX:
+        return []
+    code: list[str] = []
+    if any(one.steps & _AT_DOOR for one in around.subjects):
+        text, code = without_code(text)
+    parts = _parted(text, around, None, JOINTS_MAX)
+    if code:
+        parts = _with_code(parts, text, code, around)
+    return [each for part in parts for each in _in_full(part, parts, around)]
+
+
+_AT_DOOR: Final = words("handover return")
+
+
+def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[Part]:
+    """Return the parts, unless the sentence means what it would where nothing is open.
+
+    Args:
+        found: what it means by itself.
+        parts: what `steps_in` has returned.
+        commands: every first word that is a command.
+    """
+    if len(parts) != 1:
+        return parts
+    (part,), command = parts, found.line[0] if found.line else ""
+    best, first = part.found[0], plain(part.words.split()[0])
+    if _is_told(part.words):
+        return parts if not part.is_sure and part.said.people and best.step in _ANSWERING else []
+    if "--code" in best.told.line:
+        return [] if first in commands else parts
+    is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
+    if is_lot and part.is_sure and (best.step == "matches" or "--text" in best.told.line[2:3]):
+        return parts
+    if (first in commands and first not in _NO_ORDER) or command not in OF_THE_READER | {""}:
+        return []
+    if found.is_sure and command and best.told.is_words and command in _LOOKING:
+        return []
+    is_same = (is_lot or best.subject is None) and best.told.line[:1] == [command] and found.is_sure
+    if (
+        is_same
+        and not part.said.things[1:]
+        and all(one.step == best.step or one.told.is_words for one in part.found)
+    ):
+        return []  # its command asks which one, by all that tells them apart
+    return [] if part.is_sure and not best.told.line else parts
+
+
+_NO_ORDER: Final = words("give say")
+"""Commands with which sentences begin that mean another: "give Bo five stars"."""
+_LOOKING: Final = words("book totals owed")
+
+
+def _is_told(text: str) -> bool:
+    """Tell whether words say whom to tell something; "say yes to Bo" does not."""
+    first, *rest = map(plain, text.split())
+    return first in _TELLING and not (rest[1:2] == ["to"] and rest[0] in known.YES | known.NO)
+
+
+def _parted(text: str, around: Around, before: Subject | None, joints: int) -> list[Part]:
+    said = clause_of(text, around.home)
+    if said is None:
+        return []
+    for number, joint in enumerate(list(_JOINT.finditer(text))[:joints], 1):
+        first = clause_of(text[: joint.start()], around.home)
+        if (
+            first is None
+            or joint.end() == len(text)
+            or not _is_step(one := _part(first, around, before), around)
+        ):
+            continue
+        rest, subject = text[joint.end() :], one.found[0].subject
+        whole, is_listed = _completed(first, rest, around)
+        others = _parted(whole, around, subject, joints - number)
+        if not others or not _is_step(others[0], around) or (is_listed and subject is None):
+            continue
+        is_comma = not re.search(r"[\w;.!?]", joint[0])
+        if _is_another(one, others[0], is_comma=is_comma):
+            return [one, *others]
+    return [_part(said, around, before)]
+
+
+def _completed(first: Clause, rest: str, around: Around) -> tuple[str, bool]:
+    """Return a part with what it leaves out of the one before, and whether that is the verb.
+
+    "I'll take the lamp and *the toaster*" has no verb, "Bo came and *paid*" no person.
+    """
+    named = [*first.labels.get("amount", ()), *first.labels.get("thing", ())]
+    verb = first.text[: min((first.text.find(one) for one in named), default=0)].split()
+    while verb and plain(verb[-1]) in ARTICLES:
+        del verb[-1]
+    listed = clause_of(" ".join([*verb, rest]), around.home) if verb else None
+    if listed is not None and listed.things and not listed.labels.keys() & {"why", "text", "left"}:
+        idle = set(map(plain, " ".join(listed.labels.get("", ())).split())) - set(map(plain, verb))
+        if idle <= ARTICLES | _BETWEEN:
+            return listed.text, True
+    who = next((one for one in first.labels.get("who", ()) if first.text.startswith(one)), "")
+    return f"{who} {rest}" if who and plain(
+        rest.split(maxsplit=1)[0]
+    ) in known.PAYING else rest, False
+
+
+_BETWEEN: Final = words("of to for from too at von auf fur auch van naar voor ook")
+
+
+def _part(said: Clause, around: Around, before: Subject | None) -> Part:
+    """Return what one clause may mean."""
+    if _is_told(said.text) and (told := _told(said, around, before)):
+        return told
+    best, *others = choices(said, around, before)
+    rivals = [one for one in others if one.likely * AHEAD > best.likely and one.told.line]
+    if best.subject is None and all(one.told.is_words and not said.people for one in rivals):
+        return Part(said, [best], is_sure=True)
+    if not rivals and best.likely >= LIKELY_MIN and best.told.is_sure:
+        return Part(said, [best], is_sure=True)
+    found = [best, *rivals][:CHOICES_MAX]
+    if not best.told.is_words:
+        found.sort(key=lambda one: one.told.is_words)
+    if best.subject is None and not best.told.line and best.step not in PUBLISHED:
+        del found[0]
+    return Part(said, _with_words(found, said, around), is_sure=False)
+
+
+def _with_words(found: list[StepChoice], said: Clause, around: Around) -> list[StepChoice]:
+    """Return steps that may not be meant, and beside them the mere words."""
+    about = next((one.subject for one in found if one.subject and one.subject.who), None)
+    if about is None or any(one.told.is_words for one in found):
+        return found
+    told = line_for("say", about, said, around.now, around.home)
+    assert told is not None, "words can be sent to everybody"
+    return [*found, StepChoice("say", about, 0, 0, told)]
+
+
+def _told(said: Clause, around: Around, before: Subject | None) -> Part | None:
+    """Return what "tell Bo …" may mean: a step for which he waits, or only those words."""
+    _, *rest = said.text.split()
+    people = said.people or frozenset([before.who] if before else [])
+    names = {plain(word) for name in people for word in name.split()}
+    is_to = bool(rest) and plain(rest[0]) in names | _HIM
+    while rest[1:] and plain(rest[0]) in names | _HIM:
+        del rest[0]
+    inner = clause_of(" ".join(rest), around.home)
+    if inner is None or not people or not is_to:
+        return None
+    if said.bare[0] in _ASKING:  # "ask Bo if he would take 60"
+        inner = said._replace(text=inner.text)
+    inner = inner._replace(people=people)
+    found = choices(inner._replace(deeds=inner.deeds | {"say": _TOLD}), around, before)
+    message = next((one for one in found if one.told.is_words), None)
+    if message is None:
+        return None
+    steps = [
+        one for one in found if one.step in _ANSWERING and one.told.line and not one.told.is_words
+    ]
+    steps = [one for one in steps if one.said > _TOLD and one.likely * AHEAD > steps[0].likely]
+    if inner.time and _is_today(inner, around):  # who says when they come today moves no day
+        steps = [one for one in steps if one.step != "later"]
+    if before is not None:
+        steps = [one for one in steps if one.subject != before]
+    return Part(
+        said, _with_words(steps[:CHOICES_MAX], inner, around) or [message], is_sure=not steps
+    )
+
+
+_TOLD: Final = 0.35
+"""How likely a message must say a step, for the person to be asked which of the two is meant."""
+_ASKING: Final = words("ask frag frage vraag")
+_ANSWERING: Final = words("accept decline agree later take counter refuse bid")
+"""Steps to which the other side can say yes; to mere words they cannot."""
+
+
+def _is_today(said: Clause, around: Around) -> bool:
+    found = when(said.time, around.now)
+    today = around.now.today().isoformat()
+    return found is None or all(
+        str(one)[: len(today)] in (today, "") for one in found.fields.values()
+    )
+
+
+def _is_step(part: Part, around: Around) -> bool:
+    """Tell whether a part says something to do by itself, and is no reason or greeting."""
+    best = part.found[0]
+    if best.subject is not None:
+        return (
+            _is_told(part.words)
+            or best.step == "ask"
+            or (best.said >= SAID_MIN and not best.told.is_words)
+        )
+    found = read(part.words, around.now, around.home)
+    is_whole = bool(best.told.line) or (not isinstance(found, Question) and not found.is_ad)
+    return is_whole and best.said >= SAID_MIN
+
+
+def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
+    """Tell whether the second part is a step beside the first, and no more of the same."""
+    one, other = first.found[0], second.found[0]
+    if _is_told(second.words):
+        return True
+    if _is_told(first.words):  # all the rest is the message, but for an order
+        return second.said.bare[0] in _ORDERS and not other.told.is_words
+    is_new = bool(second.said.things or second.said.people - first.said.people)
+    if one.subject is None or other.subject is None:
+        is_said = is_new or (other.subject is None and other.step in _ASKED)
+        is_apart = not is_comma or other.step == "rate"
+        return (
+            (is_said or other.step == "rate")
+            and is_apart
+            and (one.step != other.step or one.step in PUBLISHED)
+        )
+    if any(_is_one(a, b) for a in first.found for b in second.found):
+        return False
+    if not first.said.things and not first.said.people and not first.is_sure:
+        return False  # "no way, …"
+    return is_new or (one.subject.who == other.subject.who and other.step not in _ONE_STEP)
+
+
+_ASKED: Final = words("pause resume status owed totals")
+"""Deeds that are whole without a thing."""
+
+
+def _is_one(one: StepChoice, other: StepChoice) -> bool:
+    """Tell whether two choices are one step with one thing."""
+    if one.subject is None or other.subject is None or one.told.is_words or other.told.is_words:
+        return False
+    if one.subject.id != other.subject.id:
+        return one.subject.name == other.subject.name and one.subject.kind != other.subject.kind
+    return (
+        one.step == other.step
+        or {one.step, other.step} == {"rate", "dispute"}
+        or one.subject.kind != "trade"
+        or {one.step, other.step} <= _ONE_STEP
+    )
+
+
+_ORDERS: Final = words("offer bid buy accept decline give sell lend rate cancel pause biete kauf")
+
+
+def _with_code(parts: list[Part], text: str, code: list[str], around: Around) -> list[Part]:
+    """Return the parts with the four words at the step that they are for."""
+    if not any(part.found[0].step in _AT_DOOR for part in parts):
+        said = clause_of(text or code[0], around.home)
+        assert said is not None
+        only = said._replace(deeds=dict.fromkeys(said.deeds, 0.0) | dict.fromkeys(_AT_DOOR, 1.0))
+        door = _part(only._replace(things=said.things if text else []), around, None)
+        parts = [door, *(part for part in parts if part.found[0].step in _AFTER)]
+    return [part._replace(found=[_coded(one, code) for one in part.found]) for part in parts]
+
+
+_AFTER: Final = words("got_paid rate")
+
+
+def _coded(one: StepChoice, code: list[str]) -> StepChoice:
+    if one.step not in _AT_DOOR or not one.told.line:
+        return one
+    return one._replace(told=one.told._replace(line=[*one.told.line, "--code", " ".join(code)]))
+
+
+def _in_full(part: Part, parts: list[Part], around: Around) -> Iterator[Part]:
+    """Yield a part; for "both" one for each, and before stars that the thing has come."""
+    best, said = part.found[0], part.said
+    if (
+        said.has(_EVERY)
+        and not _is_told(said.text)
+        and not said.things
+        and said.deeds["accept"] + said.deeds["decline"] > _TOLD
+    ):
+        step = "decline" if said.is_denied else "accept"
+        found = [one for one in choices(said, around) if one.step == step and one.subject]
+        yield from [Part(said, [one], is_sure=True) for one in found] or [part]
+        return
+    one = best.subject
+    is_told = any(each.found[0].step == "receive" for each in parts)
+    if part.is_sure and best.step == "rate" and one and "receive" in one.steps and not is_told:
+        told = StepLine(["receive", one.id], f"{say('it has come')}, {one.name}, {one.who}")
+        yield Part(part.said, [best._replace(step="receive", told=told)], is_sure=True)
+    yield part

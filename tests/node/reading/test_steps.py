@@ -1,0 +1,121 @@
+"""Sentences on a busy day: which of all that is open each of them is about; see `steps.txt`."""
+
+from __future__ import annotations
+
+import random
+from datetime import datetime
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import pytest
+
+from passby.geo.words.meaning import shipped_names
+from passby.node.cli import COMMANDS, UNLISTED
+from passby.node.formats.instants import to_ms
+from passby.node.formats.moments import Now
+from passby.node.reading.choices import Around
+from passby.node.reading.meant import meant
+from passby.node.reading.reader import KnownHere
+from passby.node.reading.steps import beside, steps_in
+from passby.node.reading.subjects import STEPS_OF_LOTS, Subject
+
+ZONE = ZoneInfo("Europe/Amsterdam")
+NOW = Now(to_ms(datetime(2026, 12, 22, 10, tzinfo=ZONE)), ZONE)  # a Tuesday
+
+
+def at(day: int, hour: int) -> int:
+    return to_ms(datetime(2026, 12, day, hour, tzinfo=ZONE))
+
+
+def open_one(kind, name, who, steps, minor=0, amount=1, unit="H87", **more):
+    """Return a subject whose ids say what it is."""
+    steps = frozenset(["say", *steps.split()])
+    lot = f"own:{name}" if kind != "quote" else f"offer:{name}"
+    return Subject(
+        kind, f"{kind}:{name}", name, who, steps, who, lot, minor, "EUR", amount, unit, **more
+    )
+
+
+def lots(kind, who, *names):
+    return [Subject(kind, f"{kind}:{name}", name, who, STEPS_OF_LOTS[kind]) for name in names]
+
+
+AGREED = "cancel nobody_came later"
+THERE = [
+    open_one("trade", "honey", "Bo", "accept decline", 800, 2, at_ms=1),
+    open_one("trade", "apples", "Cem", "accept decline", 0, 1000, "GRM", at_ms=2),
+    open_one("bid", "sofa", "Cem", "take refuse counter", 6000, at_ms=3),
+    open_one("quote", "pram", "Dora", "take refuse counter", 3500, at_ms=4),
+    open_one("trade", "ladder", "Emil", f"{AGREED} agree handover", day_ms=at(27, 11), at_ms=5),
+    open_one("trade", "lamp", "Finn", f"{AGREED} handover got_paid", 1000, at_ms=6),
+    open_one("trade", "kettle", "Bo", f"{AGREED} paid", 600, at_ms=7),
+    open_one("trade", "desk", "Gus", "got_paid rate", 2500, at_ms=8),
+    open_one("trade", "mirror", "Dora", "receive paid dispute rate", 1500, at_ms=9),
+    open_one("trade", "tent", "Cem", "return later", back_ms=at(24, 18), at_ms=10),
+    open_one("trade", "eggs", "Emil", "refund rate", 180, 6, at_ms=11),
+    open_one("trade", "plums", "Finn", "receive paid dispute rate", 200, 4, at_ms=12),
+    open_one("trade", "sledge", "Gus", "cancel", 900, at_ms=13),
+    open_one("thread", "bike", "Hanna", "", at_ms=14, is_unanswered=True),
+    *lots("own", "", "honey", "sofa", "apples", "bike", "eggs", "old games", "rocking chair"),
+    *lots("offer", "Bo", "guitar", "drill", "muffins", "toaster"),
+    *lots("offer", "Dora", "pram", "potatoes", "sewing machine"),
+    *lots("request", "Bo", "lawn mower"),
+    *lots("request", "Hanna", "ride to Haarlem"),
+]
+HOME = KnownHere(
+    people=frozenset(one.who for one in THERE if one.who),
+    things=frozenset(one.name for one in THERE if one.kind == "own"),
+)
+AROUND = Around(THERE, shipped_names().same, NOW, HOME)
+KNOWN = {*COMMANDS, *UNLISTED}
+
+
+def meaning(text: str, around: Around = AROUND) -> str:
+    """Return the lines of a sentence, without the words that go along."""
+    found = meant(text.split(), KNOWN, NOW, HOME)
+    parts = beside(found, steps_in(text, around), KNOWN)
+
+    def short(line):
+        line = line[:2] if line[:1] in (["say"], ["ask"], ["dispute"]) else line
+        return " ".join(word for word in line if not word.startswith(("--text=", "--reason=")))
+
+    told = [
+        " | ".join(
+            short(one["line"])
+            or f"({short(list(meant(part.words.split(), KNOWN, NOW, HOME).line))})"
+            for one in part.as_json()["choices"]
+        )
+        + ("" if part.is_sure else " ?")
+        for part in parts
+    ]
+    return "; ".join(told) or f"({short(list(found.line))})"
+
+
+CASES = [
+    line.split("  ->  ")
+    for line in (Path(__file__).parent / "steps.txt").read_text("utf-8").splitlines()
+    if "  ->  " in line
+]
+
+
+@pytest.mark.parametrize(("text", "lines"), CASES, ids=[text for text, _ in CASES])
+def test_a_sentence_means_the_steps_that_fit_what_is_open(text: str, lines: str) -> None:
+    assert meaning(text) == lines
+
+
+def test_the_order_in_which_things_are_open_changes_no_sure_step() -> None:
+    dice = random.Random(1)
+    for text, lines in dice.sample([case for case in CASES if "?" not in case[1]], 30):
+        shuffled = AROUND._replace(subjects=dice.sample(THERE, len(THERE)))
+        assert meaning(text, shuffled) == lines, text
+
+
+def test_words_thrown_together_take_only_steps_that_are_open() -> None:
+    dice = random.Random(2)
+    words = [word for text, _ in CASES for word in text.split()] + ["", "?", "-", "€", '"', "0"]
+    for _ in range(150):
+        text = " ".join(dice.choices(words, k=dice.randint(1, 12)))
+        for part in steps_in(text, AROUND):
+            assert part.found, text
+            for one in part.found:
+                assert one.subject is None or one.step in one.subject.steps, text
