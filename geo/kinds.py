@@ -24,7 +24,8 @@ from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.lots import BookLot, Side
 from passby.geo.words.listed import slug
 from passby.geo.words.meaning import SAME, SURE, ThingNames, alike_things, is_listed
-from passby.geo.words.spelling import edits, without_accents
+from passby.geo.words.spelling import edits
+from passby.protocol.letters import folded
 from passby.protocol.payloads import Offer, Request
 from passby.protocol.units import Unit
 
@@ -145,12 +146,12 @@ def kind_of(side: Side, name: str, category: str, names: ThingNames) -> str:
         return category + SEPARATOR
     if meaning.thing is not None:
         return meaning.thing
-    return UNKNOWN + " ".join(name.casefold().split())[:KIND_LETTERS_MAX]
+    return UNKNOWN + " ".join(folded(name).split())[:KIND_LETTERS_MAX]
 
 
 def is_name_of(name: str, category: str) -> bool:
     """Tell whether `name` is what a category of somebody's own is called, by its last part."""
-    return without_accents(slug(name)) == category.rpartition(SEPARATOR)[2]
+    return slug(folded(name)) == folded(category.rpartition(SEPARATOR)[2])
 
 
 @cache

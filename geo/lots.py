@@ -14,6 +14,7 @@ import msgspec
 from passby.geo.categories import peer_category
 from passby.geo.cells import peer_cell
 from passby.protocol.errors import Code, RemoteError
+from passby.protocol.letters import folded
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.payloads import Condition, Offer, Request, Window
 from passby.protocol.price import Price
@@ -40,7 +41,7 @@ class BookLot(msgspec.Struct, frozen=True, kw_only=True):
         minimum, step: a trade takes `minimum` plus a whole number of `step`s.
         price: asked for by an offer, the most paid by a request.
         gtin: padded to 14 digits, so that one product's shorter forms are equal.
-        brand: case-folded.
+        brand: as `folded` gives it.
         best_before_ms: of an offer's goods; margin_s: how long a request wants to use them.
         needed_until_ms: the last moment at which a hand-over serves a request.
         kind: what its name means, see `kinds`; None where nobody has looked at the name.
@@ -106,7 +107,7 @@ def in_book(
         minimum=said.minimum,
         step=offer.step if offer else 1,
         gtin=None if said.gtin is None else gtin14(said.gtin),
-        brand=None if said.brand is None else said.brand.casefold(),
+        brand=None if said.brand is None else folded(said.brand),
         condition=said.condition,
         window=said.window,
         radius_m=said.radius_m,

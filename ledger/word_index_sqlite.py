@@ -11,7 +11,6 @@ more, and those of one cell are one range.
 from __future__ import annotations
 
 import re
-import unicodedata
 from array import array
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -19,6 +18,7 @@ from typing import Final, NamedTuple
 
 from passby.ledger import schema
 from passby.ledger.schema import SqliteError, faults
+from passby.protocol.letters import FOLDING, folded
 
 TEXT_INDEXED_MAX: Final = 2_000
 """Characters of a lot's description that can be searched for: what matters stands first."""
@@ -38,11 +38,9 @@ _WORD: Final = re.compile(r"[^\W_]+")
 _STEM_MIN: Final = 3
 
 
-def folded(text: str) -> str:
-    """Return `text` in one form for all ways to write the same letters."""
-    # What no text can hold may still come in one: half a pair, or a NUL that would end it.
-    clean = text.replace("\0", " ").encode("utf-8", "ignore").decode()
-    return unicodedata.normalize("NFKC", clean.casefold())
+def _storable(text: str) -> str:
+    """Return a text folded, without half a pair, and without a NUL that would end it."""
+    return folded(text.replace("\0", " ").encode("utf-8", "ignore").decode())
 
 
 def full_text_query(text: str) -> str | None:
@@ -50,7 +48,7 @@ def full_text_query(text: str) -> str | None:
 
     Of more than TEXT_QUERY_MAX characters or TEXT_WORDS_MAX words the rest is not looked at.
     """
-    typed = folded(text[:TEXT_QUERY_MAX])
+    typed = _storable(text[:TEXT_QUERY_MAX])
     words = [word for word in typed.split() if any(letter.isalnum() for letter in word)]
     if not words:
         return None
@@ -75,7 +73,8 @@ def _is_alike(one: str, other: str) -> bool:
 
 _SERIAL_BITS: Final = 32
 _SERIAL_MASK: Final = 2**_SERIAL_BITS - 1
-_VERSION: Final = 1
+_VERSION: Final = FOLDING
+"""Of the file. Add to it when its tables change."""
 _WEIGHTS: Final = "8, 4, 2, 1"
 """How much a word counts in name, brand, category and description."""
 _TABLES: Final = ("words0", "words1")
@@ -188,10 +187,10 @@ class TextIndex:
                     [
                         (
                             at,
-                            folded(lot.name),
-                            folded(lot.brand),
-                            folded(lot.category),
-                            folded(lot.text[:TEXT_INDEXED_MAX]),
+                            _storable(lot.name),
+                            _storable(lot.brand),
+                            _storable(lot.category),
+                            _storable(lot.text[:TEXT_INDEXED_MAX]),
                         )
                         for at, lot in rows
                         if lot.side == side

@@ -18,6 +18,8 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from passby.protocol.letters import folded, lowered
+
 _ELIDED: Final = ("c'", "d'", "j'", "l'", "m'", "n'", "s'", "t'", "qu'")
 """What goes with its apostrophe: "l'eau" is "eau". That of "men's" goes alone."""
 _NO_LETTER: Final = re.compile(r"[\W_]+")
@@ -32,7 +34,6 @@ _SMALL: Final = frozenset(
     )
     for word in words_of_a_language
 )
-_LETTERS: Final = (("ß", "ss"), ("œ", "oe"), ("æ", "ae"), ("ø", "o"), ("ł", "l"), ("đ", "d"))
 
 
 class _WordEnding(NamedTuple):
@@ -78,23 +79,18 @@ def words(text: str) -> list[str]:
 
 
 def _lower(text: str) -> str:
-    text = text.lower()
-    if "'" in text or "’" in text:
-        text = f" {text.replace('’', chr(39))}"
+    text = lowered(text)
+    if "'" in text:
+        text = f" {text}"
         for small in _ELIDED:
             text = text.replace(f" {small}", " ").replace(f"\n{small}", "\n")
         text = text[1:].replace("'", "")
-    if not text.isascii():
-        for letter, plain in _LETTERS:
-            text = text.replace(letter, plain)
     return text
 
 
 def without_accents(word: str) -> str:
-    """Return `word` in ASCII; letters of other alphabets fall away."""
-    if word.isascii():
-        return word
-    return unicodedata.normalize("NFKD", word).encode("ascii", "ignore").decode()
+    """Return a lower-case word in ASCII; letters of other alphabets fall away."""
+    return word if word.isascii() else folded(word).encode("ascii", "ignore").decode()
 
 
 def stem(word: str) -> str:

@@ -30,6 +30,7 @@ from passby.node.market.meanings import OTHER, Meanings
 from passby.node.market.word_search import WordSearch
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
+from passby.protocol.letters import folded
 from passby.protocol.payloads import Offer, Request, Swapped
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
@@ -241,7 +242,7 @@ def _asker(meanings: Meanings, book: Book, text: str, seen: Viewpoint) -> BookLo
 def _alike_kinds(book: Book, text: str, query: LotQuery, seen: Viewpoint) -> dict[str, float]:
     """Return the kinds of lots nearby that are written like `text`, and how much."""
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
-    own = triples(text.casefold())
+    own = triples(folded(text))
     found: dict[str, float] = {}
     for number in np.unique(book.other_rows(slots)["kind"]).tolist():
         if (kind := book.kinds.word(number)) is None:

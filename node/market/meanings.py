@@ -40,6 +40,7 @@ from passby.node.home.files import PrivateFile
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_PAUSE_S
 from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.letters import FOLDING, folded
 from passby.protocol.payloads import Offer, Request
 
 KINDS_REMEMBERED: Final = 65_536
@@ -103,8 +104,8 @@ class Meanings:
         """
         if self.category(name) == category:
             return False
-        folded = _folded(name)
-        kept = [line for line in self.lines() if _folded(line.partition(": ")[2]) != folded]
+        wanted = _key(name)
+        kept = [line for line in self.lines() if _key(line.partition(": ")[2]) != wanted]
         self._file.write((*kept, f"{category}: {' '.join(name.split())}")[-LEARNT_MAX:])
         self._own, self._kinds = None, {}
         return shipped_names().meaning(name).thing is None
@@ -170,9 +171,7 @@ class Meanings:
 
     def category(self, name: str) -> str:
         """Return the category of a name, OTHER where nothing tells it."""
-        return (
-            self._said.categories.get(_folded(name)) or self.names.meaning(name).category or OTHER
-        )
+        return self._said.categories.get(_key(name)) or self.names.meaning(name).category or OTHER
 
 
 class _OwnNames(NamedTuple):
@@ -189,7 +188,7 @@ class _OwnNames(NamedTuple):
         categories, own = dict[str, str](), list[ThingLine]()
         for line in lines:
             category, _, name = line.partition(": ")
-            categories[_folded(name)] = category
+            categories[_key(name)] = category
             # Where a ladder is put says nothing of what it is.
             if shipped.meaning(name).thing is None:
                 own += _thing_lines(name, category)
@@ -224,14 +223,14 @@ def category_of_name(name: str) -> str:
     return shipped_names().meaning(name).category or OTHER
 
 
-def _folded(name: str) -> str:
-    return " ".join(name.casefold().split())
+def _key(name: str) -> str:
+    return " ".join(folded(name).split())
 
 
 @cache
 def _shipped_digest() -> bytes:
     """Return a digest of the list and of the code that reads it."""
-    found = hashlib.blake2b()
+    found = hashlib.blake2b(bytes([FOLDING]))
     for part in ("kinds.py", "words"):
         for file in _files(files("passby.geo") / part):
             found.update(file.read_bytes())

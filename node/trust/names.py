@@ -23,6 +23,7 @@ from passby.protocol.entry import Record
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
 from passby.protocol.language import say
+from passby.protocol.letters import folded, lowered
 from passby.protocol.payloads import Genesis, Named, decode_payload, encode_payload
 from passby.protocol.sealed import BoxKey
 from passby.protocol.types import EntryType
@@ -117,15 +118,19 @@ class Names:
         Raises:
             RefusedError: none, or several; at most SAME_NAME_SHOWN of them are named.
         """
-        wanted = text.strip().casefold()
+        wanted = folded(text.strip())
         is_key = len(wanted) >= PREFIX_MIN
         # A name may consist of hex digits. So both are searched, and two results are an error.
         found = [
             key
             for key in dict.fromkeys(among)
             if (is_key and key.hex().startswith(wanted))
-            or (wanted and (self.of(key) or "").casefold() == wanted)
+            or (wanted and folded(self.of(key) or "") == wanted)
         ]
+        # Who types Zoë does not mean Zoe, if there are both; a key that begins so still counts.
+        exact = [key for key in found if lowered(self.of(key) or "") == lowered(text.strip())]
+        if exact:
+            found = [key for key in found if key in exact or key.hex().startswith(wanted)]
         if len(found) > 1:
             found = self.one_of_each(found)
         if len(found) == 1:

@@ -1,0 +1,91 @@
+"""However a name is typed, it is the same: in offers, own things, wishes, people and places."""
+
+from __future__ import annotations
+
+import sqlite3
+import unicodedata
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import street
+
+from passby.geo.kinds import kind_of
+from passby.geo.lots import Side
+from passby.geo.places.near import fold
+from passby.geo.words.meaning import shipped_names
+from passby.geo.words.spelling import stem, words
+from passby.ledger.word_index_sqlite import LotText, TextIndex, speaks_of
+from passby.node.api.which_words import plain_words
+from passby.node.features.wishes.wishes import words_of
+from passby.node.formats.word_tables import folded_words
+from passby.protocol.errors import RefusedError
+from passby.protocol.letters import folded
+
+SAME = [
+    ("Łódź", "lodz"),
+    ("Søren", "SOREN"),
+    ("Đorđe", "dorde"),
+    ("STRAẞE", "strasse"),
+    ("Maßband", "MASSBAND"),
+    ("Iş\u0131k", "ISIK"),
+    ("İzmir", "izmir"),
+    ("Œuf", "oeuf"),
+    ("Þórður", "thordur"),
+    ("Crème brûlée", "creme brulee"),
+    (unicodedata.normalize("NFD", "Kühlschrank"), "kühlschrank"),
+    ("Kühl\u00adschrank", "kuhlschrank"),
+    ("\uff2c\uff25\uff27\uff2f", "lego"),
+    (unicodedata.normalize("NFD", "서울"), "서울"),
+    ("ΚΑΦΈΣ", "καφες"),
+]
+
+
+def lot(name: str) -> LotText:
+    return LotText(b"1" * 32, 0, 1, name, "", "other", "")
+
+
+@pytest.mark.parametrize(("one", "other"), SAME + [(other, one) for one, other in SAME])
+def test_two_ways_to_write_a_name_are_one_everywhere(one: str, other: str) -> None:
+    for compared in (folded, fold, plain_words, words_of, folded_words):
+        assert compared(one) == compared(other)
+    assert list(map(stem, words(one))) == list(map(stem, words(other)))
+    assert len({kind_of(Side.OFFER, name, "other", shipped_names()) for name in (one, other)}) == 1
+    assert speaks_of(one, other)
+    with closing(TextIndex(None)) as index:
+        index.put([lot(one)])
+        assert index.find(0, other, 5).numbers
+
+
+@pytest.mark.parametrize(("one", "other"), [("ガス", "カス"), ("ข้าว", "ขาว"), ("कम", "काम")])
+def test_marks_that_make_another_word_stay(one: str, other: str) -> None:
+    assert folded(one) != folded(other)
+
+
+@given(st.text())
+def test_composed_or_not_and_folded_twice_is_the_same(text: str) -> None:
+    assert folded(folded(text)) == folded(text) == folded(unicodedata.normalize("NFD", text))
+
+
+def test_an_index_of_words_that_were_folded_otherwise_is_made_anew(tmp_path: Path) -> None:
+    with closing(TextIndex(tmp_path / "words")) as index:
+        index.put([lot("Søren")])
+    with closing(sqlite3.connect(tmp_path / "words")) as before:
+        before.executescript("UPDATE words0 SET name = 'søren'; PRAGMA user_version=1")
+    with closing(TextIndex(tmp_path / "words")) as index:
+        assert not index.ids()  # so the node reads its lots from the ledger again
+        index.put([lot("Søren")])
+        assert index.find(0, "Søren", 5).numbers
+
+
+async def test_a_person_is_found_without_accents_unless_another_is_called_just_so() -> None:
+    async with street(MemoryMaker()) as lane:
+        homes = await lane.settle("Søren", "Zoë", "Zoe")
+        names, keys = homes[0].participant.names, [one.author for one in homes]
+        await eventually(lambda: all(map(names.of, keys)))
+        assert [names.find(typed, keys) for typed in ("SOREN", "zoe\u0308", "zoe")] == keys
+        with pytest.raises(RefusedError, match="2 authors"):
+            names.find("Zoé", keys)
