@@ -46,6 +46,7 @@ class SensorReading(msgspec.Struct, frozen=True, kw_only=True):
         signed_by: the key of the device that has signed it, if it has one.
         counter: of a signed reading, one more each time, so that none counts twice.
         proof: what the device has signed, with its signature; kept to be quoted.
+        own_id: by which its device knows it, whatever it is called; "" if it has announced none.
     """
 
     sensor: SensorName
@@ -57,6 +58,7 @@ class SensorReading(msgspec.Struct, frozen=True, kw_only=True):
     signed_by: bytes | None = None
     counter: int | None = None
     proof: bytes = b""
+    own_id: str = ""
 
 
 class PositionFix(msgspec.Struct, frozen=True, kw_only=True):
@@ -85,7 +87,7 @@ class FoundSensor(msgspec.Struct, frozen=True, kw_only=True):
     """A sensor that a source has told of, before anybody has said what it belongs to.
 
     `device` is what it is part of, as the source calls that: "workshop shelf"; `value` what it has
-    said last, in `unit`, None for nothing yet.
+    said last, in `unit`, None for nothing yet; `own_id` as of a reading.
     """
 
     sensor: SensorName
@@ -94,6 +96,7 @@ class FoundSensor(msgspec.Struct, frozen=True, kw_only=True):
     quantity: str = ""
     unit: str = ""
     value: float | None = None
+    own_id: str = ""
 
 
 class NoReading(msgspec.Struct, frozen=True):

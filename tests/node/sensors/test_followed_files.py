@@ -1,4 +1,4 @@
-"""Files of readings that are written on, or written anew."""
+"""Files of readings that are written on, or written anew; and that of rules."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from passby.node.features.sensors.sources import FileLines
+from passby.node.trade.rules import add_when, read_rules
 
 
 def written(path: Path, text: str, at_s: int) -> None:
@@ -41,3 +42,32 @@ def test_a_log_that_grows_is_read_once_and_another_in_its_place_whole(tmp_path: 
     assert read(file) == ["4"]
     written(path, "5\n6\n7\n8\n9\n", 4)
     assert read(file) == ["5", "6", "7", "8", "9"]
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("4", "42"),
+        ("4", "42\n"),
+        ("4\n", "\ufeff5\n"),
+        ('{"level": 4}\n' + '{"battery": 90}\n' * 40, '{"level": 5}\n' + '{"battery": 90}\n' * 40),
+    ],
+    ids=["longer", "longer with an end", "with a mark", "the same at its end"],
+)
+def test_a_file_that_is_written_over_with_much_the_same_is_read_anew(
+    tmp_path: Path, before: str, after: str
+) -> None:
+    file = FileLines(tmp_path / "level")
+    for at_s, text in enumerate((before, after), 1):
+        written(file.path, text, at_s)
+        lines = [line for _ in range(3) for line in read(file)]
+        assert lines == text.removeprefix("\ufeff").splitlines()
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_rules_count_as_an_editor_has_saved_them(tmp_path: Path, encoding: str) -> None:
+    path = tmp_path / "rules.toml"
+    first = add_when(path, "low", "EUR")
+    path.write_text(path.read_text("utf-8").lstrip(), encoding, newline="\r\n")
+    second = add_when(path, "when milk expires in 2 days, give it away", "EUR")
+    assert read_rules(path).when == (first, second)
