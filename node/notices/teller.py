@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Awaitable, Callable
+from contextlib import aclosing
 from datetime import datetime
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -13,7 +15,7 @@ import trio
 from passby.node.formats.json_value import Json
 from passby.node.home.config import Config
 from passby.node.notices.notice_book import Notice, NoticeBook, told_as
-from passby.node.notices.ways import has_desktop, run_command, tell_desktop
+from passby.node.notices.ways import Desktop, has_desktop, run_command
 from passby.protocol.errors import LocalError
 from passby.protocol.language import say
 
@@ -23,6 +25,11 @@ TELL_PAUSE_S: Final = 5.0
 """From one telling to the next, so that what comes meanwhile is told together."""
 QUIET_LOOK_S: Final = 60
 """How often it is seen whether the quiet hours are over: a machine may sleep in them."""
+DESKTOP_LOOK_S: Final = 30
+"""When a desktop that was not there is tried again: a node starts before it, and most news come in
+its first seconds."""
+DESKTOP_LOOK_MAX_S: Final = 600
+"""The wait is doubled up to this: a machine may never get a desktop."""
 log = logging.getLogger(__name__)
 
 
@@ -58,13 +65,16 @@ class Teller:
         self._last = config()
         self._pause_s = pause_s
         self._telling = trio.Lock()
+        self._desktop = Desktop()
+        self._missed: set[str] = set()
+        """The ids of unseen notices that have found no desktop."""
         self.faults: dict[str, str] = {}
         """What went wrong the last time, by way."""
         self.by = {
             "desktop": TellingWay(
                 lambda: say("on the desktop"),
                 lambda config: config.notify == "on" or (config.notify != "off" and has_desktop()),
-                lambda _, told: tell_desktop(told),
+                lambda _, told: self._desktop.tell(told),
             ),
             "command": TellingWay(
                 lambda: say("by your command"),
@@ -76,8 +86,18 @@ class Teller:
 
     async def run(self) -> None:
         """Tell what is new, until cancelled."""
+        async with aclosing(self._desktop):
+            await self._run()
+
+    async def _run(self) -> None:
+        look_s = DESKTOP_LOOK_S
         while True:
-            await self._book.wait()
+            with trio.move_on_after(look_s if self._missed else math.inf) as waited:
+                await self._book.wait()
+            if waited.cancelled_caught:
+                await self._tell_missed()
+                look_s = min(2 * look_s, DESKTOP_LOOK_MAX_S) if self._missed else DESKTOP_LOOK_S
+                continue
             await trio.sleep(GATHER_S)
             while self.is_quiet():  # the clock on the wall sets no event
                 await self._book.try_save()
@@ -88,6 +108,17 @@ class Teller:
                 if notices:
                     await self.tell(notices)
             await trio.sleep(self._pause_s)
+
+    async def _tell_missed(self) -> None:
+        """Show on the desktop what came before it was there, unless the person has seen it."""
+        async with self._telling:
+            missed = [one for one in self._book.unseen() if one.id in self._missed]
+            self._missed = {one.id for one in missed if "desktop" in self.ways()}
+            if self._missed and not self.is_quiet():
+                if await self._desktop.tell(told_as(missed)) is None:
+                    self.faults.pop("desktop", None)
+                if not self._desktop.is_absent:
+                    self._missed.clear()
 
     def ways(self) -> list[str]:
         """Return by which ways the person is told now, as `by` names them."""
@@ -109,6 +140,8 @@ class Teller:
                 else:
                     log.warning("a notice was not told: %s", fault)
                     self.faults[way] = fault
+            if outcome.get("desktop") and self._desktop.is_absent:
+                self._missed.update(one.id for one in notices)
             return outcome
 
     def check(self) -> tuple[bool, str]:
@@ -119,7 +152,7 @@ class Teller:
         faults = [fault for way, fault in self.faults.items() if way in {*ways} - unasked]
         if faults:
             return False, " ".join(faults)
-        words = ", ".join(self.by[way].words() for way in ways)
+        words = ", ".join(self.by[way].words() for way in ways if way not in self.faults)
         return True, words or say("nowhere but in `passby news`")
 
     @property

@@ -13,9 +13,10 @@ import shlex
 import signal
 import sys
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
+from urllib.parse import quote
 
 import trio
 
@@ -26,27 +27,103 @@ COMMAND_WITHIN_S: Final = 10.0
 """The person's command: it hands a few words on, and is then ended with all that it has started."""
 DESKTOP_WITHIN_S: Final = 3.0
 """A desktop answers at once, or is not there."""
+_NOTIFICATIONS: Final = "org.freedesktop.Notifications"
 _SHOWN: Final = ("who", "lot", "trade")
 
 
 def has_desktop(environment: Mapping[str, str] = os.environ) -> bool:
-    """Tell whether the node was started within somebody's session at a screen."""
+    """Tell whether the node was started within somebody's session at a screen, or may get one.
+
+    A user's systemd, which sets MANAGERPID, starts its units before any desktop has named a screen.
+    """
     if sys.platform == "darwin":
         return "__CFBundleIdentifier" in environment  # set for all that a window has started
-    has_screen = any(environment.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY"))
-    return has_screen and bool(environment.get("DBUS_SESSION_BUS_ADDRESS"))
+    may_show = any(environment.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "MANAGERPID"))
+    return may_show and bool(_bus_address(environment))
+
+
+def _bus_address(environment: Mapping[str, str]) -> str:
+    """Return where the session's bus is: as named, or where systemd has it; "" for nowhere."""
+    path = Path(environment.get("XDG_RUNTIME_DIR", ""), "bus")
+    usual = f"unix:path={quote(str(path))}" if path.is_absolute() and path.is_socket() else ""
+    return environment.get("DBUS_SESSION_BUS_ADDRESS") or usual
+
+
+class Desktop:
+    """Shows notices, and stays on the session's bus until it is closed.
+
+    GNOME takes back the notices of an app whose sender leaves the bus, and knows an app by the name
+    of its desktop file (gnome-shell, js/ui/notificationDaemon.js, `_onNameVanished`).
+
+    Args:
+        name: of the program, as the desktop is told it.
+    """
+
+    def __init__(self, name: str = "passby") -> None:
+        self._name = name
+        self._bus: Any = None
+        self.is_absent = False
+        """The last notice has reached nobody: there was no bus, or nothing on it shows any."""
+
+    async def tell(self, told: Json) -> str | None:
+        """Show a notice; return what went wrong, or None."""
+        with trio.move_on_after(DESKTOP_WITHIN_S):
+            if sys.platform == "darwin":
+                return await _run(_by_osascript(told["text"]), b"", dict(os.environ))
+            if self._bus is not None:
+                with suppress(Exception):  # the bus of a session that has ended
+                    return await self._by_dbus(told["text"])
+                await self.aclose()
+            try:
+                return await self._by_dbus(told["text"])
+            except Exception as error:  # noqa: BLE001  # jeepney's, trio's, the system's
+                why = str(error) or repr(error)
+                return say("The desktop cannot be reached: {error}.", error=why)
+        return say("The desktop does not answer.")
+
+    async def aclose(self) -> None:
+        """Leave the bus."""
+        bus, self._bus = self._bus, None
+        if bus is not None:
+            await trio.aclose_forcefully(bus)
+
+    async def _by_dbus(self, text: str) -> str | None:
+        """Show a text as the desktop's specification of notifications says.
+
+        The summary is plain text. The body may be read as markup, if the desktop says so.
+        """
+        self.is_absent = True
+        is_error, can = await self._call("GetCapabilities")
+        if is_error:
+            return say("This session shows no notices: {error}.", error=can)
+        self.is_absent = False
+        body = html.escape(text, quote=False) if "body-markup" in can else text
+        shown: tuple[object, ...] = (self._name, 0, "", "passby", body, [], {}, -1)
+        is_error, said = await self._call("Notify", "susssasa{sv}i", shown)
+        return say("The desktop refuses the notice: {error}.", error=said) if is_error else None
+
+    async def _call(self, *call: Any) -> tuple[bool, Any]:
+        """Return whether the desktop answers a call with an error, and its first value."""
+        # Most nodes never need it.
+        from jeepney import DBusAddress, HeaderFields, MessageType, new_method_call
+        from jeepney.io.trio import open_dbus_connection
+
+        if self._bus is None:
+            self._bus = await open_dbus_connection(_bus_address(os.environ) or "SESSION")
+        desktop = DBusAddress("/org/freedesktop/Notifications", _NOTIFICATIONS, _NOTIFICATIONS)
+        serial = next(self._bus.outgoing_serial)
+        await self._bus.send(new_method_call(desktop, *call), serial=serial)
+        while True:  # past signals, and answers that came too late
+            answer = await self._bus.receive()
+            if answer.header.fields.get(HeaderFields.reply_serial) == serial:
+                return answer.header.message_type is MessageType.error, answer.body[0]
 
 
 async def tell_desktop(told: Json) -> str | None:
-    """Show a notice on the desktop; return what went wrong, or None."""
-    with trio.move_on_after(DESKTOP_WITHIN_S):
-        if sys.platform == "darwin":
-            return await _run(_by_osascript(told["text"]), b"", dict(os.environ))
-        try:
-            return await _by_dbus(told["text"])
-        except Exception as error:  # noqa: BLE001  # jeepney's, trio's, the system's
-            return say("The desktop cannot be reached: {error}.", error=str(error) or repr(error))
-    return say("The desktop does not answer.")
+    """Show a notice of a program that ends; return what went wrong, or None."""
+    # By a name that no desktop file has, so that the notice stays.
+    async with aclosing(Desktop("passby node")) as desktop:
+        return await desktop.tell(told)
 
 
 async def run_command(command: str, home: Path, told: Json) -> str | None:
@@ -121,30 +198,3 @@ def _by_osascript(text: str) -> list[str]:
         "end run",
     )
     return ["osascript", *(word for line in script for word in ("-e", line)), "passby", text]
-
-
-async def _by_dbus(text: str) -> str | None:
-    """Show a text as the desktop's specification of notifications says.
-
-    The summary is plain text. The body may be read as markup, if the desktop says that it does so.
-    """
-    # Most nodes never need it.
-    from jeepney import DBusAddress, MessageType, new_method_call
-    from jeepney.io.trio import open_dbus_router
-
-    desktop = DBusAddress(
-        "/org/freedesktop/Notifications",
-        bus_name="org.freedesktop.Notifications",
-        interface="org.freedesktop.Notifications",
-    )
-    async with open_dbus_router("SESSION") as router:
-        can = await router.send_and_get_reply(new_method_call(desktop, "GetCapabilities"))
-        if can.header.message_type is MessageType.error:
-            return say("This session shows no notices: {error}.", error=can.body[0])
-        body = html.escape(text, quote=False) if "body-markup" in can.body[0] else text
-        shown: tuple[object, ...] = ("passby", 0, "", "passby", body, [], {}, -1)
-        call = new_method_call(desktop, "Notify", "susssasa{sv}i", shown)
-        answer = await router.send_and_get_reply(call)
-        if answer.header.message_type is MessageType.error:
-            return say("The desktop refuses the notice: {error}.", error=answer.body[0])
-    return None

@@ -7,14 +7,15 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
+from contextlib import aclosing, asynccontextmanager
 from datetime import datetime
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 import trio
-from jeepney import HeaderFields, new_method_return
+from jeepney import HeaderFields, MatchRule, new_method_return
 from jeepney.bus_messages import message_bus
 from jeepney.io.trio import open_dbus_connection
 from tests.node.networks import eventually
@@ -40,6 +41,7 @@ with open({path!r}, "a") as file:
     told = json.load(sys.stdin)
     file.write(json.dumps([sys.argv[1:], os.environ["PASSBY_TEXT"], told]) + "\\n")
 """
+DESKTOP_FILE = Path(__file__).parents[3] / "scripts" / "passby.desktop"
 BUS = """<busconfig><listen>{address}</listen><policy context="default">
 <allow send_destination="*" eavesdrop="true"/><allow eavesdrop="true"/><allow own="*"/>
 </policy></busconfig>"""
@@ -197,39 +199,90 @@ def bus(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         daemon.stdout.close()
 
 
-@pytest.mark.parametrize(
-    ("abilities", "shown"),
-    [(["body"], "<b>Hello</b> & bye"), (["body-markup"], "&lt;b&gt;Hello&lt;/b&gt; &amp; bye")],
-)
-async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
-    bus: None, abilities: list[str], shown: str
-) -> None:
-    del bus
-    told = told_as([notice("<b>Hello</b> & bye")])
-    assert "shows no notices" in (await ways.tell_desktop(told) or "")
-    found: list[tuple[object, ...]] = []
+@asynccontextmanager
+async def gnome(abilities: Sequence[str] = ("body",)) -> AsyncIterator[list[tuple[str, str, str]]]:
+    """Have a desktop, and give what it shows: sender, program and text.
+
+    As GNOME, it takes back the notices of a program with a desktop file once their sender has left.
+    """
+    shown: list[tuple[str, str, str]] = []
     async with await open_dbus_connection("SESSION") as desktop:
-        await desktop.send(message_bus.RequestName("org.freedesktop.Notifications"))
 
         async def serve() -> None:
             while True:
                 call = await desktop.receive()
-                match call.header.fields.get(HeaderFields.member):
-                    case "GetCapabilities":
-                        await desktop.send(new_method_return(call, "as", (abilities,)))
-                    case "Notify":
-                        found.append(call.body)
-                        await desktop.send(new_method_return(call, "u", (1,)))
+                match call.header.fields.get(HeaderFields.member), call.body:
+                    case "GetCapabilities", _:
+                        await desktop.send(new_method_return(call, "as", (list(abilities),)))
+                    case "Notify", (program, _, _, "passby", text, *_):
+                        shown.append((call.header.fields[HeaderFields.sender], program, text))
+                        await desktop.send(new_method_return(call, "u", (len(shown),)))
+                    case "NameOwnerChanged", (left, _, ""):
+                        shown[:] = [one for one in shown if one[:2] != (left, DESKTOP_FILE.stem)]
                     case _:
                         pass
 
-        while (await desktop.receive()).header.fields.get(HeaderFields.reply_serial) is None:
+        await desktop.send(message_bus.AddMatch(MatchRule(member="NameOwnerChanged")))
+        await desktop.send(message_bus.RequestName("org.freedesktop.Notifications"), serial=99)
+        while (await desktop.receive()).header.fields.get(HeaderFields.reply_serial) != 99:
             pass
         async with trio.open_nursery() as nursery:
             nursery.start_soon(serve)
-            assert await ways.tell_desktop(told) is None
+            yield shown
             nursery.cancel_scope.cancel()
-    assert [(body[0], body[3], body[4]) for body in found] == [("passby", "passby", shown)]
+
+
+@pytest.mark.usefixtures("bus")
+@pytest.mark.parametrize(
+    ("abilities", "text"),
+    [(["body"], "<b>Hello</b> & bye"), (["body-markup"], "&lt;b&gt;Hello&lt;/b&gt; &amp; bye")],
+)
+async def test_a_desktop_shows_the_text_and_reads_no_markup_in_it(
+    abilities: list[str], text: str
+) -> None:
+    told = told_as([notice("<b>Hello</b> & bye")])
+    assert "shows no notices" in (await ways.tell_desktop(told) or "")
+    async with gnome(abilities) as shown:
+        assert await ways.tell_desktop(told) is None
+        assert [one[2] for one in shown] == [text]
+
+
+@pytest.mark.usefixtures("bus")
+async def test_notices_stay_on_gnome_while_the_node_runs_and_that_of_a_command_for_good() -> None:
+    assert DESKTOP_FILE.is_file()
+    async with gnome() as shown:
+        assert await ways.tell_desktop(told_as([notice("It does not start.")])) is None
+        async with aclosing(ways.Desktop()) as desktop:
+            for text in ("One", "Two"):
+                assert await desktop.tell(told_as([notice(text)])) is None
+            assert [one[2] for one in shown] == ["It does not start.", "One", "Two"]
+        await eventually(lambda: [one[2] for one in shown] == ["It does not start."])
+
+
+@pytest.mark.usefixtures("bus")
+async def test_a_node_that_starts_before_the_desktop_tells_it_what_came_meanwhile(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("passby.node.notices.teller.DESKTOP_LOOK_S", 0.05)
+    monkeypatch.setattr("passby.node.notices.teller.GATHER_S", 0)
+    # All that a user's systemd is sure to give a unit of default.target.
+    monkeypatch.delenv("DBUS_SESSION_BUS_ADDRESS")
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
+    monkeypatch.setenv("MANAGERPID", "1000")
+    book = NoticeBook(None, machine_clock)
+    teller = Teller(book, tmp_path, lambda: config(None), pause_s=0)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(teller.run)
+        book.add(notice("Early"))
+        await eventually(lambda: "desktop" in teller.faults)
+        assert teller.check() == (True, "nowhere but in `passby news`")
+        monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", f"unix:path={tmp_path / 'bus'}")
+        async with gnome() as shown:
+            await eventually(lambda: not teller.faults)
+            book.add(notice("Later"))
+            await eventually(lambda: [one[2] for one in shown] == ["Early", "Later"])
+        assert teller.check() == (True, "on the desktop")
+        nursery.cancel_scope.cancel()
 
 
 async def test_a_mac_is_told_the_text_as_an_argument(
