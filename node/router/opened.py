@@ -41,13 +41,18 @@ class WantedPort:
 
 @dataclass(frozen=True, slots=True)
 class OpenedPort:
-    """What it has given: `outer_port` of `outer` leads to the wanted port, for `lifetime_s`."""
+    """What it has given: `outer_port` of `outer` leads to the wanted port, for `lifetime_s`.
+
+    `service` is by what UPnP has opened it, its type and its URL: a search for that may take a
+    second, which a node that stops does not have.
+    """
 
     wanted: WantedPort
     way: AskedBy
     outer: Address
     outer_port: int
     lifetime_s: int
+    service: tuple[str, str] | None = None
 
     @property
     def is_outside(self) -> bool:

@@ -1,17 +1,21 @@
 """UPnP, Internet Gateway Device: how most home routers are asked for a port.
 
-The router is found here, and miniupnpc talks with it. That library would ask whatever device of the
-house calls itself a router, at whatever address that one names.
+Only the router itself is asked, whatever device of the house calls itself one, and whatever address
+it names. The calls are those of WANIPConnection:1, in SOAP as UPnP Device Architecture 1.1 has it.
 """
 
 from __future__ import annotations
 
 import logging
+import re
 import socket
 from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
-from typing import Any, Final, TypeVar
-from urllib.parse import urlsplit
+from http.client import HTTPException, HTTPResponse
+from typing import Final, TypeVar
+from urllib.parse import urljoin, urlsplit
 
 import trio
 
@@ -32,6 +36,12 @@ UPNP_WITHIN_S: Final = 20
 """One conversation, some six requests; a thread that hangs on a router is left behind."""
 UPNP_ANSWER_MAX: Final = 2048
 """Bytes of one answer to the search: a few header lines."""
+UPNP_TEXT_MAX: Final = 128 * 1024
+"""Bytes that are read of a description or an answer: a large router describes itself in ten kB."""
+UPNP_CALL_S: Final = 5
+"""For each step of one request."""
+SERVICES_TRIED_MAX: Final = 4
+"""A router has a service for each kind of line that it knows, of which one is connected."""
 PORTS_TRIED_MAX: Final = 8
 """Outer ports that are tried where others have taken them, one after the other."""
 
@@ -45,8 +55,17 @@ _SEARCH: Final = (
 )
 _HEARD_MAX: Final = 64
 """Answers that one search reads; a house has a few devices, and only the router's counts."""
-_PERMANENT_ONLY: Final = "OnlyPermanentLeasesSupported"
-_CONFLICT: Final = "ConflictInMappingEntry"
+_PERMANENT_ONLY: Final = "725"
+_CONFLICT: Final = "718"
+_WAN: Final = re.compile(r"urn:schemas-upnp-org:service:WAN(?:IP|PPP)Connection:[0-9]")
+_ENVELOPE: Final = (
+    '<?xml version="1.0"?>\r\n<s:Envelope xmlns:s="http://schemas.xmlsoap.org/soap/envelope/" '
+    's:encodingStyle="http://schemas.xmlsoap.org/soap/encoding/"><s:Body>'
+    '<u:{action} xmlns:u="{kind}">{values}</u:{action}></s:Body></s:Envelope>\r\n'
+)
+_FIELD: Final = re.compile(r"<(?:\w{1,20}:)?(\w{1,40})(?:\s[^<>]{0,200})?>([^<]+)")
+_Service = tuple[str, str]
+"""Its type, and the URL at which it is called."""
 Found = TypeVar("Found")
 log = logging.getLogger("passby.net")
 _talking = trio.CapacityLimiter(1)
@@ -62,9 +81,9 @@ async def open_upnp_port(wanted: WantedPort, outer_port: int) -> OpenedPort | No
 
 async def close_upnp_port(opened: OpenedPort) -> None:
     """Give a port back."""
-    where = await _find_router(opened.wanted)
-    if where:
-        await _in_thread(partial(_close, where, opened), None)
+    if opened.service is not None:
+        outer = _outer(opened.outer_port)
+        await _in_thread(partial(_call, opened.service, "DeletePortMapping", outer), None)
 
 
 async def _in_thread(talk: Callable[[], Found], otherwise: Found) -> Found:
@@ -128,62 +147,83 @@ def _leads_to(where: str, router: Address) -> bool:
 # --- in a thread ---------------------------------------------------------------------------
 
 
-def _router_at(where: str, address: Address) -> Any:
-    """Return miniupnpc's view of the router.
-
-    Raises:
-        RemoteError: it would have another machine asked.
-        Exception: the library's; it does not answer, or is no router.
-    """
-    import miniupnpc
-
-    router = miniupnpc.UPnP()
-    if not _leads_to(router.selectigd(where), address):
-        raise RemoteError(Code.BAD_FIELD, "a router that is asked somewhere else")
-    return router
-
-
 def _open(where: str, wanted: WantedPort, outer_port: int) -> OpenedPort | NotOpened:
-    try:
-        router = _router_at(where, wanted.router.address)
-        outer = read_ip(router.externalipaddress())
-        for port in range(outer_port, min(outer_port + PORTS_TRIED_MAX, 65536)):
-            # Many routers would take it from whoever has it.
-            taken = router.getspecificportmapping(port, "TCP")
-            if taken and (taken[0], taken[1]) != (str(wanted.own), wanted.port):
-                continue
-            lifetime_s = _add(router, wanted, port)
-            if lifetime_s:
-                return read_opened(wanted, AskedBy.UPNP, outer, port, lifetime_s)
-    except Exception as error:  # noqa: BLE001  # the library raises nothing narrower
-        log.debug("the router refuses by UPnP: %s", error)
+    """Ask the first service that is connected: a dead one may take a port, which leads nowhere."""
+    for service in _services(where, wanted.router.address)[:SERVICES_TRIED_MAX]:
+        status = _call(service, "GetStatusInfo", {}).get("NewConnectionStatus", "Connected")
+        outer = read_ip(_call(service, "GetExternalIPAddress", {}).get("NewExternalIPAddress", ""))
+        opened = read_opened(wanted, AskedBy.UPNP, outer, outer_port, LEASE_S)
+        if status in {"Connected", "Up"} and isinstance(opened, OpenedPort):
+            port = _add(service, wanted, outer_port)
+            if port:
+                return replace(opened, outer_port=port, service=service)
     return NotOpened.REFUSED
 
 
-def _add(router: Any, wanted: WantedPort, port: int) -> int:
-    """Return for how long a port is open, in seconds; 0 if somebody else has it.
-
-    Raises:
-        Exception: the router refuses.
-    """
-    for lifetime_s in (LEASE_S, 0):
-        try:
-            router.addportmapping(
-                port, "TCP", str(wanted.own), wanted.port, "passby", "", lifetime_s
-            )
-        except Exception as error:
-            if _CONFLICT in str(error):
-                return 0
-            if lifetime_s and _PERMANENT_ONLY in str(error):
-                continue
-            raise
-        break
-    return LEASE_S
+def _services(where: str, router: Address) -> list[_Service]:
+    """Return the services for ports that a router lists, as far as they are its own."""
+    text = _ask(where, "", {})
+    base, found = _fields(text).get("URLBase", where), []
+    for part in map(_fields, re.split(r"<(?:\w{1,20}:)?service>", text)[1:]):
+        with suppress(ValueError):  # no URL
+            kind, url = part.get("serviceType", ""), urljoin(base, part.get("controlURL", ""))
+            if _WAN.fullmatch(kind) and _leads_to(url, router):
+                found.append((kind, url))
+    return found
 
 
-def _close(where: str, opened: OpenedPort) -> None:
+def _add(service: _Service, wanted: WantedPort, first: int) -> int:
+    """Return the first outer port that is free and was opened; 0 if the router refuses."""
+    ours = {"NewInternalPort": str(wanted.port), "NewInternalClient": str(wanted.own)}
+    for port in range(first, min(first + PORTS_TRIED_MAX, 65536)):
+        # Many routers would take it from whoever has it.
+        taken = _call(service, "GetSpecificPortMappingEntry", _outer(port))
+        if "NewInternalClient" in taken and not ours.items() <= taken.items():
+            continue
+        asked = _outer(port) | ours | {"NewEnabled": "1", "NewPortMappingDescription": "passby"}
+        answer = _call(service, "AddPortMapping", asked | {"NewLeaseDuration": str(LEASE_S)})
+        if answer.get("errorCode") == _PERMANENT_ONLY:
+            answer = _call(service, "AddPortMapping", asked | {"NewLeaseDuration": "0"})
+        error = answer.get("errorCode")
+        if error != _CONFLICT:
+            return 0 if error else port
+    return 0
+
+
+def _outer(port: int) -> dict[str, str]:
+    return {"NewRemoteHost": "", "NewExternalPort": str(port), "NewProtocol": "TCP"}
+
+
+def _call(service: _Service, action: str, values: dict[str, str]) -> dict[str, str]:
+    """Return the values of an answer; among them "errorCode" if the call has failed."""
+    kind, url = service
+    said = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
+    headers = {"Content-Type": 'text/xml; charset="utf-8"', "SOAPAction": f'"{kind}#{action}"'}
+    body = _ENVELOPE.format(action=action, kind=kind, values=said)
+    text = _ask(url, body, headers | {"Content-Length": str(len(body))})
+    log.debug("UPnP %s: %.500r", action, text)
+    return ({} if f"{action}Response" in text else {"errorCode": "none"}) | _fields(text)
+
+
+def _fields(text: str) -> dict[str, str]:
+    """Return the text of each element by its name. Routers write XML that no parser takes."""
+    return {name: value.strip().replace("&amp;", "&") for name, value in _FIELD.findall(text)}
+
+
+def _ask(url: str, body: str, headers: dict[str, str]) -> str:
+    """Return what the router answers at a URL that leads to it, "" for nothing."""
+    parts = urlsplit(url)
+    path = parts._replace(scheme="", netloc="", fragment="").geturl() or "/"
+    host, port = parts.hostname or "", parts.port or 80
+    said = {"Host": f"{host}:{port}", "Connection": "close", **headers}
+    lines = [f"{'POST' if body else 'GET'} {path} HTTP/1.1", *map(": ".join, said.items())]
     try:
-        router = _router_at(where, opened.wanted.router.address)
-        router.deleteportmapping(opened.outer_port, "TCP")
-    except Exception as error:  # noqa: BLE001  # as above
-        log.debug("the router keeps the port: %s", error)
+        with socket.create_connection((host, port), UPNP_CALL_S) as link:
+            # In one piece, which http.client does not do: some routers read only the first.
+            link.sendall("\r\n".join([*lines, "", body]).encode())
+            with HTTPResponse(link) as answer:
+                answer.begin()
+                return answer.read(UPNP_TEXT_MAX).decode(errors="replace")
+    except (OSError, HTTPException, ValueError) as error:
+        log.debug("the router does not answer by UPnP: %s", error)
+        return ""

@@ -56,6 +56,26 @@ def test_each_way_to_ask_opens_a_port_and_another_one_for_the_next_machine(net: 
     assert "dport" not in opened(home)
 
 
+def test_a_slow_router_with_a_dead_service_opens_a_port_and_gets_it_back(net: Lab) -> None:
+    home, program = net.house(speaks="upnp"), (sys.executable, "-m", "tests.routers.slow_router")
+    silent = (
+        "table inet s { chain s { type filter hook output priority 0; udp sport 1900 drop; }; }"
+    )
+    home.router.run("nft", "-f", "-", said=silent)
+    router = home.router.start(*program, "serve", stdout=-1)
+    assert router.stdout
+    router.stdout.readline()
+    node = home.machine.start(*program, "ask", stdin=-1, stdout=-1)
+    assert node.stdout
+    assert node.stdout.readline().strip() == home.address
+    assert "dport 4411" in opened(home)
+    node.communicate("\n")
+    assert "dport" not in opened(home)
+    router.kill()
+    # No port is asked of the dead one, and a node that stops has no time for another search.
+    assert router.stdout.read().split() == ["search", "GetStatusInfo", "GetExternalIPAddress"]
+
+
 def test_an_invite_from_behind_a_router_is_used_behind_another(
     net: Lab, anna: Node, tmp_path: Path
 ) -> None:

@@ -1,0 +1,88 @@
+"""A router that answers a search late, and lists a dead service before that of miniupnpd.
+
+Run it in a router of the lab with `serve`, and in its machine with `ask`.
+"""
+
+from __future__ import annotations
+
+import socket
+import sys
+import threading
+import time
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from urllib.request import ProxyHandler, build_opener
+
+ROUTER = "192.168.1.1"
+DEAD = """<service><serviceType>urn:schemas-upnp-org:service:WANPPPConnection:1</serviceType>
+<controlURL>http://192.168.1.1:5001/dead</controlURL></service>"""
+DOWN = """<GetStatusInfoResponse><NewConnectionStatus>Disconnected</NewConnectionStatus>
+<NewExternalIPAddress>80.9.9.9</NewExternalIPAddress></GetStatusInfoResponse>"""
+
+
+class Described(BaseHTTPRequestHandler):
+    """Prints what the dead service is asked."""
+
+    def do_GET(self) -> None:
+        with build_opener(ProxyHandler({})).open(f"http://{ROUTER}:5000/rootDesc.xml") as real:
+            text = real.read().decode().replace("<serviceList>", f"<serviceList>{DEAD}", 1)
+        self._answer(
+            text.replace("<device>", f"<URLBase>http://{ROUTER}:5000</URLBase><device>", 1)
+        )
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        print(self.headers["SOAPAction"].strip('"').partition("#")[2], flush=True)
+        self._answer(DOWN)
+
+    def _answer(self, text: str) -> None:
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def serve() -> None:
+    """Answer each search from another port than miniupnpd, as late as `MX: 1` allows."""
+    threading.Thread(target=HTTPServer((ROUTER, 5001), Described).serve_forever).start()
+    heard, said = (socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(2))
+    heard.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    heard.bind(("239.255.255.250", 1900))
+    group = socket.inet_aton("239.255.255.250") + socket.inet_aton(ROUTER)
+    heard.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, group)
+    print(flush=True)
+    while True:
+        search, asker = heard.recvfrom(2048)
+        if b"InternetGatewayDevice:1" in search and search.startswith(b"M-SEARCH"):
+            print("search", flush=True)
+            time.sleep(1)
+            said.sendto(
+                f"HTTP/1.1 200 OK\r\nLOCATION: http://{ROUTER}:5001/\r\n\r\n".encode(), asker
+            )
+
+
+async def ask() -> None:
+    """Print the outer address of a port, and give it back when a line comes."""
+    from ipaddress import ip_address
+
+    from passby.node.network.subnets import Router
+    from passby.node.router import upnp
+    from passby.node.router.opened import OpenedPort, WantedPort
+
+    upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # patience with a busy machine
+    wanted = WantedPort(Router(ip_address(ROUTER)), ip_address("192.168.1.2"), 4411)
+    opened = await upnp.open_upnp_port(wanted, 4411)
+    assert isinstance(opened, OpenedPort)
+    print(opened.outer, flush=True)
+    sys.stdin.readline()
+    await upnp.close_upnp_port(opened)
+
+
+if __name__ == "__main__":
+    if sys.argv[1] == "serve":
+        serve()
+    else:
+        import trio
+
+        trio.run(ask)
