@@ -8,12 +8,12 @@ made to point here), must come from these pages if it changes something, and mus
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, MutableMapping
 from hashlib import blake2b
 from ipaddress import ip_address
 from typing import Any, Final, NamedTuple
 
-from starlette.datastructures import Headers
+from starlette.datastructures import Headers, MutableHeaders
 from starlette.requests import Request
 from starlette.responses import Response
 
@@ -64,6 +64,24 @@ class PageNames(NamedTuple):
 
     link: str = ""
     certificate: PageCertificate | None = None
+
+    def as_sent(self, called: MutableMapping[str, Any]) -> None:
+        """Give a request back the host that its browser has named, where a server put another.
+
+        nginx names where it leads to unless told otherwise, and `$host` has no port. A page of
+        another site can set none of what tells such a server here, and no browser speaks HTTP/1.0.
+        """
+        if not self.link or not is_plain(called):
+            return
+        headers = MutableHeaders(scope=called)
+        host, is_linked = headers.get("host", ""), headers.get("origin") == f"https://{self.link}"
+        is_ours = host in hosts_of(called["server"])
+        is_led = called["http_version"] == "1.0" or headers.get("x-forwarded-proto") == "https"
+        if (is_ours and is_led) or host == re.sub(r":\d+$", "", self.link):
+            headers["host"] = self.link
+        elif is_ours and is_linked:
+            # Only its forms tell such a server, and they must bring the pass that its pages got.
+            headers["origin"] = f"http://{host}"
 
     def scheme(self, called: Mapping[str, Any], host: str) -> str:
         """Return how a browser calls that names this host, as ASGI's scope says it."""
