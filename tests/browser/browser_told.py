@@ -75,3 +75,22 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[H
         page.get_by_role("button", name="No more").click()
         expect(page.get_by_role("button", name="Tell me here")).to_be_visible()
         assert anna.get("/v1/phones")["told"] == []
+
+
+def test_safari_is_told_what_it_lacks(browser: Browser, street: list[Household]) -> None:
+    with push_service() as service, browsing(browser, street[0]) as page:
+        keys = PushedBrowser(service, "mac").address.keys
+        address = {
+            "endpoint": "https://web.push.apple.com/mac",  # refused, and never called
+            "keys": {"p256dh": keys.p256dh, "auth": keys.auth},
+        }
+        # A page of its own: the refusal is an error in its console.
+        mac = page.context.new_page()
+        mac.add_init_script(f"({SUBSCRIBE})({address!r})")
+        mac.goto(page.url)
+        mac.get_by_role("button", name="Tell me here").click()
+        expect(mac.get_by_text("Safari is told only if")).to_be_visible()
+        mac.close()
+        page.add_init_script("delete window.PushManager; navigator.standalone = false")
+        page.reload()
+        expect(page.get_by_text("Add this page to your home screen")).to_be_visible()

@@ -45,7 +45,8 @@ class PushMessages(NodeFeature):
     @route("GET /v1/phones")
     async def show(self) -> Json:
         """Say by which key browsers know this node, and which are told that something waits."""
-        return {"key": self._phones.key(), "told": [one.holder for one in self._phones.all()]}
+        told = [one.holder for one in self._phones.all() if self._phones.can_tell(one.address)]
+        return {"key": self._phones.key(), "told": told}
 
     @route("POST /v1/passes/{id}/tell")
     async def tell(

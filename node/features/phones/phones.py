@@ -55,7 +55,8 @@ PushResult = Literal["sent", "gone", "too_large", "later", "refused"]
 service is busy or away. refused: it will never take it."""
 
 _KNOWN: Final = ("fcm.googleapis.com", "web.push.apple.com")
-_KNOWN_BELOW: Final = (".push.apple.com", ".push.services.mozilla.com", ".notify.windows.com")
+_APPLE: Final = ".push.apple.com"
+_KNOWN_BELOW: Final = (_APPLE, ".push.services.mozilla.com", ".notify.windows.com")
 
 
 def service_of(endpoint: str, added: Sequence[str]) -> str:
@@ -294,6 +295,10 @@ class Phones:
     def add(self, holder: str, address: PushAddress, language: str) -> None:
         """Tell a browser from now on, instead of the one before with its pass."""
         service_of(address.endpoint, self._config().push_services)
+        if not self.can_tell(address):
+            raise UsageError(
+                say("Safari is told only if these pages have a name and a certificate.")
+            )
         seal(b"", address.keys)
         others = (
             one
@@ -301,6 +306,11 @@ class Phones:
             if one.holder != holder and one.address.endpoint != address.endpoint
         )
         self._keep((*others, ToldPhone(holder, address, language)))
+
+    def can_tell(self, address: PushAddress) -> bool:
+        """Tell whether its service takes messages of this node: Apple's wants a sender's name."""
+        host = urlsplit(address.endpoint).hostname or ""
+        return not host.endswith(_APPLE) or self._contact() != _HERE
 
     def forget(self, holder: str) -> None:
         """Tell the browser with this pass no more."""
@@ -392,10 +402,9 @@ class Phones:
         )
 
     def _contact(self) -> str:
-        origin = self._passes.origin_outside() or _HERE
-        if not origin.startswith("https:"):
-            return _HERE
-        return "https://" + origin.removeprefix("https://").partition(":")[0]
+        origin = urlsplit(self._passes.origin_outside() or _HERE)
+        is_named = origin.scheme == "https" and ":" not in (origin.hostname or ":")
+        return f"https://{origin.hostname}" if is_named else _HERE
 
     def _wait(self, phone: ToldPhone, answer: WebAnswer | None) -> str:
         """Note when to tell a phone again; return the result to count."""

@@ -310,3 +310,20 @@ async def test_a_topic_of_ntfy_hears_the_same(home: Home, service: PushService) 
     )
     assert "429" in str(await teller.tell([notice]))
     assert not teller.check()[0]
+
+
+async def test_safari_is_not_promised_what_its_service_refuses(
+    home: Home, service: PushService
+) -> None:
+    """Nothing is sent here: Apple's service refuses a message of https://localhost."""
+    keys = PushedBrowser(service, "mac").address.keys
+    safari = phones_module.PushAddress("https://web.push.apple.com/mac", keys)
+    held = home.passes.holder(home.passes.give("door", "Mac"))
+    assert held is not None
+    with pytest.raises(UsageError, match="Safari"):
+        home.phones.add(held.id, safari, "en")
+    home.passes.page_link = "https://home.test/guest"
+    home.phones.add(held.id, safari, "en")
+    assert home.phones._contact() == "https://home.test"
+    home.passes.page_link = None
+    assert not home.phones.can_tell(safari)

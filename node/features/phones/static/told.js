@@ -4,7 +4,7 @@
 
 (async () => {
   const card = document.getElementById("told");
-  if (!card || !("serviceWorker" in navigator) || !("PushManager" in window)) return;
+  if (!card) return;
 
   const bytes = (text) =>
     Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (one) => one.charCodeAt(0));
@@ -18,6 +18,11 @@
     if (!answer.ok) throw new Error(String(answer.status));
   };
 
+  if (!("serviceWorker" in navigator) || !("PushManager" in window)) {
+    // Safari on an iPhone has it only for a page on the home screen, where `standalone` is true.
+    if (navigator.standalone === false && isSecureContext) show("in-a-tab");
+    return;
+  }
   const known = await fetch("/told").then((answer) => answer.json(), () => null);
   if (!known) return; // the node is away; the next page asks again
   const key = bytes(known.key);
@@ -33,8 +38,9 @@
       applicationServerKey: key,
     });
     const { endpoint, keys } = made.toJSON();
-    await send("/told", { endpoint, ...keys });
-    show("told");
+    const isKept = await send("/told", { endpoint, ...keys }).then(() => true, () => false);
+    if (!isKept) await made.unsubscribe();
+    show(isKept ? "told" : "not-kept");
   }
 
   card.querySelector("[data-does=tell]").addEventListener("click", async () => {
