@@ -46,7 +46,8 @@ from passby.protocol.errors import Code, LocalError, RemoteError
 from passby.protocol.language import say
 
 RELAY_CIRCUIT_BYTES: Final = 2**30
-"""Bytes of one circuit, both ways: a neighbourhood's ledger ten times."""
+"""Bytes of one circuit in each direction, as circuit relay v2 counts them ("Reservation"): a
+neighbourhood's ledger ten times."""
 RELAY_CIRCUIT_LEAST_S: Final = 10
 """How long a circuit is used at least before another is made in its place."""
 
@@ -459,10 +460,9 @@ def _peer_in(message: HopMessage | StopMessage) -> PeerId | None:
 
 async def _carry(near: RelayStream, far: RelayStream, count: Callable[[int], None]) -> None:
     """Carry bytes both ways until one end breaks, or the circuit's time or bytes are used up."""
-    left = RELAY_CIRCUIT_BYTES
 
     async def one_way(source: RelayStream, sink: RelayStream, scope: trio.CancelScope) -> None:
-        nonlocal left
+        left = RELAY_CIRCUIT_BYTES
         try:
             while data := await source.read(STREAM_READ_MAX):
                 left -= len(data)

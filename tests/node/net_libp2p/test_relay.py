@@ -194,7 +194,7 @@ async def test_a_circuit_ends_when_its_bytes_are_used_up(monkeypatch: pytest.Mon
                 await stream.send_all(bytes(10_000))
                 sent += len(await stream.receive_some())
         assert first == (other.peer_id, hidden.peer_id)
-        assert sent < RELAY_CIRCUIT_BYTES
+        assert 150_000 < sent < 200_000  # so much in each direction
 
 
 @pytest.mark.parametrize(
