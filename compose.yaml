@@ -6,13 +6,21 @@ services:
     init: true
     restart: unless-stopped
     # The machine's own network: on another, no neighbour at home is found, the router opens no port,
-    # and the pages, which are for this machine alone, open nowhere.
+    # and the pages, which are for this machine alone, open nowhere. Docker Desktop gives it only
+    # with "Enable host networking" in its settings.
     network_mode: host
     environment:
-      # The file .env has them. The first two are read at the first start, when the home is made.
-      PASSBY_NAME: ${PASSBY_NAME:-}
-      PASSBY_PLACE: ${PASSBY_PLACE:-}
+      # The file .env has them. The first two are read at the first start, when the home is made;
+      # without them the container would end and begin again for ever, where nobody sees it.
+      PASSBY_NAME: ${PASSBY_NAME:?write the name that neighbours see into .env}
+      PASSBY_PLACE: ${PASSBY_PLACE:?write a town, a postcode or latitude,longitude into .env}
       TZ: ${TZ:-UTC}
+    # As in the Dockerfile: Podman's own format of images keeps no HEALTHCHECK.
+    healthcheck:
+      test: ["CMD", "passby", "health"]
+      interval: 60s
+      timeout: 20s
+      start_period: 600s
     volumes:
       - home:/data
     read_only: true

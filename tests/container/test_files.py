@@ -34,3 +34,14 @@ def test_an_image_is_made_of_the_package_and_of_nothing_private() -> None:
     assert not [name for name in needed if is_left_out(name)]
     private = [".git/config", "home/keys/ledger.key", "words.txt", "node/__pycache__/a.pyc"]
     assert all(map(is_left_out, private))
+
+
+def test_compose_says_itself_what_an_engine_would_not() -> None:
+    compose = (ROOT / "compose.yaml").read_text("utf-8")
+    check = dict(steps((ROOT / "Dockerfile").read_text("utf-8")))["HEALTHCHECK"]
+    options, _, command = check.partition(" CMD [")
+    assert f'test: ["CMD", {command}' in compose
+    for name, value in re.findall(r"--([a-z-]+)=(\w+)", options):
+        assert f"{name.replace('-', '_')}: {value}" in compose
+    needed = re.findall(r"\$\{\w+:\?", (ROOT / "scripts/container.sh").read_text("utf-8"))
+    assert [one for one in needed if one in compose] == ["${PASSBY_NAME:?", "${PASSBY_PLACE:?"]
