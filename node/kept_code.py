@@ -27,7 +27,7 @@ from typing import Any, Final
 log = logging.getLogger(__name__)
 KEPT: Final = (
     *("passby", "PIL", "anyio", "cryptography", "h11", "http_ece", "httpcore", "ifaddr"),
-    *("iso4217", "jeepney", "jinja2", "markupsafe", "miniupnpc", "msgspec", "paho", "py_vapid"),
+    *("iso4217", "jeepney", "jinja2", "markupsafe", "msgspec", "paho", "py_vapid"),
     *("segno", "starlette", "stdnum", "zxingcpp"),
 )
 """passby, and the libraries of which a node does not load all when it starts. numpy and scipy are

@@ -5,7 +5,6 @@ from __future__ import annotations
 import gzip
 import math
 import re
-import unicodedata
 from collections.abc import Iterator
 from functools import lru_cache
 from importlib.resources import files
@@ -13,6 +12,7 @@ from typing import Final, NamedTuple
 
 from passby.geo.cells import PUBLISHED_RESOLUTION, centre_of, reach_of_cell_m, resolution_of
 from passby.geo.limits import PLACES_REMEMBERED
+from passby.protocol.letters import folded
 
 SQUARES_REMEMBERED: Final = 32
 """Squares of one degree whose places are kept at hand; a node's offers lie in a few."""
@@ -36,7 +36,6 @@ _KM_PER_DEG: Final = 111.2
 _OTHER_LETTERS: Final = re.compile(rb"[\xc2-\xf4][\x80-\xbf]+")
 _SPLITS: Final = bytes.maketrans(b"-/_", b"   ")
 _DROPPED: Final = b"'.()`\""
-_SPELT: Final = {"ß": "ss", "æ": "ae", "œ": "oe", "ø": "o", "ł": "l", "đ": "d", "ð": "d", "þ": "th"}
 
 
 class Place(NamedTuple):
@@ -126,7 +125,7 @@ def table(name: str) -> PlaceTable:
 
 def fold(text: str) -> str:
     """Return a name as it is compared: without case, accents and punctuation."""
-    return " ".join(_folded(text.encode(errors="replace")).decode().split())
+    return " ".join(_folded(folded(text).encode(errors="replace")).decode().split())
 
 
 def _folded(text: bytes) -> bytes:
@@ -145,9 +144,7 @@ def _folded(text: bytes) -> bytes:
 def _plain_letter(letter: str) -> bytes:
     if letter in "–—\u00a0":
         return b" "
-    lower = letter.lower()
-    parts = unicodedata.normalize("NFKD", _SPELT.get(lower, lower))
-    return "".join(part for part in parts if part.isalnum()).encode()
+    return "".join(part for part in folded(letter) if part.isalnum()).encode()
 
 
 # --- where -------------------------------------------------------------------------------

@@ -27,6 +27,7 @@ from passby.node.trade.threads import Thread, Threads
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 from passby.protocol.payloads import Offer, Request, Window, plain_text
 from passby.protocol.talk import Bid, MessageKind, MessageText, Payment, Quote
 from passby.protocol.trade import Trade
@@ -351,7 +352,7 @@ class ThreadsApi(NodePart):
         if text:
             same = self._node.market.meanings.same
             shown = [(thread, self._shown(thread)) for thread in threads]
-            threads = [thread for thread, one in shown if _is_meant(one, text.casefold())] or [
+            threads = [thread for thread, one in shown if _is_meant(one, folded(text))] or [
                 thread for thread, one in shown if one["name"] and same(text, one["name"]) >= SURE
             ]
         else:
@@ -483,5 +484,5 @@ class ThreadsApi(NodePart):
 def _is_meant(thread: Json, words: str) -> bool:
     if any((thread[key] or "").startswith(words) for key in ("id", "trade", "lot")):
         return True
-    named = f"{thread['name'] or ''} {thread['other_name'] or ''}".casefold()
+    named = folded(f"{thread['name'] or ''} {thread['other_name'] or ''}")
     return all(word in named for word in words.split())

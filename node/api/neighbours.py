@@ -21,6 +21,7 @@ from passby.node.participant import Participant
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.keys import KEY_BYTES
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 REACH_ALL_S: Final = 8
 """All of them together: a person waits for doctor."""
@@ -225,12 +226,12 @@ class NeighboursApi(NodePart):
     def _blocked_as(self, text: str) -> list[Block]:
         """Return the blocks meant by `text`: what they show, how that begins, or whom it names."""
         subnet = read_subnet(text)
-        wanted = (text if subnet is None else str(subnet)).casefold()
+        wanted = folded(text if subnet is None else str(subnet))
         held = self._node.network.gate.blocked.all()
         exact = [
             block
             for block in held
-            if wanted in [name.casefold() for name in (block.value, block.name) if name]
+            if wanted in [folded(name) for name in (block.value, block.name) if name]
         ]
         if exact:
             return exact

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import unicodedata
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 from typing import Final, NamedTuple
@@ -11,6 +10,7 @@ from passby.node.api.limits import WHICH_SHOWN
 from passby.node.formats.amount_words import CONTAINERS
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 # What `GET /v1/which` is asked for, and what it answers where there is nothing for that.
 
@@ -58,12 +58,7 @@ _ID_MIN: Final = 4
 
 def plain_words(text: str) -> list[str]:
     """Return the words of a text without case, accents and what stands between them."""
-    bare = "".join(
-        letter
-        for letter in unicodedata.normalize("NFKD", text.casefold().replace("’", "'"))
-        if not unicodedata.combining(letter)
-    )
-    return "".join(letter if letter.isalnum() else " " for letter in bare).split()
+    return "".join(letter if letter.isalnum() else " " for letter in folded(text)).split()
 
 
 _CONTAINERS: Final = frozenset().union(*map(plain_words, CONTAINERS))
@@ -210,8 +205,8 @@ def _detail(one: Candidate, twins: Sequence[Candidate]) -> str:
 
 def _is_twin(one: Candidate, other: Candidate) -> bool:
     """Tell whether two differ neither in name nor in person."""
-    return one.id != other.id and (one.name.casefold(), one.who) == (
-        other.name.casefold(),
+    return one.id != other.id and (folded(one.name), one.who) == (
+        folded(other.name),
         other.who,
     )
 
@@ -220,7 +215,7 @@ def question(found: Sequence[Candidate], typed: str) -> str:
     """Return the question which of several is meant, or whether the only one is."""
     if len(found) == 1:
         return say("Did you mean {one}?", one=_said(found[0]))
-    names, people = {one.name.casefold() for one in found}, {one.who for one in found}
+    names, people = {folded(one.name) for one in found}, {one.who for one in found}
     if len(names) > 1:
         told = [_told(one, found) for one in found]
         return say("Which one? {choice}?", choice=_row(told, say("or")))

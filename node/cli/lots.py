@@ -19,6 +19,7 @@ from passby.node.cli.typed_lot import ANY, check_no_door_words, read_lot
 from passby.node.cli.which import is_named, which
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 SHOWN_AT_ONCE = 3
 """Matches that a new request shows at once; `passby matches` shows all."""
@@ -442,6 +443,6 @@ def _on_loan(session: Session) -> list[dict[str, Any]]:
 
 def _is_same(one: str, other: str) -> bool:
     """Tell whether two names end alike: "old drill" and "drill", but not "drill bits"."""
-    said, lent = (name.casefold().split() for name in (one, other))
+    said, lent = (folded(name).split() for name in (one, other))
     size = min(len(said), len(lent))
     return size > 0 and said[-size:] == lent[-size:]

@@ -14,6 +14,7 @@ from passby.node.cli.which import behind, can_be_done, chosen, spoken_of, which,
 from passby.node.formats.ids import is_id
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 _DELIVERY = {
     "waiting": " (on its way)",
@@ -166,9 +167,9 @@ def chosen_thread(
 
     Of several with one person it is the one about the thing that the text names, or the latest.
     """
-    said = " ".join(words).casefold()
+    said = folded(" ".join(words))
     # “Bo” is Bo, and not a bowl of Anna's.
-    threads = [one for one in threads if (one["other_name"] or "").casefold() == said] or threads
+    threads = [one for one in threads if folded(one["other_name"] or "") == said] or threads
     if len({one["other"] for one in threads}) == 1:
         from passby.node.api.which_words import Candidate, mentioned
 

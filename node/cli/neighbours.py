@@ -14,6 +14,7 @@ from passby.node.cli.files import FILE, writing
 from passby.node.cli.which import which_person
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 
 @command("peers", "passby peers")
@@ -350,9 +351,9 @@ def block_command(session: Session, *, who: tuple[str, ...], device: bool, liste
 def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
     """Unblock somebody: you see them again."""
     text = " ".join(who)
-    held = [str(one["name"]).casefold() for one in session.get("/v1/blocked")["blocked"]]
+    held = [folded(str(one["name"])) for one in session.get("/v1/blocked")["blocked"]]
     # Of somebody who is kept out, the key that a name has here may no longer tell who it is.
-    whom = text if text.casefold() in held else which_person(session, who)
+    whom = text if folded(text) in held else which_person(session, who)
     answer = session.post("/v1/blocked", {"who": whom, "blocks": False})
     session.out(
         answer,

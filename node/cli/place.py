@@ -16,6 +16,7 @@ from passby.node.cli.neighbours import block_command, unblock_command
 from passby.node.cli.typed import change
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -184,7 +185,7 @@ def _is_person(session: Session, words: Sequence[str], step: str) -> bool:
     if not person or not offer:
         return bool(person)
     is_person, is_offer = (
-        str(one["name"]).casefold() == " ".join(words).casefold() for one in (person, offer)
+        folded(str(one["name"])) == folded(" ".join(words)) for one in (person, offer)
     )
     if is_person != is_offer:
         return is_person

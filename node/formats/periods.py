@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import unicodedata
 from datetime import date, datetime, time, timedelta, tzinfo
 from typing import Final, NamedTuple
 
@@ -14,6 +13,7 @@ from passby.node.formats.times import from_ms, to_ms
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 _TABLES: Final = tables(__file__)
 
@@ -46,9 +46,7 @@ def parse_period(text: str, now_ms: int, tz: tzinfo) -> Period:
     without a year, and a weekday, is the last one that has begun.
     """
     plain = " ".join(text.casefold().replace(",", " ").split())
-    bare = unicodedata.normalize("NFKD", plain.replace("’", "'").removeprefix("in "))
-    bare = "".join(letter for letter in bare if not unicodedata.combining(letter))
-    plain = _IN_ENGLISH.get(bare, plain)
+    plain = _IN_ENGLISH.get(folded(plain).removeprefix("in "), plain)
     found = None
     if len(text) <= TYPED_MAX:
         try:

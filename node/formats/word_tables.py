@@ -7,8 +7,9 @@ behind it stands what it means.
 from __future__ import annotations
 
 import re
-import unicodedata
 from typing import Final
+
+from passby.protocol import letters
 
 
 def tables(module_file: str) -> dict[str, str]:
@@ -57,9 +58,8 @@ def either(text: str) -> str:
 def folded(text: str) -> list[str]:
     """Return the words of `text` without accents, capitals and signs; "ue" is "ü"."""
     short = _POINTED.sub(lambda found: found[0].replace(".", ""), text)
-    apart = re.sub(r"(?<=[a-zß-ÿ])(?=[A-Z][a-z])", " ", short).casefold()
-    letters = unicodedata.normalize("NFKD", apart)
-    plain = "".join(letter for letter in letters if not unicodedata.combining(letter))
+    apart = re.sub(r"(?<=[a-zß-ÿ])(?=[A-Z][a-z])", " ", short)
+    plain = letters.folded(apart)
     return [_UMLAUT.sub(r"\1", word) for word in re.findall(r"[^\W_]+|[$€£¥₹₺/%]", plain)]
 
 

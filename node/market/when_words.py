@@ -21,6 +21,7 @@ from passby.node.formats.word_tables import words
 from passby.node.market.when_rules import READY, WhenRule, check_when, condition_in
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say, say_number
+from passby.protocol.letters import folded
 
 TYPED_RULE_MAX: Final = 300
 """Characters of a rule: the longest that anybody has said has half of that."""
@@ -174,7 +175,7 @@ def _about(watched: str | None, meant: str, then: str) -> dict[str, str]:
         return {}
     if watched is None:
         return {"thing": meant}
-    one, other = watched.casefold(), meant.casefold()
+    one, other = folded(watched), folded(meant)
     if one in other or other in one:
         return {}
     if then == "ask":

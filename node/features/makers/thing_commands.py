@@ -13,6 +13,7 @@ from passby.node.features.makers import MakersAndOwners
 from passby.node.formats.ids import is_id
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 _KINDS: Final = {
     "recall": "recall",
@@ -107,14 +108,12 @@ def _answered(notice: dict[str, Any], thing: str) -> bool:
 @click.option("--off", is_flag=True, help="Hear of this maker again.")
 def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
     """Hear no more of a maker, not even of recalls."""
-    name = " ".join(maker).casefold()
+    name = folded(" ".join(maker))
     known = (
         session.call(MakersAndOwners.notices)["notices"]
         + session.call(MakersAndOwners.muted)["makers"]
     )
-    keys = {
-        one["maker"] for one in known if (one["maker_name"] or "").casefold() == name.casefold()
-    }
+    keys = {one["maker"] for one in known if folded(one["maker_name"] or "") == name}
     if len(keys) > 1:
         raise UsageError(
             say("Several makers are called {name}.", name=name),

@@ -21,6 +21,7 @@ from passby.node.features.reports import proof
 from passby.node.features.reports.proof import proof_command
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 if TYPE_CHECKING:
     from passby.ledger.audit import AuditScope, Replayed
@@ -350,8 +351,8 @@ def _author(reader: SqliteReader, text: str) -> bytes:
         key for key in authors if len(prefix) >= show.PREFIX_MIN and key.hex().startswith(prefix)
     ]
     if not keys:
-        wanted = text.strip().casefold()
-        keys = [key for key in authors if (held_name(reader, key) or "").casefold() == wanted]
+        wanted = folded(text.strip())
+        keys = [key for key in authors if folded(held_name(reader, key) or "") == wanted]
     if len(keys) == 1:
         return keys[0]
     if keys:

@@ -13,6 +13,7 @@ from passby.node.cli.which import spoken_of, which
 from passby.node.features.street import OfferWarnings, ServedStreet
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 street_command = CommandGroup("street", help="Let your node serve the people of your street.")
 street_command.examples = ("passby street on", "passby street status", "passby street off")
@@ -165,11 +166,11 @@ def report_command(
 
 def _taken_down(session: Session, words: tuple[str, ...]) -> str:
     """Return the id of an offer that was taken down, by its name or the beginning of its id."""
-    text = " ".join(words).casefold()
+    text = folded(" ".join(words))
     found = [
         one["id"]
         for one in session.call(OfferWarnings.show)["offers"]
-        if one["taken_down"] and (one["id"].startswith(text) or text in one["name"].casefold())
+        if one["taken_down"] and (one["id"].startswith(text) or text in folded(one["name"]))
     ]
     if len(found) != 1:
         raise RefusedError(

@@ -24,6 +24,7 @@ from passby.node.formats.times import from_ms, local_zone
 from passby.protocol.entry import Record
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 from passby.protocol.life import ONWARD, Happened, Life, LifeStep, live
 from passby.protocol.product import Product
 from passby.protocol.units import Unit
@@ -294,7 +295,7 @@ def _is_by(product: Product | None, maker: str) -> bool:
     if product is None:
         return False
     key = "" if product.maker is None else product.maker.hex()
-    return maker.casefold() in {(product.brand or "").casefold(), key}
+    return folded(maker) in {folded(product.brand or ""), key}
 
 
 def _is_within(entry: AccountEntry, year: int | None) -> bool:

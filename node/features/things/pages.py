@@ -33,6 +33,7 @@ from passby.node.web.thing_view import picture_of, thing_view
 from passby.node.web.visit import Path, SoonRow, Visit
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 
 # The code to stick on a thing: a sheet to print, and what whoever scans it sees.
 
@@ -266,13 +267,13 @@ def _is_asked(thing: dict[str, Any], asked: str, room: str) -> bool:
         *notes.get("tags", ()),
         notes.get("text", ""),
     )
-    text = " ".join(said).casefold()
-    return room in {"", _room(thing)} and all(word in text for word in asked.casefold().split())
+    text = folded(" ".join(said))
+    return room in {"", _room(thing)} and all(word in text for word in folded(asked).split())
 
 
 def _shelves(things: Sequence[KeptThing]) -> list[Shelf]:
     """Return things by where they lie; those of which that is not known stand last."""
-    rooms = sorted({one.room for one in things}, key=lambda room: (not room, room.casefold()))
+    rooms = sorted({one.room for one in things}, key=lambda room: (not room, folded(room)))
     return [
         Shelf(room, sorted((one for one in things if one.room == room), key=_by_name))
         for room in rooms
@@ -280,7 +281,7 @@ def _shelves(things: Sequence[KeptThing]) -> list[Shelf]:
 
 
 def _by_name(thing: KeptThing) -> str:
-    return thing.name.casefold()
+    return folded(thing.name)
 
 
 async def _year(visit: Visit) -> Markup:

@@ -22,6 +22,7 @@ from passby.node.features.things.lines import (
 from passby.node.formats.times import local_zone
 from passby.protocol.errors import Exit, LocalError, RefusedError
 from passby.protocol.language import say, say_number
+from passby.protocol.letters import folded
 
 
 @command("list", "passby thing list", "passby thing list cellar")
@@ -39,7 +40,7 @@ def thing_list(session: Session, *, words: tuple[str, ...], gone: bool, limit: i
 
 
 def _with_words(things: list[dict[str, Any]], words: Sequence[str]) -> list[dict[str, Any]]:
-    wanted = " ".join(words).casefold().split()
+    wanted = folded(" ".join(words)).split()
     return [one for one in things if all(word in _words_of(one) for word in wanted)]
 
 
@@ -58,7 +59,7 @@ def _words_of(thing: dict[str, Any]) -> str:
     product, notes = thing["product"] or {}, thing["notes"]
     said = [product.get(key) for key in ("name", "brand", "model", "serial", "batch", "category")]
     noted = [*notes.get("place", ()), *notes.get("tags", ()), notes.get("text")]
-    return " ".join(str(one) for one in (*said, *noted) if one).casefold()
+    return folded(" ".join(str(one) for one in (*said, *noted) if one))
 
 
 def _listed(

@@ -26,6 +26,7 @@ from passby.node.market.listing import Listing, draft_of
 from passby.node.market.market import Market
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
+from passby.protocol.letters import folded
 from passby.protocol.limits import AT_MS_MAX
 from passby.protocol.payloads import Request, decode_payload
 
@@ -154,7 +155,7 @@ class Thing(msgspec.Struct, frozen=True):
 
 def words_of(text: str) -> list[str]:
     """Return the words of a name, for comparing: "Saab 9-3" is saab, 9-3."""
-    plain = unicodedata.normalize("NFKC", text).casefold().replace("\u2013", "-")
+    plain = folded(text).replace("\u2013", "-")
     return [word for word in re.split(r"[\s,;/()]+", plain) if word]
 
 
