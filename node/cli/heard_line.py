@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from passby.node.cli.command import Session, command
+from passby.node.cli.which import choice_lines
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.language import say
 
@@ -53,11 +54,17 @@ def heard_line(session: Session, words: Sequence[str], commands: Collection[str]
 
 
 def heard(
-    session: Session, words: Sequence[str], commands: Collection[str] = (), now: Now | None = None
+    session: Session,
+    words: Sequence[str],
+    commands: Collection[str] = (),
+    now: Now | None = None,
+    *,
+    steps: bool = False,
 ) -> dict[str, Any]:
     """Return what a sentence says, as `POST /v1/read` answers it."""
     if now is None and session.is_running:
-        body = {"words": " ".join(words), "commands": sorted(commands)}
+        body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
+        body |= {"steps": True} if steps else {}
         try:
             answer: dict[str, Any] = session.post("/v1/read", body)
         except LocalError:
@@ -68,6 +75,11 @@ def heard(
 
     here = now or _now()
     return as_json(meant(words, commands, here, _known(session)))
+
+
+def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
+    """Return what one of the `steps` of a sentence may mean: what each is about, and its line."""
+    return [(one["about"], one["line"] or part["words"].split()) for one in part["choices"]]
 
 
 def _now() -> Now:
@@ -104,7 +116,7 @@ def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -
     You see what you want to do, and which of your words stand for what. If a word is left over that
     may change something, or a sentence may mean two things, it is a question.
     """
-    answer = heard(session, words, now=None if now is None else _moment(now))
+    answer = heard(session, words, now=None if now is None else _moment(now), steps=True)
     session.out(answer, lambda: _lines(session, answer))
 
 
@@ -126,11 +138,13 @@ def _moment(typed: str) -> Now:
 
 
 _BESIDE = frozenset(
-    {"do", "words", "unused", "line", "sure", "lot", "every_s", "notes", "understood"}
+    {"do", "words", "unused", "line", "sure", "lot", "every_s", "notes", "understood", "steps"}
 )
 
 
 def _lines(session: Session, answer: dict[str, Any]) -> list[str]:
+    if parts := answer.get("steps"):
+        return [line for part in parts for line in choice_lines(session, choices_of(part))]
     line = session.line(shlex.join(answer["line"])) if "line" in answer else ""
     if "do" not in answer:
         return [answer["question"]] if not line else [line]

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Final
 import click
 
 from passby.node.cli.command import UNSEEN, agree, clean, run_line
+from passby.node.cli.heard_line import choices_of, heard
 from passby.node.cli.instead import ALIASES, VAGUE, MeantLineError, words_end
 from passby.node.cli.program import COMMANDS, UNLISTED, line_to_run, passby
-from passby.node.cli.which import chosen_line, shortened
-from passby.protocol.errors import LocalError, UsageError
+from passby.node.cli.which import choice_lines, chosen_line
+from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
@@ -47,17 +48,13 @@ def last_line(session: Session, args: list[str]) -> list[str]:
         meta[UNSEEN] = not is_agreed and (not is_named or "question" in answer)
         return line
     if before and not (session.can_ask or is_agreed):
-        lines = (
-            f"{session.line(shlex.join(shortened(line)))}  {clean(about)}"
-            for part in parts
-            for about, line in _choices(part)
-        )
+        lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
         raise UsageError(say("Those are several steps:"), "\n".join(lines))
 
     def line_of(number: int, part: Json) -> list[str]:
         if before:
             session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
-        found = _choices(part)
+        found = choices_of(part)
         line = (
             found[0][1] if part["sure"] else chosen_line(session, say("What do you mean?"), found)
         )
@@ -76,16 +73,7 @@ _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edi
 
 def read_as_steps(session: Session, words: Sequence[str]) -> Json:
     """Return what `POST /v1/read` says of a sentence, with its `steps`; nothing without a node."""
-    body = {"words": " ".join(words), "commands": sorted({*COMMANDS, *UNLISTED}), "steps": True}
-    try:
-        answer: Json = session.post("/v1/read", body) if session.is_running else {}
-    except LocalError:
-        return {}  # it ends just now, or is one of before
-    return answer
-
-
-def _choices(part: Json) -> list[tuple[str, list[str]]]:
-    return [(one["about"], one["line"] or part["words"].split()) for one in part["choices"]]
+    return heard(session, words, {*COMMANDS, *UNLISTED}, steps=True) if session.is_running else {}
 
 
 def _line(session: Session, words: list[str], options: list[str]) -> list[str]:

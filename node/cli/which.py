@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Final, NamedTuple
 
 import click
@@ -166,17 +166,19 @@ def chosen_line(
     """
     shown = [(clean(about), line) for about, line in found[:_SHOWN_MAX]]
     if not session.can_ask:
-        lines = [f"{session.line(shlex.join(shortened(line)))}  {about}" for about, line in shown]
-        raise UsageError(question, "\n".join(lines))
+        raise UsageError(question, "\n".join(choice_lines(session, shown)))
     click.echo(question)
     for at, (about, _) in enumerate(shown, 1):
         click.echo(f"  {at}  {about}")
     return shown[number_chosen(len(shown)) - 1][1]
 
 
-def shortened(line: Sequence[str]) -> list[str]:
-    """Return a command line with its ids as lists show them."""
-    return [word[:8] if is_id(word) else word for word in line]
+def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> list[str]:
+    """Return command lines to copy, each with what it is about."""
+    return [
+        session.line(shlex.join(w[:8] if is_id(w) else w for w in line)) + f"  {clean(about)}"
+        for about, line in found
+    ]
 
 
 def _said(one: dict[str, Any]) -> str:

@@ -1,0 +1,99 @@
+"""What a sentence would send is shown first, and sent only after a yes."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator
+
+import pytest
+from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, joined, told, until
+
+from passby.node.cli import run
+from passby.node.cli.command import Session
+
+
+@pytest.fixture(scope="module")
+def pair(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pair]:
+    with joined(tmp_path_factory.mktemp("p"), "Ida", "Tom") as both:
+        yield both
+
+
+@pytest.fixture
+def says(capsys: Capture, monkeypatch: pytest.MonkeyPatch):
+    """Return what types a sentence twice: with a no, which must send nothing, and then a yes."""
+
+    def typed(who, line: str, answers: str) -> tuple[int, str]:
+        with monkeypatch.context() as patch:
+            patch.setattr(Session, "can_ask", property(lambda one: not one.as_json))
+            patch.setattr("sys.stdin", io.StringIO(answers))
+            capsys.readouterr()
+            return run([*line.split(), "--home", str(who.path)]), capsys.readouterr().out
+
+    def sent(who) -> tuple[int, list[str]]:
+        threads = who.says(capsys, "messages")["threads"]
+        own = [one["last"]["id"] for one in threads if one["last"]["state"] != "in"]
+        return who.says(capsys, "status")["head"], own
+
+    def twice(who, line: str, *shown: str) -> None:
+        before = sent(who)
+        code, out = typed(who, line, "n\n")
+        assert (code, sent(who)) == (130, before), out
+        code, out = typed(who, line, "y\n" * len(shown))
+        assert code == 0, out
+        assert out.count("]: ") == len(shown), out
+        for one in shown:
+            assert one in out
+
+    return twice
+
+
+def test_each_step_of_a_trade_is_shown_with_thing_person_and_sum(
+    pair: Pair, capsys: Capture, says
+) -> None:
+    ida, tom = pair
+
+    def leg(who):
+        return who.says(capsys, "trade", "show", "honey")["legs"][0]
+
+    says(ida, "I have 6 jars of honey, 4 euro a jar", "Offer to all neighbours: honey, 6 pc, 4.00")
+    says(ida, "the honey costs 5 euro now", "to “honey, 6 pc, 5.00 EUR each")
+    finds(tom, capsys, "honey")
+    until(lambda: "5.00 EUR" in told(tom, capsys, "book honey"))
+    says(tom, "is the honey runny?", "Only write to Ida about honey")
+    says(tom, "I would like two jars of honey", "Ask for 2 pc, 10.00 EUR?")
+    until(lambda: "honey" in told(ida, capsys, "trades"))
+    says(ida, "Tom can have the honey", "Say yes to Tom: 2 pc honey for 10.00 EUR?")
+    code = until(lambda: tom.says(capsys, "trade", "show", "honey")["code"])
+    until(lambda: leg(ida)["committed"])
+    at_door = f"Tom fetched the honey and paid, he said {code}"
+    assert "Confirm that Tom has paid 10.00 EUR for 2 pc honey?" in at_terminal(ida, at_door, "")
+    until(lambda: leg(tom)["handed_over"] and leg(tom)["paid"])
+    says(tom, "five stars for Ida", "Confirm that you got 2 pc honey from Ida?", "Give Ida ★★★★★")
+    (rated,) = until(lambda: ida.says(capsys, "trade", "show", "honey")["ratings"])
+    assert rated["stars"] == 5
+    says(ida, "I gave Tom 1 euro back", "Tell Tom that you gave 1.00 EUR back for 2 pc honey?")
+    says(ida, "I am away for two weeks", "Pause honey until")
+
+
+def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, says) -> None:
+    ida, tom = pair
+    said = "sell a toaster for 8 euro and give away some old magazines"
+    assert run([*said.split(), "--home", str(tom.path)]) == 2
+    assert len(capsys.readouterr().err.splitlines()) == 3
+    assert not tom.says(capsys, "book", "--own")["lots"]
+    told(tom, capsys, f"{said} --yes")
+    finds(ida, capsys, "toaster")
+    finds(ida, capsys, "magazines")
+    says(ida, "would Tom take 6 for the toaster", "Offer Tom 6.00 EUR for toaster?")
+    until(lambda: "6.00 EUR" in told(tom, capsys, "prices"))
+    assert "quote" in told(tom, capsys, "read 6 is too little, I could do 7")
+    says(tom, "6 is too little, I could do 7", "7.00 EUR")
+    until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))
+    says(ida, "ok 7 is fine and I will take the magazines", "Say yes to 7.00 EUR?", "Ask for")
+    until(
+        lambda: (
+            len(tom.says(capsys, "trade", "list")["trades"]) >= 2
+            and "magazines" in told(tom, capsys, "trades")
+        )
+    )
+    assert tom.says(capsys, "trade", "show", "toaster")["legs"][0]["total_minor"] == 700
