@@ -34,6 +34,7 @@ from passby.protocol.limits import OWNERS_MAX, THING_HISTORY_MAX
 from passby.protocol.payloads import Genesis, decode_payload
 from passby.protocol.product import Product
 from passby.protocol.secret import secret_hash
+from passby.protocol.short_code import read_short_code
 from passby.protocol.trade_legs import uint_fact
 from passby.protocol.types import EntryType, check_form
 
@@ -489,7 +490,7 @@ def check(history: ThingHistory) -> CheckedHistory:
     said = thing_id(history.thing), thing_head(history.thing), thing_amount(history.thing)
     if said != (life.thing, life.head, life.amount):
         raise RemoteError(Code.BAD_LINK, "another life than its owner has published")
-    return CheckedHistory(life, owners, _serial(life, history.entries))
+    return CheckedHistory(life, owners, serial_is_true(life.product, history.entries))
 
 
 def _persons(history: ThingHistory) -> dict[bytes, bytes]:
@@ -528,9 +529,20 @@ def check_signed(entries: Iterable[Entry]) -> None:
             raise RemoteError(Code.BAD_SIGNATURE, "an entry that its author has not signed")
 
 
-def _serial(life: Life, entries: Sequence[Entry]) -> bool | None:
+def serial_is_true(product: Product | None, entries: Iterable[Entry]) -> bool | None:
     """Tell whether the maker has given out the serial number; None if nobody says so."""
-    if life.product is None or life.product.minted is None:
+    if product is None:
         return None
-    mint = next((one for one in entries if one.id == life.product.minted.mint), None)
-    return None if mint is None else is_minted(life.product, mint)
+    if product.minted is not None:
+        mint = next((one for one in entries if one.id == product.minted.mint), None)
+        return None if mint is None else is_minted(product, mint)
+    if product.code is None:
+        return None
+    try:
+        _, signed = read_short_code(product.code)
+    except RemoteError:
+        return False
+    return all(getattr(signed, name) == getattr(product, name) for name in _NUMBERS)
+
+
+_NUMBERS: Final = ("maker", "gtin", "batch", "serial")

@@ -136,6 +136,10 @@ class Minted(msgspec.Struct, frozen=True):
     path: Annotated[tuple[Hash, ...], Meta(max_length=SERIALS_DEPTH_MAX)]
 
 
+SHORT_CODE_MAX = 1536
+"""Bytes of a maker's word for a thing: more than a QR code on a sticker holds."""
+
+
 class Product(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     """What a thing is. Weights are of the whole, as it was made."""
 
@@ -149,6 +153,10 @@ class Product(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     serial: Word | None = None
     made_ms: Millis | None = None
     best_before_ms: Millis | None = None
+    use_by: bool = False
+    """After that day it is not safe, and not only less good."""
+    content: Amount | None = None
+    """How much its maker has put into each, in `unit`."""
     opened_for_s: Annotated[int, Meta(ge=1, le=10**10)] | None = None
     """For how long it is good once opened."""
     warranty_until_ms: Millis | None = None
@@ -162,6 +170,8 @@ class Product(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     maker: Key | None = None
     """The maker's device, whose notices reach whoever has it."""
     minted: Minted | None = None
+    code: Annotated[bytes, Meta(max_length=SHORT_CODE_MAX)] | None = None
+    """Its maker's word for it, in the place of `minted`; see `protocol.short_code`."""
     battery: Battery | None = None
     """What the passport of a battery says besides."""
 

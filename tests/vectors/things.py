@@ -5,7 +5,10 @@ from __future__ import annotations
 from tests.ledger.owners import Owner, give, hand_over
 
 from passby.ledger.thing_history import SerialTree, serial_leaf, title_lies
+from passby.protocol.keys import SigningKey
 from passby.protocol.life import Happened, encode_steps
+from passby.protocol.product import Product
+from passby.protocol.short_code import short_code
 
 
 def things() -> dict[str, object]:
@@ -33,6 +36,16 @@ def things() -> dict[str, object]:
             }
             for lie in title_lies(entries)
         ],
+        "short_code": {
+            "seed": bytes(range(32)).hex(),
+            "mint": "01020304",
+            "product": {"name": "Honey", "batch": "7", "serial": "12"},
+            "code": short_code(
+                SigningKey(bytes(range(32))),
+                bytes([1, 2, 3, 4]),
+                Product(name="Honey", batch="7", serial="12"),
+            ).hex(),
+        },
         "serials": {
             "gtin": "04012345678901",
             "batch": "L7",
