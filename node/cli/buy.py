@@ -11,6 +11,7 @@ import click
 from passby.node.api.seen import seen_in_lot
 from passby.node.cli import show
 from passby.node.cli.command import Session, agree, command, run_instead
+from passby.node.cli.known import anyway_option, tell_known
 from passby.node.cli.lot_lines import is_single, listed_by, loan, named, price_of, taking
 from passby.node.cli.market import found_otherwise
 from passby.node.cli.questions import question
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
 @click.option("--amount", metavar="AMOUNT", help="How much; without it, all.")
 @click.option("--yes", is_flag=True, help="Ask for it at once, if only one thing is called so.")
 @click.option("--lent", is_flag=True, hidden=True, help="Only what comes back to its owner.")
+@anyway_option
 @text_option
 @measure_option
 def buy_command(
@@ -56,6 +58,7 @@ def buy_command(
     amount: str | None,
     yes: bool,
     lent: bool,
+    anyway: bool,
     text: str | None,
     measure: str | None,
 ) -> None:
@@ -66,13 +69,14 @@ def buy_command(
     Without words, you take the price that somebody has answered you with.
     """
     if not words:
-        _take_answer(session, text)
+        _take_answer(session, text, anyway=anyway)
         return
     when = _days_in(words)
     if lent:
         words = _without_length(session, words)
     deal = deal_in(session, words)
     lot = _lot(session, deal.words, is_sure=yes, is_lent=lent)
+    tell_known(session, lot["id"], anyway=anyway)
     typed = deal.amount if amount is None else amount_option(session, amount, measure)
     much = None if typed is None else in_unit(typed, lot["unit"])
     if much is None and lot["unit"] == Unit.SEAT:
@@ -98,10 +102,8 @@ def buy_command(
         line = say("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
     if not yes:
         if not session.can_ask:
-            raise UsageError(
-                line,
-                say("To ask for it: {asking}", asking=_asking(session, lot, much, quote, text)),
-            )
+            asking = _asking(session, lot, much, quote, text) + " --anyway" * anyway
+            raise UsageError(line, say("To ask for it: {asking}", asking=asking))
         seen = seen_in_lot(lot, lot["remaining"] if much is None else much, show.now_ms())
         click.echo(line)
         agree(question(seen if quote is None else [quote], when))
@@ -148,7 +150,7 @@ def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> Non
 _DAY_MS: Final = 86_400_000
 
 
-def _take_answer(session: Session, text: str | None) -> None:
+def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
     """Take the only price that somebody has answered with.
 
     Raises:
@@ -167,6 +169,7 @@ def _take_answer(session: Session, text: str | None) -> None:
             say("Which price do you take?"),
             "\n".join(f"{command_to_take(session, one)}  {price_line(one)}" for one in found),
         )
+    tell_known(session, found[0]["lot"], anyway=anyway)
     check_price(session, found[0])
     ask_for(session, {"quote": found[0]["id"], **({"text": text} if text else {})})
 
@@ -306,8 +309,11 @@ _BETWEEN: Final = frozenset({"for", "against", "with", "für", "gegen", "voor", 
 
 @command("swap", "passby swap my lamps for his plum jam", "passby swap my plant for yours")
 @click.argument("words", nargs=-1, required=True, metavar="MINE for THEIRS")
+@anyway_option
 @text_option
-def swap_command(session: Session, *, words: tuple[str, ...], text: str | None) -> None:
+def swap_command(
+    session: Session, *, words: tuple[str, ...], anyway: bool, text: str | None
+) -> None:
     """Ask for something, and give something of yours for it. Nobody owes money then."""
     at = next((at for at, word in enumerate(words) if word.casefold() in _BETWEEN), 0)
     if not at or at == len(words) - 1:
@@ -325,6 +331,7 @@ def swap_command(session: Session, *, words: tuple[str, ...], text: str | None) 
         if not can_be_done(session, "take", theirs.words):
             return
         given, taken = _both(session, mine, theirs)
+    tell_known(session, taken["lot"], anyway=anyway)
     fitting = _as_wished(session, given["lot"], taken["lot"])
     body: dict[str, Any] = {**taken, "given": [given], "even": True}
     if "amount" not in taken and "amount" not in given and fitting:

@@ -66,7 +66,7 @@ class Histories:
         self._identities = identities
         self._kept: OrderedDict[bytes, bytes] = OrderedDict()
         self._kept_bytes = 0
-        self._coming: set[bytes] = set()
+        self._coming: dict[bytes, trio.Event] = {}
         self._false: OrderedDict[tuple[bytes, bytes], tuple[Code, str]] = OrderedDict()
         """What was wrong with the history behind an entry, as this person's device gave it. An
         error itself would hold on to all that was read."""
@@ -88,6 +88,8 @@ class Histories:
         Raises:
             RemoteError: the lister gives one that is false, and nobody here a true one.
         """
+        while (coming := self._coming.get(entry)) is not None:
+            await coming.wait()
         found = await self._find(entry, lister, HISTORY_HOPS_MAX, None)
         if found is None:
             if (fault := self._false.get((entry, lister))) is not None:
@@ -103,14 +105,16 @@ class Histories:
         if (kept := self._kept.get(entry)) is not None:
             self._kept.move_to_end(entry)
             return kept
-        # Whoever waited here for a history that is coming might wait for itself.
-        if entry in self._coming:
-            return None
-        self._coming.add(entry)
+        if (coming := self._coming.get(entry)) is not None:
+            # A neighbour who waited here for a history that is coming might wait for itself.
+            if asker is None:
+                await coming.wait()
+            return self._kept.get(entry)
+        self._coming[entry] = trio.Event()
         try:
             return await self._fetch(entry, lister, hops, asker)
         finally:
-            self._coming.discard(entry)
+            self._coming.pop(entry).set()
 
     async def _fetch(
         self, entry: bytes, lister: bytes, hops: int, asker: PeerId | None

@@ -106,6 +106,7 @@ class MakersAndOwners(NodeFeature):
             "id": thing.id.hex(),
             "name": None if product is None else product.name,
             "sure": fit.name == "SURE",
+            "is_makers_word": product is not None and product.maker in notice.makers,
             "answer": _given(self._makers.answers.given(notice.id, thing.id)),
         }
 
@@ -215,10 +216,19 @@ class MakersAndOwners(NodeFeature):
         return {"mints": [_mint(one) for one in self._makers.minting.entries()]}
 
     @route("GET /v1/mints/{id}")
-    async def minted(self, id: str) -> Json:
-        """Return what was minted together, with every serial number."""
-        found = self._makers.minting.find(id)
-        return {**_mint(found.record), "serials": list(found.serials)}
+    async def minted(self, id: str, short: bool = False) -> Json:  # noqa: FBT001, FBT002  # a question of the API
+        """Return what was minted together, with every serial number; `short`: and its code."""
+        import trio
+
+        from passby.node.features.things.standards.minted_code import short_codes
+
+        found, key = self._makers.minting.find(id), self._node.identity.key
+        told = {**_mint(found.record), "serials": list(found.serials)}
+        if short and found.record.entry.author == key.public:
+            told["short"] = await trio.to_thread.run_sync(
+                short_codes, key, found.record, found.serials
+            )
+        return told
 
     @route("GET /v1/mints/{id}/codes")
     async def codes(self, id: str, skip: int = 0, limit: int = _CODES_SHOWN) -> Json:
@@ -231,7 +241,7 @@ class MakersAndOwners(NodeFeature):
         return {"codes": [dict(zip(named, each, strict=True)) for each in codes]}
 
     @route("POST /v1/mints/{id}/make")
-    async def make(self, id: str, serials: tuple[str, ...], amount: int = 1) -> Json:
+    async def make(self, id: str, serials: tuple[str, ...], amount: int | None = None) -> Json:
         """Write down that some of what was minted is here, with so much in each, as own things."""
         found = self._makers.minting.find(id)
         made = await self._makers.minting.make(found, serials, amount)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
@@ -11,7 +12,7 @@ import click
 from passby.node.cli import show
 from passby.node.cli.command import CommandGroup, F, Session, clean
 from passby.node.cli.files import EXISTING_FILE, FILE, unreadable, writing
-from passby.node.cli.typed import moment_option, typed_gtin
+from passby.node.cli.typed import amount_option, moment_option, typed_gtin
 from passby.node.features.makers import MakersAndOwners
 from passby.node.formats.times import local_zone
 from passby.protocol.errors import UsageError
@@ -66,6 +67,7 @@ def _product_options(function: F) -> F:
 @maker_command.add(
     "mint",
     "passby maker mint 50 jars of honey --batch 7",
+    "passby maker mint 10 bottles of 500 ml syrup --best-before 2030-03-31 --keep",
     "passby maker mint --serials A0001..A9999 --name 'Brake fluid' --gtin 4012345678901 --batch L7",
     "passby maker mint numbers.txt --name 'Oak stool' --out stools.csv",
     "passby maker mint --list",
@@ -75,9 +77,12 @@ def _product_options(function: F) -> F:
 @click.option("--name", metavar="TEXT", help="What the things are.")
 @_product_options
 @click.option("--best-before", metavar="DAY", help="Until when they are good.")
+@click.option("--use-by", metavar="DAY", help="After which day they are not safe.")
+@click.option("--amount", metavar="AMOUNT", help='How much is in each: "500 g".')
+@click.option("--keep", is_flag=True, help="Write them down as your things, to offer them here.")
 @click.option("--link", metavar="URL", help="Your page about them.")
 @click.option("--out", type=FILE, metavar="FILE", help="Where the codes go, as CSV.")
-@click.option("--list", "listed", is_flag=True, help="Show what you have minted.")
+@click.option("--list", "listed", is_flag=True, help="Show what you have numbered.")
 @click.option("--codes", metavar="ID", help="Write the codes of an earlier mint again.")
 def maker_mint(
     session: Session,
@@ -88,6 +93,9 @@ def maker_mint(
     gtin: str | None,
     batch: str | None,
     best_before: str | None,
+    use_by: str | None,
+    amount: str | None,
+    keep: bool,
     link: str | None,
     out: Path | None,
     listed: bool,
@@ -96,8 +104,8 @@ def maker_mint(
     """Publish serial numbers, and get a code for each thing.
 
     Say how many there are and what they are, and they are numbered from 1. Or FILE has a number on
-    each line. One entry says all of them, and nobody can read them there. A code proves by itself
-    that a thing is yours: print it on the thing, as a QR code. Whoever has it types `passby thing
+    each line. One entry says all of them, and nobody can read them there. A code is signed by
+    you: print it on the thing, as a QR code. Whoever has it types `passby thing
     add CODE`, and hears what you have to say about it.
     """
     if listed:
@@ -105,6 +113,8 @@ def maker_mint(
         session.out(found, lambda: _minted(session, found["mints"]))
         return
     if codes is None:
+        what, each = _content(session, what, amount)
+        ends = use_by or best_before
         file, name, serials = _said(session, what, name, serials)
         if what and name and file is None and not (gtin or batch):
             # Without either no notice could tell them from the next ones.
@@ -118,7 +128,9 @@ def maker_mint(
             "name": name,
             "gtin": typed_gtin(gtin) if gtin else None,
             "batch": batch,
-            "best_before_ms": moment_option(best_before) if best_before else None,
+            "best_before_ms": _last_ms(ends) if ends else None,
+            "use_by": bool(use_by),
+            **each,
             "link": link,
         }
         path = out or Path(f"{clean(batch or name).replace('/', '-')}-codes.csv")
@@ -130,16 +142,57 @@ def maker_mint(
     else:
         path = out or Path(f"{codes[: show.SHORT_ID]}-codes.csv")
         _check_free(path, told=out is not None)
-    mint = session.call(MakersAndOwners.minted, session.identity(codes))
+    mint = session.get(f"/v1/mints/{session.identity(codes)}", short=1)
     _write_codes(mint, path)
+    if keep:
+        session.call(MakersAndOwners.make, mint["id"], tuple(mint["serials"]))
+    offer = (
+        say("They are among your things: {command}", command=session.line("thing list"))
+        if keep
+        else say("To offer one here: {command}", command=session.line("thing add CODE"))
+    )
     answer = {"id": mint["id"], "count": mint["count"], "file": str(path)}
     session.out(
         answer,
         lambda: [
-            say("{count} things are minted. Their codes are in {path}.", **answer, path=path),
+            say("{count} things are numbered. Their codes are in {path}.", **answer, path=path),
             say("Keep that file: who has a code can say that the thing is theirs."),
+            offer,
         ],
     )
+
+
+def _last_ms(typed: str) -> int:
+    """Return the end of a day or a month, or of a span from now."""
+    from passby.node.formats.periods import parse_period
+
+    try:
+        return parse_period(typed, show.now_ms(), local_zone()).until_ms - 1
+    except UsageError:
+        return moment_option(typed)
+
+
+_EACH: Final = re.compile(
+    r"(?:,|\s(?:of|with|à|a|x|×|zu|mit|je|van))?\s*(?<![\w.])(?<!\d,)"
+    r"(\d+(?:[.,]\d+)?\s?(?:[mcd]?l|k?g|lit(?:re|er)s?|gramm?s?|kilos?|oz|lbs?))(?!\w)"
+    r"(?:\s(?:each|jeweils))?",
+    re.IGNORECASE,
+)
+"""How much is in each, with the words that lead to it: "10 bottles of 500 ml syrup"."""
+
+
+def _content(
+    session: Session, what: tuple[str, ...], amount: str | None
+) -> tuple[tuple[str, ...], dict[str, Any]]:
+    """Return the words without how much is in each thing, and that as fields of a product."""
+    text = " ".join(what)
+    if not Path(text).expanduser().is_file() and (found := _EACH.search(text, 1)):
+        what = tuple(f"{text[: found.start()]} {text[found.end() :]}".split())
+        amount = amount or found[1]
+    if amount is None:
+        return what, {}
+    typed = amount_option(session, amount, None)
+    return what, {"unit": typed.unit.value, "content": typed.value}
 
 
 def _said(
@@ -201,16 +254,19 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     record, _ = read_record(bytes.fromhex(mint["record"]), 0)
     with writing(path), path.open("w", encoding="utf-8", newline="") as file:
         rows = csv.writer(file)
-        rows.writerow(("serial", "link", "code"))
+        rows.writerow(("serial", "link", "code", "long code"))
+        short = iter(mint.get("short", ()))
         for serial, link, code in minted_codes(record, mint["serials"]):
-            rows.writerow((text_cell(serial), link, code))
+            # A spreadsheet keeps "12" as it is, but not "012", nor a number of many digits.
+            is_kept = re.fullmatch("[1-9][0-9]{0,10}", serial)
+            rows.writerow((serial if is_kept else text_cell(serial), link, next(short, code), code))
 
 
 def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:
     if not mints:
         return [
             say(
-                "You have minted nothing yet: {command}",
+                "You have numbered nothing yet: {command}",
                 command=session.line("maker mint --serials A0001..A0100 --name 'Oak stool'"),
             )
         ]
@@ -224,7 +280,7 @@ def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:
         ]
         for one in mints
     ]
-    return show.table(["id", "what", "batch", ">things", "minted"], rows)
+    return show.table(["id", "what", "batch", ">things", "numbered"], rows)
 
 
 @maker_command.add(
@@ -238,7 +294,7 @@ def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:
 @click.option("--serials", metavar="FIRST..LAST", help="Only these serial numbers.")
 @click.option("--made", metavar="WHEN", help="Only what was made then, as “march 2026”.")
 @click.option("--opened", is_flag=True, help="Only what was opened.")
-@click.option("--all", "everything", is_flag=True, help="All that you have ever minted.")
+@click.option("--all", "everything", is_flag=True, help="All that you have ever numbered.")
 @click.option(
     "--older-than", type=click.IntRange(1, 36_500), metavar="DAYS", help="Only what is older."
 )

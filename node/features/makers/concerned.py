@@ -38,8 +38,8 @@ class Concern(NamedTuple):
     Attributes:
         notice: what is told.
         things: the oldest first, each with how sure that is.
-        is_makers_word: whether the things name its sender as their maker. Else it is no more than
-            the word of somebody whom this person trusts, or whose things they have.
+        is_makers_word: whether any of the things names its sender as its maker. Else it is no more
+            than the word of somebody whom this person trusts, or whose things they have.
     """
 
     notice: SignedNotice
@@ -160,20 +160,26 @@ class Concerned:
         ]
         return sorted(
             (one for one in concerns if one.is_makers_word or self.is_heard(one.notice)),
-            key=lambda one: (_ORDER[one.notice.said.kind], -one.notice.at_ms),
+            key=lambda one: (
+                _ORDER[one.notice.said.kind],
+                not one.is_makers_word,
+                -one.notice.at_ms,
+            ),
         )
 
     def recalls(
         self, product: Product, opened_ms: int | None
     ) -> list[tuple[SignedNotice, NoticeFit]]:
         """Return the recalls of something that is not here, as of what a neighbour offers."""
-        found = []
+        found: list[tuple[SignedNotice, NoticeFit]] = []
         for notice in _Addressed(self._notices).about(product):
             fit = fits(notice, product, opened_ms, self._clock())
-            is_heard = product.maker in notice.makers or self.is_heard(notice)
+            is_heard = product.maker in notice.makers or (
+                self.is_heard(notice) and not self._is_silent(notice.author)
+            )
             if notice.said.kind is NoticeKind.RECALL and fit is not NoticeFit.NO and is_heard:
                 found.append((notice, fit))
-        return sorted(found, key=lambda one: -one[0].at_ms)
+        return found
 
 
 class _Addressed:
@@ -197,7 +203,7 @@ class _Addressed:
 
 
 def _name_maker(makers: Set[bytes], things: Iterable[tuple[OwnThing, NoticeFit]]) -> bool:
-    return all(one.life.product and one.life.product.maker in makers for one, _ in things)
+    return any(one.life.product and one.life.product.maker in makers for one, _ in things)
 
 
 _ORDER: Final = {kind: place for place, kind in enumerate(NoticeKind)}

@@ -242,6 +242,7 @@ def tell_concern(book: NoticeBook, concern: Concern, now_ms: int) -> None:
     new = [(thing, fit) for thing, fit in about if not book.knows(_named(notice.id, thing.id))]
     if not new:
         return
+    new.sort(key=lambda one: not (one[0].life.product and one[0].life.product.maker))
     (first, fit), product = new[0], new[0][0].life.product
     thing = product.name if product else "?"
     if len(new) > 1:
@@ -249,7 +250,7 @@ def tell_concern(book: NoticeBook, concern: Concern, now_ms: int) -> None:
     if fit is NoticeFit.MAYBE:
         thing = say("{thing} (if it is {which})", thing=thing, which=which_ones(said))
     who = said.maker
-    if not concern.is_makers_word:
+    if product is None or product.maker not in notice.makers:
         who = say("{who} (perhaps not its maker)", who=who)
     text = shortened(_SAID[said.kind](who=who, thing=thing, text=said.text))
     kind: Kind = "recall" if said.kind is NoticeKind.RECALL else "maker"

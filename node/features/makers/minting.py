@@ -67,12 +67,12 @@ class Minting:
             serials: in the order that the proofs name.
         """
         self._check(serials)
-        common = msgspec.structs.replace(product, serial=None, minted=None, maker=None)
+        common = msgspec.structs.replace(product, serial=None, minted=None, maker=None, code=None)
         payload = encode_detail(common)
         if code_length(len(serials), len(payload)) > CODE_MAX:
             raise UsageError(
                 "With this description, the code of each thing is too long for a sticker.",
-                "Say less of them, or mint fewer at a time. A link can lead to the rest.",
+                "Say less of them, or number fewer at a time. A link can lead to the rest.",
             )
         root = (await trio.to_thread.run_sync(_tree, common, serials)).root
         # The list first: a crash in between leaves one without an entry, which costs only room.
@@ -104,7 +104,7 @@ class Minting:
         kept = self._lists.get(root) if isinstance(root, bytes) else None
         if record is None or kept is None or record.entry.body.type != EntryType.MINT:
             raise RefusedError(
-                "You have minted nothing with this id.", "`passby maker mint --list` shows all."
+                "You have numbered nothing with this id.", "`passby maker mint --list` shows all."
             )
         serials = zlib.decompress(kept.serials).decode().split("\n")
         return Mint(record, minted_product(record), serials)
@@ -123,17 +123,19 @@ class Minting:
         """Return the ids of own mints, the newest first."""
         return [one.mint for _, one in self._lists.items() if one.mint][::-1]
 
-    async def make(self, mint: Mint, serials: Sequence[str], amount: int = 1) -> list[OwnThing]:
+    async def make(
+        self, mint: Mint, serials: Sequence[str], amount: int | None = None
+    ) -> list[OwnThing]:
         """Write down that some of what was minted is here, as things of one's own.
 
         Args:
             mint: from which.
             serials: those that are here.
-            amount: how much is in each, in the product's unit.
+            amount: how much is in each, in the product's unit; None: as it was minted.
         """
         places = {serial: place for place, serial in enumerate(mint.serials)}
         if missing := [serial for serial in serials if serial not in places]:
-            raise UsageError(say("{serial} was not minted with them.", serial=missing[0]))
+            raise UsageError(say("{serial} is not among these numbers.", serial=missing[0]))
         product = mint.product
         tree = await trio.to_thread.run_sync(_tree, product, mint.serials)
 
@@ -141,7 +143,7 @@ class Minting:
             place = places[serial]
             minted = Minted(mint.record.entry.id, place, tree.path(place))
             return ThingDraft(
-                amount=amount,
+                amount=amount or product.content or 1,
                 product=msgspec.structs.replace(product, serial=serial, minted=minted),
             )
 
@@ -166,5 +168,5 @@ def in_a_row(first: str, last: str) -> SerialRange:
 
 
 def _too_many() -> UsageError:
-    message = say("From 1 to {most} things are minted at once.", most=MINTED_MAX)
-    return UsageError(message, "Mint the rest after them.")
+    message = say("From 1 to {most} things are numbered at once.", most=MINTED_MAX)
+    return UsageError(message, "Number the rest after them.")

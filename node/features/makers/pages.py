@@ -66,15 +66,6 @@ async def _words(visit: Visit, thing: dict[str, Any]) -> Markup:
     return visit.piece("maker_words", visit=visit, path=f"/at-home/{thing['id']}", maker_words=told)
 
 
-async def _recalls(visit: Visit, thing: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the recalls of a thing, but for those of makers whom the person does not hear."""
-    return [
-        one
-        for one in await _notices(visit, thing["id"])
-        if one["kind"] == "recall" and not one["muted"]
-    ]
-
-
 async def _notices(visit: Visit, thing: str = "") -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = (await visit.node.feature(MakersAndOwners).notices(thing))[
         "notices"
@@ -100,14 +91,16 @@ async def _recalled(visit: Visit) -> list[HomeRow]:
 def _word(visit: Visit, notice: dict[str, Any], about: dict[str, Any]) -> MakerWord:
     maker, answer, link = notice["maker_name"], about["answer"], notice["link"] or ""
     titles = {
-        "recall": say("{maker} recalls it", maker=maker),
+        "recall": say("{maker} recalls it", maker=maker)
+        if about["is_makers_word"]
+        else say("{maker} warns of it", maker=maker),
         "take_back": say("{maker} takes it back", maker=maker),
         "part": say("{maker} has a part for it", maker=maker),
         "software": say("{maker} has new software for it", maker=maker),
         "manual": say("{maker} has a manual for it", maker=maker),
     }
     doubt = "" if about["sure"] else say("It may not be about yours: compare the batch and number.")
-    if not notice["is_makers_word"]:
+    if not about["is_makers_word"]:
         doubt = say("Only {maker} says so: nothing proves who made it.", maker=maker)
     is_recall = notice["kind"] == "recall"
     return MakerWord(
@@ -148,4 +141,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/at-home/{id}/answer", answer),
     ("POST", "/at-home/{id}/mute", mute),
 ]
-BESIDE: Final = {"home": _recalled, "thing-told": _words, "thing-recalls": _recalls}
+BESIDE: Final = {"home": _recalled, "thing-told": _words}

@@ -43,10 +43,6 @@ def _lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     for one in heard:
         kind, who = click.style(say(_KINDS[one["kind"]]), bold=True), clean(one["maker_name"])
         lines.append(f"{kind}  {who}, {show.moment(one['at_ms'])}: {clean(one['text'])}")
-        if not one["is_makers_word"]:
-            lines.append(
-                "  " + say("Your thing names no maker: this is only the word of {who}.", who=who)
-            )
         if one["link"]:
             lines.append(f"  {clean(one['link'])}")
         lines += [line for thing in one["things"] for line in _about(session, one, thing)]
@@ -58,6 +54,12 @@ def _about(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> l
     line = f"  {short}  {name}"
     if not thing["sure"]:
         line += say(", if it is one of these: {which}", which=_which(notice))
+    if not thing["is_makers_word"]:
+        told = say(
+            "Your thing names no maker: this is only the word of {who}.",
+            who=clean(notice["maker_name"]),
+        )
+        line += f"\n      {told}"
     answer = thing["answer"]
     if answer is None:
         ask = session.line(f"thing answer {short} {say('Where can I bring it?')}")
@@ -88,6 +90,11 @@ def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
         raise UsageError("What do you want to say?", session.line("thing notices"))
     notices = session.call(MakersAndOwners.notices, named.id)["notices"]
     waiting = [one for one in notices if one["takes_answers"] and not _answered(one, named.id)]
+    if not waiting and any(_answered(one, named.id) for one in notices):
+        raise UsageError(
+            "You have answered this already: each thing has one answer.",
+            say("What its maker replies: {command}", command=session.line("thing notices")),
+        )
     if not waiting:
         raise UsageError(
             "There is no notice about this that you can answer.", session.line("thing notices")

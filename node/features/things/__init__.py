@@ -18,11 +18,10 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 
     from passby.node.api.service import Service
+    from passby.node.features.things.known import Recalls
     from passby.node.formats.json_value import Json
     from passby.protocol.entry import Record
     from passby.protocol.life import Life
-    from passby.protocol.maker_notice import NoticeFit, SignedNotice
-    from passby.protocol.product import Product
 
 AtMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
@@ -33,7 +32,8 @@ class NewThing(Struct, forbid_unknown_fields=True):
     product: dict[str, Any] = {}
     code: str | None = None
     """The code of a minted thing, which says what it is."""
-    amount: Annotated[int, Meta(ge=1)] = 1
+    amount: Annotated[int, Meta(ge=1)] | None = None
+    """None: as much as the code says, or one."""
     at_ms: AtMs | None = None
     notes: dict[str, Any] = {}
 
@@ -46,14 +46,12 @@ class Keeping(NodeFeature):
 
         self.lasts: Callable[[bytes], Sequence[float] | None] = lambda _thing: None
         """Tells in how many days a thing is used up, if a feature knows."""
-        self.recalls: Callable[[Product, int | None], Sequence[tuple[SignedNotice, NoticeFit]]] = (
-            lambda _product, _opened_ms: ()
-        )
+        self.recalls: Recalls = lambda _product, _opened_ms: ()
         """Gives the recalls of a product that was opened then, if a feature knows any."""
         self.mints: Callable[[], Iterable[Record]] = lambda: ()
         """Gives what was minted here, if a feature mints."""
         self._node = node.participant
-        self._parts = KeepingParts(node)
+        self._parts = KeepingParts(node, lambda *asked: self.recalls(*asked))  # noqa: PLW0108  # makers set it later
         self.things = self._parts.things
         node.own_records["belongings"] = self._belongings
 
@@ -100,7 +98,7 @@ class Keeping(NodeFeature):
         from passby.node.features.things.as_json import whole_thing
 
         found = self.things.find(id)
-        whole = await whole_thing(self.things, found)
+        whole = await whole_thing(self.things, found) | await self._parts.known.of_own(found)
         days = self.lasts(found.id)
         return whole if days is None else {**whole, "lasts": [round(day, 1) for day in days]}
 
@@ -174,42 +172,29 @@ class Keeping(NodeFeature):
         return {"id": found.id.hex(), "entry": (await self.things.publish(found)).hex()}
 
     @route("GET /v1/lots/{id}/history")
-    async def on_offer(self, id: str) -> Json:
-        """Return the checked history of the thing that is on offer, or what is false in it."""
-        from passby.node.api.ledger import find_lot
-        from passby.node.features.things.as_json import history_json
-        from passby.node.market.offer_entries import thing_named
-        from passby.protocol.errors import RefusedError, RemoteError
+    async def on_offer(self, id: str, anyway: bool = False) -> Json:  # noqa: FBT001, FBT002  # a question of the API
+        """Return the checked history of the thing that is on offer, or what is false in it.
 
-        record = find_lot(self._node, id)
-        entry = thing_named(record)
-        if entry is None:
+        Args:
+            id: of the offer.
+            anyway: where there is none, or nobody gives it, answer with the recalls alone.
+        """
+        from passby.node.api.ledger import find_lot
+        from passby.protocol.errors import RefusedError
+
+        found = await self._parts.known.of_offer(find_lot(self._node, id))
+        if anyway or "is_away" not in found:
+            return found
+        if not found["is_away"]:
             raise RefusedError("Nothing is known of what has happened to this.")
-        try:
-            found = await self._node.histories.get(entry, record.entry.author)
-        except RemoteError as error:
-            return {"fault": error.detail}
-        if found is None:
-            raise RefusedError(
-                "Nobody who can be reached now has the history of this.",
-                "It comes once its lister is here.",
-            )
-        return {**history_json(*found), "recalls": self.recalls_of(found[1].life)}
+        raise RefusedError(
+            "Nobody who can be reached now has the history of this.",
+            "It comes once its lister is here.",
+        )
 
     def recalls_of(self, life: Life) -> list[Json]:
-        """Return the recalls that are about a thing with this life, the latest first."""
-        if life.product is None:
-            return []
-        return [
-            {
-                "id": notice.id.hex(),
-                "maker_name": notice.said.maker,
-                "text": notice.said.text,
-                "at_ms": notice.at_ms,
-                "sure": fit.name == "SURE",
-            }
-            for notice, fit in self.recalls(life.product, life.opened_ms)
-        ]
+        """Return the recalls that are about a thing with this life, the most urgent first."""
+        return self._parts.known.recalls_of(filter(None, [life.product]), life.opened_ms)
 
     @route("GET /v1/things/account")
     async def account(

@@ -14,7 +14,7 @@ from passby.node.features.things import Keeping
 from passby.node.features.things.bought_thing import bought_thing
 from passby.node.features.things.kept_thing import KeptThing, kept_thing
 from passby.node.features.things.life_moments import in_short
-from passby.node.features.things.standards.minted_code import MINTED_MARK, read_minted_code
+from passby.node.features.things.standards.minted_code import is_makers_code, read_minted_code
 from passby.node.formats.said_thing import SaidThing, name_and_notes, read_said_thing
 from passby.node.formats.times import parse_until
 from passby.node.web import words
@@ -83,7 +83,7 @@ async def _shown(
 
 # What a form says of a thing that somebody has: its sentence, its fields and its bar code.
 
-_CODED: Final = ("gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
+_CODED: Final = ("use_by", "gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
 """What a code says of a thing."""
 _MINTED: Final = ("name", "unit", "brand", "model", "gtin", "batch", "serial", "best_before_ms")
 """What is shown of that which the code of a minted thing proves."""
@@ -175,7 +175,7 @@ async def _code(
         return _Coded()
     minted: dict[str, Any] = {}
     try:
-        if MINTED_MARK in text:
+        if is_makers_code(text):
             product = read_minted_code(text).product
             minted = {name: value for name in _MINTED if (value := getattr(product, name))}
         found = await visit.node.feature(Keeping).code(text=text)

@@ -18,7 +18,7 @@ from passby.protocol.language import say
 from passby.protocol.life import Happened, Life, LifeStep, is_signed
 from passby.protocol.product import Detail, Product
 
-_IN_HEX: Final = ("maker", "thing")
+_IN_HEX: Final = ("maker", "thing", "code")
 """Fields that are bytes in a record, and hex in JSON."""
 
 
@@ -46,7 +46,7 @@ def draft_of(new: NewThing) -> ThingDraft:
     coded = None if new.code is None else read_minted_code(new.code)
     return ThingDraft(
         product=product_of(_said(coded.product if coded else None), new.product),
-        amount=new.amount,
+        amount=new.amount or (coded.amount if coded else 1),
         at_ms=new.at_ms,
         notes=notes_of(ThingNotes(), new.notes),
         mint=coded.mint if coded else b"",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, Final, NamedTuple
 
 from starlette.responses import Response
@@ -18,7 +19,8 @@ from passby.node.features.things.kept_thing import (
     looks_of,
     unit_of,
 )
-from passby.node.features.things.life_moments import in_short, life_view, with_recalls
+from passby.node.features.things.known_words import cautions, levels, offer_text, recalled_text
+from passby.node.features.things.life_moments import day_of, in_short, life_view, with_recalls
 from passby.node.features.things.standards.battery import battery_by_reader
 from passby.node.formats.said_lot import LENT_FOR_S
 from passby.node.formats.times import parse_until
@@ -62,7 +64,6 @@ async def at_home(visit: Visit) -> Response:
     lots = await offers_of(visit, thing["id"])
     some = words.amount(max(thing["amount"] // 2, 1), unit_of(thing))
     has_half = thing["amount"] % 2 == 0 or unit_of(thing) in VESSELS
-    recalls = [one for found in await visit.told("thing-recalls", thing=thing) for one in found]
     shots = thing["notes"].get("pictures", ()) if view.photos else ()
     return await visit.page(
         "at_home",
@@ -76,9 +77,11 @@ async def at_home(visit: Visit) -> Response:
         half=some if has_half else "",
         some=some,
         levels=list(_levels(thing)),
-        life=life_view(with_recalls(thing, recalls), visit.now_ms, visit.zone),
+        life=life_view(with_recalls(thing, thing["recalls"]), visit.now_ms, visit.zone),
         told=await visit.beside("thing-told", thing=thing),
-        is_recalled=bool(recalls),
+        recalled=recalled_text(thing),
+        cautions=cautions({**thing, "recalls": ()}),  # makers show their notices themselves
+        signed=list(levels(thing, partial(day_of, visit))),
         beside_left=await visit.beside("thing-left", thing=thing),
         short=in_short(thing) if thing["owners"] > 1 else "",
         facts=list(_facts(visit, thing)),
@@ -235,10 +238,13 @@ def _facts(visit: Visit, thing: dict[str, Any]) -> Iterator[ThingFact]:
         (say("Serial number"), product.get("serial")),
         (say("Batch"), product.get("batch")),
         (say("Bar code"), product.get("gtin")),
-        (say("Good until"), _day(visit, product.get("best_before_ms"))),
-        (say("Opened"), _day(visit, thing["opened_ms"])),
+        (
+            say("Use by") if product.get("use_by") else say("Good until"),
+            _day(visit, product.get("best_before_ms")),
+        ),
+        (say("Opened"), day_of(visit, thing["opened_ms"])),
         (say("Warranty until"), _day(visit, product.get("warranty_until_ms"))),
-        (say("Bought"), _day(visit, notes.get("bought_ms"))),
+        (say("Bought"), day_of(visit, notes.get("bought_ms"))),
         (say("Bought from"), notes.get("bought_at")),
         (say("It cost"), _paid(notes)),
     )
@@ -326,6 +332,8 @@ async def offer_thing(
     visit: Visit, thing: dict[str, Any], way: str, amount: int, price: str
 ) -> str:
     """Put a thing on the market with its history, photos and words; return the offer's id."""
+    if (recalled := recalled_text(thing)) and "anyway" not in visit.form:
+        raise UsageError(recalled, say("On its page you can offer it all the same."))
     product, unit = thing["product"] or {}, unit_of(thing)
     name = product.get("name") or say("Something")
     terms = {"minor": 0, "per_amount": amount, "currency": "EUR"}
@@ -344,7 +352,7 @@ async def offer_thing(
         "unit": unit,
         "amount": amount,
         "price": terms,
-        "text": _told(visit, thing) or None,
+        "text": offer_text(thing, _told(visit, thing)),
         "pictures": looks_of(product, thing["notes"].get("pictures", ()))["pictures"][
             :PICTURES_MAX
         ],
@@ -360,7 +368,7 @@ def _told(visit: Visit, thing: dict[str, Any]) -> str:
     """Return what an offer says in words, for those who cannot see the history."""
     parts = []
     if thing["opened_ms"]:
-        day = words.last_day(thing["opened_ms"], visit.now_ms, visit.zone)
+        day = day_of(visit, thing["opened_ms"])
         parts.append(say("Opened {day}.", day=day))
     parts += [
         say("Mended: {what}.", what=text.rstrip("."))

@@ -5,6 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from passby.node.features.things.lines import event_words
-from passby.node.features.things.shown_commands import account_line
+from passby.node.features.things.shown_commands import account_line, before_asking
 
-BESIDE: Final = {"totals": account_line, "everything": event_words}
+BESIDE: Final = {"totals": account_line, "everything": event_words, "asking": before_asking}

@@ -17,9 +17,11 @@ from passby.node.cli.which import NamedThing, is_named, thing_in
 from passby.node.feature import parts
 from passby.node.features.things.document_commands import thing_export, thing_label
 from passby.node.features.things.happened_commands import EVENTS, half_first, half_of, much_first
+from passby.node.features.things.known_words import offer_text
 from passby.node.features.things.lines import name_of, unit_of
 from passby.node.features.things.shown_commands import (
     check_free,
+    heed,
     thing_account,
     thing_history,
     thing_list,
@@ -60,12 +62,14 @@ _HISTORY: Final = re.compile(
 _FOR: Final = frozenset({"to", "for", "an", "für", "aan", "voor", "à", "pour", "para"})
 _SAID: Final = ("brand", "gtin", "best_before_ms", "category")
 """What an offer says of a thing as its description has it."""
+_anyway = click.option("--anyway", is_flag=True, help="Also if it is recalled. The offer says so.")
 
 
 @command("offer", "passby thing offer drill 20 euro", "passby thing offer oil 200 ml for 3 euro")
 @click.argument("thing", nargs=-1, required=True, metavar="THING PRICE")
 @offer_options
 @click.option("--price", metavar="PRICE", help="For each piece, else for all of it.")
+@_anyway
 @lot_options
 def thing_offer(
     session: Session, *, thing: tuple[str, ...], price: str | None, **given: Any
@@ -80,6 +84,7 @@ def thing_offer(
 @command("give", "passby thing give old chair")
 @click.argument("thing", nargs=-1, required=True)
 @offer_options
+@_anyway
 @lot_options
 def thing_give(session: Session, *, thing: tuple[str, ...], **given: Any) -> None:
     """Give something away with its history."""
@@ -90,6 +95,7 @@ def thing_give(session: Session, *, thing: tuple[str, ...], **given: Any) -> Non
 @click.argument("thing", nargs=-1, required=True, metavar="THING [TIME]")
 @offer_options
 @click.option("--price", metavar="PRICE", help="For the whole loan; without it, it is free.")
+@_anyway
 @lot_options
 def thing_lend(
     session: Session, *, thing: tuple[str, ...], price: str | None, **given: Any
@@ -109,6 +115,8 @@ def _list(
 ) -> None:
     named, amount = _part_of(session, typed)
     thing = session.get(f"/v1/things/{named.id}")
+    question, anyway = say("Offer it all the same? The offer says so."), given.pop("anyway", False)
+    heed(session, {"recalls": thing["recalls"]}, question, anyway=bool(anyway))
     if amount and not given["amount"]:
         given["amount"] = f"{amount} {SYMBOL[Unit(unit_of(thing))]}"
     rest, person = _without_person(session, _HISTORY.sub(" ", " ".join(named.rest)).split())
@@ -119,6 +127,7 @@ def _list(
         begin = next(at for at in range(len(rest)) if rest[at : at + len(besides)] == besides)
         named = named._replace(rest=[*rest[:begin], *rest[begin + len(besides) :]])
         given["text"] = given["text"] or " ".join(besides)
+    given["text"] = offer_text(thing, given["text"])
     words = (name, *named.rest)
     if otherwise is None and price is None:
         if len(named.rest) == 1 and named.rest[0].isdecimal():
@@ -211,6 +220,10 @@ def _all_of(
     return f"{thing['amount']} {SYMBOL[Unit(unit_of(thing))]}"
 
 
+_WITH_FILES: Final = frozenset({"import", "export", "scan"})
+"""What stands behind these stays as it was typed: the name of a file can have spaces."""
+
+
 class _ThingGroup(CommandGroup):
     """Takes a name alone for `show`, and nothing at all for `list`."""
 
@@ -221,7 +234,10 @@ class _ThingGroup(CommandGroup):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         end = words_end(args)
-        line = [*things_line(" ".join(args[:end]).split(), self.commands), *args[end:]]
+        said = args[:end]
+        if not said[1:] or said[0] not in _WITH_FILES:
+            said = " ".join(said).split()
+        line = [*things_line(said, self.commands), *args[end:]]
         return super().resolve_command(ctx, line)
 
 

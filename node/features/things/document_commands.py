@@ -92,23 +92,41 @@ def _file_behind(words: tuple[str, ...]) -> tuple[tuple[str, ...], Path | None]:
     return words, None
 
 
-def document_in(path: Path) -> Any:
-    """Return the EPCIS document or product passport in a file; None if it is something else."""
+def document_in(path: Path, *more: Path) -> Any:
+    """Return the document about things in a file; None if it is something else.
+
+    Several files are one document if each is a part of a battery passport.
+    """
+    from passby.node.features.things.standards.battery_pass import is_battery_pass
+    from passby.node.features.things.standards.credentials import is_document
+
+    found = _json_in(path)
+    if is_battery_pass(found) and all(map(is_battery_pass, parts := list(map(_json_in, more)))):
+        return {name: value for part in (found, *parts) for name, value in part.items()}
+    return found if not more and (isinstance(found, str) or is_document(found)) else None
+
+
+def _json_in(path: Path) -> Any:
+    """Return the object in a file, or the token that it is; None for anything else."""
     from passby.node.formats.decoding import read_document
 
     try:
         with path.open("rb") as file:
-            if b"{" not in file.read(_PEEKED):
-                return None
-        found = read_document(path)
+            begin = file.read(_PEEKED)
+            if begin.startswith(_TOKEN):
+                return (begin + file.read(_TOKEN_MAX)).decode("ascii", "replace")
+        found = read_document(path) if b"{" in begin else None
     except OSError as error:
         raise unreadable(path, error) from error
     except UsageError:
         return None  # whoever reads it next says what is wrong with it
-    return found if isinstance(found, dict) and not _MARKS.isdisjoint(found) else None
+    return found if isinstance(found, dict) else None
 
 
-_MARKS: Final = frozenset({"epcisBody", "credentialSubject"})
+_TOKEN: Final = b"eyJ"
+"""How JSON begins in base64."""
+_TOKEN_MAX: Final = 4 * 2**20
+"""Bytes of a token: a passport with its pictures."""
 _PEEKED: Final = 64
 """Bytes within which a JSON document has begun, whatever its letters."""
 
@@ -118,6 +136,8 @@ def take_in_document(session: Session, path: Path, document: Any, *, is_dry: boo
     answer = session.post("/v1/things/documents", {"document": document, "dry_run": is_dry})
     if not answer["things"] and not answer["known"]:
         reasons = [one["reason"] for one in answer["refused"]]
+        if answer["gone"]:
+            reasons = [say("All that it names is used up or gone.")]
         raise LocalError(
             say("There is no thing in {path}.", path=path), " ".join(reasons[:1]), Exit.REFUSED
         )
@@ -138,6 +158,8 @@ def _taken_in(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list
     for one in new:
         said = ", ".join(filter(None, (name_of(one), much_of(one))))
         lines.append(f"  {said}" if is_dry else f"  {show.short(one['id'])}  {said}")
+    if answer["signature"]:
+        lines.append(click.style(answer["signature"], bold=answer["is_broken"]))
     if known:
         lines.append(say_number(len(known), "One was here already.", "{number} were here already."))
     lines += [

@@ -7,21 +7,28 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from passby.ledger.thing_history import read_history
+from passby.ledger.thing_history import check, read_history
 from passby.node.features.things.as_json import thing_json
 from passby.node.features.things.own_things import THINGS_ADDED_MAX, OwnThing, OwnThings
 from passby.node.features.things.standards.battery import BatteryReader
+from passby.node.features.things.standards.battery_pass import battery_draft, is_battery_pass
+from passby.node.features.things.standards.credentials import (
+    Unwrapped,
+    broken,
+    traced_events,
+    unwrapped,
+)
 from passby.node.features.things.standards.digital_link import thing_link
 from passby.node.features.things.standards.epcis_in import draft_of, read_epcis
 from passby.node.features.things.standards.epcis_out import epcis_document
+from passby.node.features.things.standards.epcis_words import mapping
 from passby.node.features.things.standards.gs1_keys import HOST
-from passby.node.features.things.standards.minted_code import MINTED_MARK, read_minted_code
+from passby.node.features.things.standards.minted_code import is_makers_code, read_minted_code
 from passby.node.features.things.standards.product_passport import (
     Issuer,
-    did_of,
+    passport_notes,
     product_passport,
     prove,
-    proven_by,
     read_passport,
 )
 from passby.node.features.things.standards.scanned_code import ScannedCode, read_code
@@ -29,7 +36,8 @@ from passby.node.features.things.standards.thing_draft import BadThing, ThingDra
 from passby.node.formats.json_value import Json, plain
 from passby.node.formats.times import local_zone
 from passby.node.participant import Participant
-from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.entry import HASH_BYTES
+from passby.protocol.errors import RefusedError, RemoteError, UsageError
 from passby.protocol.language import say
 from passby.protocol.life import LifeStep, live
 from passby.protocol.product import Product
@@ -111,7 +119,8 @@ class ThingDocuments:
         `is_dry` nothing is: the answer says what would be, without ids.
 
         """
-        drafts, refused = self._drafts(document)
+        drafts, refused, signed = self._drafts(unwrapped(document))
+        drafts = [_told(one, signed.signature) for one in drafts]
         known = self._things.by_source()
         here = [known[one.notes.source].id for one in drafts if one.notes.source in known]
         new = self._imports.new(drafts)
@@ -123,6 +132,9 @@ class ThingDocuments:
         return {
             "things": shown,
             "known": [thing.hex() for thing in here],
+            "signature": signed.signature or None,
+            "is_broken": signed.is_broken,
+            "gone": len(new) - len(shown),
             "refused": [{"line": one.line, "reason": one.reason} for one in refused],
         }
 
@@ -131,29 +143,37 @@ class ThingDocuments:
         done = await self._imports.take_back(is_dry=is_dry)
         return {"erased": len(done.erased), "kept": [_named(one) for one in done.kept]}
 
-    def _drafts(self, document: Any) -> tuple[Sequence[ThingDraft], Sequence[BadThing]]:
-        if isinstance(document, dict) and "credentialSubject" in document:
+    def _drafts(
+        self, found: Unwrapped
+    ) -> tuple[Sequence[ThingDraft], Sequence[BadThing], Unwrapped]:
+        document = found.document
+        if is_battery_pass(document):
+            return [battery_draft(document)], [], found
+        is_passport = "credentialSubject" in mapping(document) or "product" in mapping(document)
+        if is_passport and traced_events(document) is None:
             product = read_passport(document)
-            signer = proven_by(document)
-            notes = ThingNotes(
-                text="" if signer is None else say("Signed by {key}.", key=did_of(signer)),
-                source=f"untp {document.get('id', product.name)}"[:512],
-            )
-            return [ThingDraft(product=product, notes=notes)], []
+            source = f"untp {document.get('id', product.name)}"[:512]
+            notes = ThingNotes(fields=passport_notes(document), source=source)
+            return [ThingDraft(product=product, notes=notes)], [], found
         content = read_epcis(document, local_zone())
         if not content.steps:
-            return content.drafts, content.refused
+            return content.drafts, content.refused, found
+        try:
+            if content.proof is not None:
+                check(content.proof)
+        except RemoteError:
+            found = broken(document)
         own = self._things.get(live(content.steps).thing)
         if own is not None:
             raise RefusedError(
                 "This thing is among yours already, with its history.",
                 say("See it with `passby thing show {thing}`.", thing=own.id.hex()[:6]),
             )
-        return [draft_of(content.steps), *content.drafts], content.refused
+        return [draft_of(content.steps), *content.drafts], content.refused, found
 
     def scanned(self, text: str) -> Json:
         """Return what a scanned or typed code says, and which own things it may be."""
-        product = read_minted_code(text).product if MINTED_MARK in text else None
+        product = read_minted_code(text).product if is_makers_code(text) else None
         code = (
             read_code(text, self._node.clock(), local_zone())
             if product is None
@@ -166,8 +186,9 @@ class ThingDocuments:
             "serial": code.serial,
             "made_ms": code.made_ms,
             "best_before_ms": code.best_before_ms,
-            "unit": code.unit,
-            "amount": code.amount,
+            "use_by": (product or code).use_by,
+            "unit": product.unit if product and product.content else code.unit,
+            "amount": product.content if product else code.amount,
             "link": code.link,
             "things": [
                 one.id.hex()
@@ -175,6 +196,13 @@ class ThingDocuments:
                 if (_is_it(one, code) if product is None else _is_minted_so(one, product))
             ],
         }
+
+
+def _told(draft: ThingDraft, signature: str) -> ThingDraft:
+    """Return a thing that says that it is from a file, and in its notes how that is signed."""
+    text = "\n".join(filter(None, (signature, draft.notes.text)))
+    notes = msgspec.structs.replace(draft.notes, text=text)
+    return msgspec.structs.replace(draft, notes=notes, copy_of=draft.copy_of or bytes(HASH_BYTES))
 
 
 def _reader(name: str | None) -> BatteryReader:
@@ -201,7 +229,15 @@ def _named(thing: OwnThing) -> Json:
 def _is_minted_so(thing: OwnThing, product: Product) -> bool:
     """Tell whether a thing is the one that its maker's code names."""
     own = thing.life.product
-    return thing.is_here and own is not None and own.minted == product.minted
+    numbers = ("maker", "name", "gtin", "batch", "serial")
+    return (
+        thing.is_here
+        and own is not None
+        and (
+            (own.minted, own.code) == (product.minted, product.code)
+            or all(getattr(own, name) == getattr(product, name) for name in numbers)
+        )
+    )
 
 
 def _is_it(thing: OwnThing, code: ScannedCode) -> bool:
@@ -209,8 +245,10 @@ def _is_it(thing: OwnThing, code: ScannedCode) -> bool:
     if code.thing is not None:
         return thing.id == code.thing
     product = thing.life.product
-    if not thing.is_here or product is None or product.gtin is None or product.gtin != code.gtin:
+    if not thing.is_here or product is None or product.gtin != code.gtin:
         return False
+    if code.gtin is None:
+        return code.is_asset and product.serial == code.serial
     numbers = ((product.serial, code.serial), (product.batch, code.batch))
     return all(own is None or said is None or own == said for own, said in numbers)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import tzinfo
+from functools import partial
 from itertools import groupby
 from typing import Any, Final, NamedTuple
 
@@ -15,10 +16,16 @@ import trio
 
 from passby.node.features.things import Keeping
 from passby.node.features.things.kept_thing import VESSELS, KeptThing, kept_thing, level_of
+from passby.node.features.things.known_words import (
+    Caution,
+    cautions,
+    in_order,
+    levels,
+    measure_words,
+)
 from passby.node.web import words
 from passby.node.web.thing_details import Fact
 from passby.node.web.visit import Visit
-from passby.protocol.errors import LocalError
 from passby.protocol.language import say, say_number
 from passby.protocol.units import Unit
 
@@ -86,6 +93,12 @@ class LifeView(NamedTuple):
     all: tuple[Moment, ...]
 
 
+def day_of(visit: Visit, at_ms: int | None) -> str:
+    """Return the day on which something happened; "" for none."""
+    # `last_day` is for ends, which belong to the minute before them.
+    return words.last_day(at_ms + 60_000, visit.now_ms, visit.zone) if at_ms else ""
+
+
 def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
     """Return the life of a thing of the local API that comes with its events."""
     found = tuple(_moments(thing, now_ms, zone))
@@ -96,9 +109,9 @@ def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
 
 
 def with_recalls(thing: dict[str, Any], recalls: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return a thing in whose events recalls stand, where they belong by their date."""
-    events = list(thing["events"])
-    for one in recalls:
+    """Return a thing in whose events its maker's recalls stand, all in the order of their dates."""
+    events = in_order(thing["events"])
+    for one in (one for one in recalls if one["is_makers_word"]):
         told = {"text": one["maker_name"]}
         event = {"kind": "recalled", "said": told, "amount": 0, "refs": [], "signed_by": None}
         later = (at for at, other in enumerate(events) if other["at_ms"] > one["at_ms"])
@@ -115,7 +128,9 @@ def in_short(thing: dict[str, Any]) -> str:
     parts = kinds.count("part_in")
     return ", ".join(
         (
-            say_number(thing["owners"], "{number} owner", "{number} owners"),
+            say("history from a file")
+            if thing.get("is_imported")
+            else say_number(thing["owners"], "{number} owner", "{number} owners"),
             *((say("opened"),) if thing["opened_ms"] else ()),
             *((say_number(mended, "mended once", "mended {number} times"),) if mended else ()),
             *((say_number(parts, "{number} new part", "{number} new parts"),) if parts else ()),
@@ -165,12 +180,12 @@ def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
         "made": say("Made"),
         "registered": say("Written down"),
         "received": say("Came to a new home"),
-        "split_off": say("Put by itself"),
+        "split_off": say("Split off"),
         "merged": say("More was added"),
         "used": say("Some was used"),
         "wasted": say("Thrown away"),
         "recycled": say("Recycled"),
-        "split": say("Some was put by itself"),
+        "split": say("Some was split off"),
         "merged_into": say("Put to another"),
         "handed_on": say("Went to a neighbour")
         if events[-1]["refs"]
@@ -182,7 +197,7 @@ def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
         "part_out": say("Part taken out"),
         "lost": say("Lost"),
         "found": say("Found again"),
-        "described": say("Described anew"),
+        "described": say("Details changed"),
         "recalled": say("Recalled"),
     }
     return titles.get(kind, kind)
@@ -197,7 +212,7 @@ def _detail(kind: str, event: dict[str, Any], much: int, unit: str) -> str:
     if kind not in _BEGINS | _QUIET:
         parts.append(said.get("what") or "")
         if said.get("value") is not None:
-            parts.append(f"{said['value']} {said.get('unit') or ''}".strip())
+            parts.append(measure_words(said["value"], said.get("unit")))
         parts.append(said.get("text") or "")
     if event["signed_by"]:
         parts.append(say("signed by who did it"))
@@ -206,94 +221,59 @@ def _detail(kind: str, event: dict[str, Any], much: int, unit: str) -> str:
 
 # The life of a neighbour's thing on its page, checked by this node when somebody looks.
 
-_TOLD_MS: Final = 24 * 3600 * 1000
-"""Dates that are proven a day later count as proven: nobody publishes at every turn."""
-
 
 class OfferHistory(NamedTuple):
     """What is known of a thing on offer.
 
     Attributes:
-        state: "known"; "false", as its lister gives it; "away", as nobody here has it; or "coming".
+        state: "none", as the offer names no thing; "known"; "false", as its lister gives it;
+            "away", as nobody here has it; or "coming".
         fault: what is false.
-        warning: what somebody should know before asking for it; "" for nothing.
+        cautions: what speaks against it, the most urgent first.
+        levels: who has signed what of it.
         short: all of it in some words.
         life, thing: as pictures show them; None unless it is known.
-        facts: what was checked, and what is only said.
+        facts: what was checked.
     """
 
     state: str
     fault: str = ""
-    warning: str = ""
+    cautions: Sequence[Caution] = ()
+    levels: Sequence[str] = ()
     short: str = ""
     life: LifeView | None = None
     thing: KeptThing | None = None
     facts: tuple[Fact, ...] = ()
 
 
-async def history_of(visit: Visit, lot: dict[str, Any]) -> OfferHistory | None:
-    """Return what has happened to the thing on offer; None for an offer that names no thing.
+async def history_of(visit: Visit, lot: dict[str, Any]) -> OfferHistory:
+    """Return what has happened to the thing on offer, and what speaks against it.
 
     Neighbours are asked, which may take seconds. So a page shows all else first, and asks again
     with `whole` in its address.
     """
-    if not lot.get("thing"):
-        return None
     found = None
-    try:
-        with trio.move_on_after(float("inf") if "whole" in visit.query else HISTORY_WITHIN_S):
-            found = await visit.node.feature(Keeping).on_offer(lot["id"])
-    except LocalError:
-        return OfferHistory("away")
+    with trio.move_on_after(float("inf") if "whole" in visit.query else HISTORY_WITHIN_S):
+        found = await visit.node.feature(Keeping).on_offer(lot["id"], anyway=True)
     if found is None:
-        return OfferHistory("coming")
+        return OfferHistory("coming", cautions=cautions({"is_away": True}))
+    if "is_away" in found:
+        return OfferHistory("away" if found["is_away"] else "none", cautions=cautions(found))
     if found["fault"]:
-        warning = say("What is said of its life is false.")
-        return OfferHistory("false", fault=found["fault"], warning=warning)
+        return OfferHistory("false", found["fault"], cautions(found))
+    checked = say_number(
+        found["signatures"],
+        "Your node has just checked it: {number} signature",
+        "Your node has just checked it: {number} signatures",
+    )
     return OfferHistory(
         "known",
-        warning=next(
-            (say("{maker} recalls it", maker=one["maker_name"]) for one in found["recalls"]), ""
-        ),
+        cautions=cautions(found),
+        levels=list(levels(found, partial(day_of, visit))),
         short=in_short(found),
         life=life_view(with_recalls(found, found["recalls"]), visit.now_ms, visit.zone),
         thing=kept_thing(
             {**found, "notes": {"pictures": lot["pictures"]}}, visit.now_ms, visit.zone
         ),
-        facts=tuple(_facts(visit, found)),
-    )
-
-
-def _facts(visit: Visit, found: dict[str, Any]) -> Iterator[Fact]:
-    """Yield what was checked, the weightiest first."""
-    for one in found["recalls"]:
-        told = {"maker": one["maker_name"], "text": one["text"]}
-        yield Fact(
-            "triangle-alert",
-            say("{maker} recalls this: {text}", **told)
-            if one["sure"]
-            else say("{maker} recalls some of these: {text}", **told),
-        )
-    serial = (found["product"] or {}).get("serial")
-    if found["serial_is_true"]:
-        yield Fact("badge-check", say("Serial number {number} is from its maker.", number=serial))
-    elif found["serial_is_true"] is False:
-        yield Fact(
-            "triangle-alert", say("Its maker never gave out serial number {number}.", number=serial)
-        )
-    since_ms = min(found["proven_ms"])
-    day = words.last_day(since_ms, visit.now_ms, visit.zone)
-    if found["events"][0]["at_ms"] < since_ms - _TOLD_MS:
-        yield Fact("lock", say("Proven since {day}. What is older, its owners say.", day=day))
-    else:
-        yield Fact("lock", say("All of it is proven, since {day}.", day=day))
-    if serial and found["serial_is_true"] is None:
-        yield Fact("tag", say("Serial number {number}, as its owner says", number=serial))
-    yield Fact(
-        "check",
-        say_number(
-            found["signatures"],
-            "Your node has just checked it: {number} signature",
-            "Your node has just checked it: {number} signatures",
-        ),
+        facts=(Fact("check", checked),),
     )

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any, Final
+
+import click
 
 from passby.node.cli import show
 from passby.node.cli.command import clean
+from passby.node.features.things.known_words import cautions, levels, measure_words
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.language import say
 
@@ -41,7 +43,7 @@ def event_words(event: dict[str, Any], unit: str) -> str:
     if event["kind"] in {"made", "registered", "described"}:
         return kind
     value = said.get("value")
-    measured = "" if value is None else f"{value} {said.get('unit') or ''}".strip()
+    measured = "" if value is None else measure_words(value, said.get("unit"))
     told = [said.get("what"), measured, said.get("text")]
     more = clean(", ".join(part for part in told if part))
     signed = say("signed by who did it") if event["signed_by"] else ""
@@ -53,41 +55,25 @@ def event_words(event: dict[str, Any], unit: str) -> str:
 
 
 def history_lines(thing: dict[str, Any]) -> list[str]:
-    """Return what has happened to a thing, the oldest first, and what of it is proven."""
+    """Return what has happened to a thing, the oldest first, and who has signed what of it."""
     unit, events = unit_of(thing), thing["events"]
-    words = [event_words(one, unit) for one in events]
-    came = max((at for at, one in enumerate(events) if one["kind"] == "received"), default=None)
-    if came is not None and "is_here" in thing:
-        words[came] = say("came to you")
-    days = [show.day(one["at_ms"]) for one in events]
-    lines = [f"  {day}  {what}" for day, what in zip(days, words, strict=True)]
-    return [*lines, *_proof_lines([one["id"] for one in events], words, thing["proven"])]
+    came = next((one for one in reversed(events) if one["kind"] == "received"), None)
+    lines = [
+        f"  {show.day(one['at_ms'])}  "
+        + (say("came to you") if one is came and "is_here" in thing else event_words(one, unit))
+        for one in sorted(events, key=lambda one: one["at_ms"])
+    ]
+    return [*lines, *level_lines(thing)]
 
 
-def _proof_lines(
-    events: Sequence[str], words: Sequence[str], proven: Sequence[dict[str, Any]]
-) -> list[str]:
-    """Return since when which part of a history is proven, each part once.
+def level_lines(thing: dict[str, Any]) -> list[str]:
+    """Return who has signed what of a thing; nothing if the answer does not say."""
+    return [f"  {clean(line)}" for line in levels(thing, show.day)] if "level" in thing else []
 
-    Args:
-        events: the ids of all, the oldest first.
-        words: what each was.
-        proven: up to which of them somebody has signed for all, and when.
-    """
-    lines, known = [], 0
-    for proof in proven:
-        upto = 1 + events.index(proof["event"]) if proof["event"] in events else 0
-        if upto > known:
-            known = upto
-            when = show.moment(proof["at_ms"])
-            lines.append(
-                say("  Proven since {when}: all up to “{what}”.", when=when, what=words[upto - 1])
-            )
-    if not lines:
-        return [say("  None of this is proven yet: it is what its owner says.")]
-    if known < len(events):
-        lines.append(say("  What came after that is what its owner says."))
-    return lines
+
+def caution_lines(thing: dict[str, Any]) -> list[str]:
+    """Return what speaks against a thing, the most urgent first."""
+    return [click.style(f"! {clean(one.text)}", bold=one.is_grave) for one in cautions(thing)]
 
 
 def fact_lines(thing: dict[str, Any]) -> list[str]:
@@ -102,6 +88,7 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
         show.day(notes["bought_ms"]).removesuffix("-01-01") if notes.get("bought_ms") else "",
     ]
     grams, best = product.get("grams"), thing["best_before_ms"]
+    ends = "" if best is None else f"{show.day(best)}, {show.until(best)}"
     until = product.get("warranty_until_ms")
     return show.facts(
         [
@@ -112,7 +99,8 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
                 else say("{left} of {whole}", left=left or "0", whole=whole),
             ),
             ("lies in", clean(", ".join(notes.get("place") or ()))),
-            ("best before", "" if best is None else f"{show.day(best)}, {show.until(best)}"),
+            ("use by", ends if product.get("use_by") else ""),
+            ("best before", "" if product.get("use_by") else ends),
             ("warranty", "" if until is None else say("until {day}", day=show.day(until))),
             ("maker", clean(product.get("brand") or "")),
             ("model", clean(product.get("model") or "")),
@@ -124,6 +112,7 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
             ("bought", ", ".join(part for part in bought if part)),
             ("note", clean(", ".join((notes.get("text") or "").splitlines()))),
             ("tags", clean(", ".join(notes.get("tags") or ()))),
+            *((clean(name), clean(value)) for name, value in notes.get("fields", {}).items()),
         ]
     )
 

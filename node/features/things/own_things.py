@@ -152,13 +152,20 @@ class OwnThings:
         """Return what has happened to the thing with this number."""
         return await self._use(lambda: self._store.steps(number))
 
+    async def shown(self, thing: OwnThing) -> list[Entry]:
+        """Return the entries that bear out how a thing came, and its serial number."""
+        kept = await self._use(lambda: self._store.whole(thing.number))
+        entries = {entry.id: entry for entry in kept.shown}
+        self._add_mint(thing, entries)
+        return list(entries.values())
+
     async def proven(self, thing: OwnThing) -> list[tuple[bytes, int]]:
         """Return the events up to which owners have named this life, each with its date.
 
         All before such an event has been so by then, Unix milliseconds. The oldest date is first.
 
         """
-        found = (await self._use(lambda: self._store.whole(thing.number))).shown
+        found = await self.shown(thing)
         own = self._chains.reader.record(thing.published) if thing.published else None
         named = [*found, *(() if own is None else (own.entry,))]
         return sorted(
@@ -256,9 +263,10 @@ class OwnThings:
         now_ms = self._chains.now_ms()
         at_ms = now_ms if draft.at_ms is None else draft.at_ms
         salt = self._chains.draw
-        is_own = draft.product.minted and draft.product.maker == self._chains.author
-        kind = Happened.MADE if is_own else Happened.REGISTERED
-        steps = [make_step(None, at_ms, kind, draft.product, salt, draft.amount)]
+        product, refs = draft.product, () if draft.copy_of is None else (draft.copy_of,)
+        is_own = (product.minted or product.code) and product.maker == self._chains.author
+        kind = Happened.MADE if is_own and not refs else Happened.REGISTERED
+        steps = [make_step(None, at_ms, kind, product, salt, draft.amount, refs)]
         for event in draft.events:
             steps.append(
                 make_step(steps[-1].id, event.at_ms, event.kind, event.detail, salt, event.amount)

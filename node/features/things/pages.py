@@ -18,6 +18,7 @@ from passby.node.api.service import Service
 from passby.node.features.things import Keeping, adding_page, at_home_page, year_page
 from passby.node.features.things.adding_page import got_thing
 from passby.node.features.things.kept_thing import KeptThing, good_until, kept_thing, looks_of
+from passby.node.features.things.known_words import recall_words
 from passby.node.features.things.life_moments import history_of
 from passby.node.features.things.standards.battery import battery_words
 from passby.node.features.things.standards.digital_link import WebLink, linkset
@@ -176,7 +177,7 @@ class ScannedPages:
             ]
             if "repairs" in shown
             else None,
-            recalls=shown.get("recalls"),
+            recalls=list(map(recall_words, shown["recalls"])) if "recalls" in shown else None,
             battery=battery_words(shown.get("battery", {})),
             give_back=shown.get("give_back", ""),
             offer=offer,
@@ -316,11 +317,22 @@ async def _own_offer(visit: Visit, lot: dict[str, Any]) -> Markup:
 
 
 async def _history(visit: Visit, lot: dict[str, Any], owner: str) -> dict[str, Any] | None:
-    """Return what has happened to the thing on offer, and what warns of it."""
-    if (history := await history_of(visit, lot)) is None:
+    """Return what has happened to the thing on offer; `_cautions` warns of it."""
+    if not lot.get("thing"):
         return None
-    shown = visit.piece("offer_history", history=history, path=f"/thing/{lot['id']}", owner=owner)
-    return {"warning": history.warning, "shown": shown}
+    history, path = await history_of(visit, lot), f"/thing/{lot['id']}"
+    return {
+        "warning": "",
+        "shown": visit.piece("offer_history", history=history, path=path, owner=owner),
+    }
+
+
+async def _cautions(visit: Visit, lot: dict[str, Any]) -> Markup:
+    """Show above the question for a thing what speaks against it, and who has signed what."""
+    if lot["side"] != "offer" or not (lot.get("thing") or lot.get("gtin")):
+        return Markup()
+    history = await history_of(visit, lot)
+    return visit.piece("offer_cautions", history=history, path=f"/thing/{lot['id']}")
 
 
 async def _code_in(node: Service, photo: AsyncIterable[bytes]) -> str:
@@ -347,5 +359,6 @@ BESIDE: Final = {
     "trade": _got,
     "own-offer": _own_offer,
     "offer": _history,
+    "offer-warnings": _cautions,
 }
 OPEN: Final = ScannedPages

@@ -11,16 +11,19 @@ from passby.node.cli import show
 from passby.node.cli.command import Session, clean, command
 from passby.node.cli.typed import limit_option
 from passby.node.cli.which import which
+from passby.node.features.things.known_words import cautions
 from passby.node.features.things.lines import (
+    caution_lines,
     fact_lines,
     history_lines,
+    level_lines,
     much_of,
     name_of,
     standing,
     unit_of,
 )
 from passby.node.formats.times import local_zone
-from passby.protocol.errors import Exit, LocalError, RefusedError
+from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.language import say, say_number
 from passby.protocol.letters import folded
 
@@ -106,7 +109,9 @@ def show_thing(session: Session, identity: str) -> None:
     found = session.get(f"/v1/things/{identity}")
     state = standing(found)
     title = click.style(name_of(found), bold=True) + (f" ({state})" if state else "")
-    session.out(found, lambda: [title, *fact_lines(found), *history_lines(found)])
+    session.out(
+        found, lambda: [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
+    )
 
 
 @command("history", "passby thing history ladder")
@@ -123,7 +128,11 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
             raise
         show_thing(session, which(session, "owned", offer))
         return
-    found = session.get(f"/v1/lots/{lot}/history")
+    found = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    if "is_away" in found:
+        for line in caution_lines({"recalls": found["recalls"]}):
+            session.note(line)
+        found = session.get(f"/v1/lots/{lot}/history")  # says why there is none
     if found.get("fault"):
         raise RefusedError(
             say("The history of this is false: {why}.", why=clean(found["fault"])),
@@ -134,13 +143,32 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
 
 def _checked(found: dict[str, Any]) -> list[str]:
     owners = say_number(found["owners"], "one owner so far", "{number} owners so far")
-    serial = {
-        None: "",
-        True: say("its maker has given out this serial number"),
-        False: say("its maker has NOT given out this serial number"),
-    }[found["serial_is_true"]]
-    lines = [f"{click.style(name_of(found), bold=True)}: {owners}", *fact_lines(found)]
-    return [*lines, *([f"  {serial}"] if serial else []), *history_lines(found)]
+    title = click.style(name_of(found), bold=True) + ("" if found["is_imported"] else f": {owners}")
+    return [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
+
+
+def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
+    """Show what is known of something on offer; what is grave takes a word of its own.
+
+    Raises:
+        UsageError: it is grave, and nobody can be asked.
+    """
+    found = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    heed(session, found, say("Do you want it all the same?"), anyway=anyway)
+    for line in level_lines(found):
+        session.note(line)
+
+
+def heed(session: Session, found: dict[str, Any], question: str, *, anyway: bool) -> None:
+    """Show what speaks against a thing, and go on only after a yes where that is grave."""
+    is_asked = not anyway and any(one.is_grave for one in cautions(found))
+    if is_asked and not session.can_ask:
+        told = " ".join(clean(one.text) for one in cautions(found))
+        raise UsageError(told, say("{question} Then add --anyway.", question=question))
+    for line in caution_lines(found):
+        session.note(line)
+    if is_asked:
+        click.confirm(question, abort=True)
 
 
 # What is on offer of a thing that somebody has: no more than there is of it.
@@ -201,7 +229,7 @@ FIGURES: Final = {
     "kept": "kept in use",
     "mended": "mended",
     "handed_on": "handed on",
-    "used": "used up",
+    "used": "used, all or some",
     "recycled": "recycled",
     "wasted": "gone to waste",
     "lost": "lost",

@@ -49,7 +49,7 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     Say what it is, and whatever else you know: how much, until when it is good, its numbers, its
     weight, where it lies, what it cost. Nobody else sees any of it, and nothing is put on offer.
     """
-    if coded := _coded(" ".join(what).split()):
+    if coded := _coded(session, " ".join(what).split()):
         (thing,) = session.post("/v1/things", {"things": [coded]})["things"]
         session.out(thing, lambda: written_lines(session, thing))
         return
@@ -63,15 +63,26 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     )
 
 
-def _coded(words: Sequence[str]) -> dict[str, Any] | None:
-    """Return the thing whose maker's code is among the words; the others are a note."""
-    from passby.node.features.things.standards.minted_code import MINTED_MARK
+def _coded(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
+    """Return the thing whose code is among the words; the others are a note, or its name."""
+    from passby.node.features.things.standards.gs1_keys import link_path
+    from passby.node.features.things.standards.minted_code import is_makers_code
 
-    code = next((word for word in words if MINTED_MARK in word), None)
+    code = next((word for word in words if is_makers_code(word) or link_path(word)), None)
     if code is None:
         return None
-    noted = " ".join(word for word in words if word != code)
-    return {"code": code, **({"notes": {"text": noted}} if noted else {})}
+    rest = " ".join(word for word in words if word != code)
+    if is_makers_code(code):
+        return {"code": code, **({"notes": {"text": rest}} if rest else {})}
+    found = session.get("/v1/code", text=code)
+    if not rest and not found["facts"]:
+        raise UsageError(
+            "It is not known what this is called.",
+            say(
+                "Say it yourself: {command}", command=session.line(f"thing add jam '{clean(code)}'")
+            ),
+        )
+    return _scanned(found | {"facts": {"name": rest.strip(" ,")} if rest else found["facts"]})
 
 
 def _each(text: str) -> list[str]:
@@ -302,18 +313,15 @@ def _kept(session: Session, found: list[dict[str, Any]]) -> list[dict[str, Any]]
                 command=session.line(f"thing add jam, bar code {found[0]['gtin'] or '...'}"),
             ),
         )
-    new = [
-        {"code": one["text"]}
-        if one["name"]
-        else {
-            "product": _product(one),
-            "amount": one["amount"] or one["facts"].get("amount") or 1,
-            "notes": _notes(one["facts"]),
-        }
-        for one in named
-    ]
+    new = [{"code": one["text"]} if one["name"] else _scanned(one) for one in named]
     things: list[dict[str, Any]] = session.post("/v1/things", {"things": new})["things"]
     return things
+
+
+def _scanned(one: dict[str, Any]) -> dict[str, Any]:
+    """Return the thing with a code that no maker has signed, as it is written down."""
+    amount = one["amount"] or one["facts"].get("amount") or 1
+    return {"product": _product(one), "amount": amount, "notes": _notes(one["facts"])}
 
 
 def _notes(facts: dict[str, Any]) -> dict[str, Any]:
@@ -335,6 +343,7 @@ def _product(one: dict[str, Any]) -> dict[str, Any]:
     return {
         **{name: value for name, value in said.items() if value is not None},
         "name": facts["name"],
+        "use_by": one["use_by"],
         "unit": one["unit"] or facts.get("unit") or "H87",
         **({"brand": facts["brand"]} if facts.get("brand") else {}),
     }
@@ -357,7 +366,8 @@ def _lines(one: dict[str, Any], *, is_kept: bool) -> list[str]:
             ("bar code", clean(one["gtin"] or "")),
             ("batch", clean(one["batch"] or "")),
             ("serial number", clean(one["serial"] or "")),
-            ("best before", show.day(until) if until else ""),
+            ("use by", show.day(until) if until and one["use_by"] else ""),
+            ("best before", show.day(until) if until and not one["use_by"] else ""),
             ("yours", ", ".join(map(show.short, one["things"]))),
         ]
     )

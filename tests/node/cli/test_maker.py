@@ -17,7 +17,7 @@ def test_a_maker_numbers_things_and_reaches_whoever_has_one(
     codes = tmp_path / "codes.csv"
     mint = ["maker", "mint", "--serials", "A0001..A0300", "--name", "Brake fluid", *FLUID]
     said = anna.shows(capsys, *mint, "--out", str(codes))
-    assert "300 things are minted" in said
+    assert "300 things are numbered" in said
     with codes.open(newline="") as file:
         rows = list(csv.DictReader(file))
     assert len(rows) == 300
@@ -40,7 +40,7 @@ def test_a_maker_numbers_things_and_reaches_whoever_has_one(
     assert "Where can I bring it?" in anna.shows(capsys, "maker", "answers")
     anna.shows(capsys, "maker", "answers", answer["id"], "To any garage.")
     until(lambda: "To any garage." in bo.shows(capsys, "thing", "notices"))
-    assert "There is no notice about this" in bo.refuses(
+    assert "You have answered this already" in bo.refuses(
         capsys, 2, "thing", "answer", "brake", "fluid", "And when?"
     )
     assert "is called Zoe" in bo.refuses(capsys, 2, "thing", "mute", "Zoe")

@@ -88,7 +88,7 @@ def test_a_thing_is_sold_with_its_history_and_one_without_can_begin_one(
     until(lambda: lot[:8] in bo.shows(capsys, "book"))
     seen = until(lambda: told(bo, capsys, "thing history racing bike"))
     assert "mended: new chain" in seen
-    assert "Proven since" in seen
+    assert "Only told: " in seen
     assert "shed" not in seen
     assert f"thing history {lot[:8]}" in bo.shows(capsys, "book", lot)
     trade = traded(anna, bo, capsys, lot)

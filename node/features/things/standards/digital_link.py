@@ -1,6 +1,6 @@
 """GS1 Digital Links: a thing as an address that any phone opens, and what can be found there.
 
-    https://HOST/01/04012345111118/10/L-7/21/9876?17=261231     product, batch, serial, expiry
+    https://HOST/01/04012345111118/10/L-7/21/9876?15=261231     product, batch, serial, date
     https://HOST/life/3f...                                     a thing without a product number
 
 Sources: GS1 Digital Link URI Syntax 1.2; for the list of links, RFC 9264 and GS1's web vocabulary.
@@ -32,7 +32,8 @@ LINKS_MAX: Final = 256
 
 OWN_PATH: Final = "/life/"
 """Where a node shows a thing by the id of its life, in hex."""
-EXPIRY: Final = "17"
+EXPIRY, BEST_BEFORE = "17", "15"
+"""Use by, and best before (GS1 General Specifications, 3.4.7 and 3.4.5)."""
 _CENTURY_MS: Final = 48 * 365 * 86_400_000
 """From now, either way: GS1 reads years of two digits as at most 49 ago and 50 to come."""
 _VOCABULARY: Final = "https://ref.gs1.org/voc/"
@@ -76,7 +77,8 @@ def thing_link(host: str, product: Product | None, thing: bytes, now_ms: int, zo
     ends_ms = product.best_before_ms
     if ends_ms is None or abs(ends_ms - now_ms) > _CENTURY_MS:
         return link
-    return f"{link}?{EXPIRY}={from_ms(ends_ms, zone):%y%m%d}"
+    # What ends at midnight is good on the day before.
+    return f"{link}?{EXPIRY if product.use_by else BEST_BEFORE}={from_ms(ends_ms - 1, zone):%y%m%d}"
 
 
 def link_numbers(url: str) -> dict[str, str] | None:

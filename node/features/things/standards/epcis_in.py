@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from passby.ledger.thing_history import ThingHistory, read_history
+from passby.node.features.things.standards.credentials import traced_events
 from passby.node.features.things.standards.epcis_out import PROOF, epcis_document, event_id
 from passby.node.features.things.standards.epcis_things import things_in
 from passby.node.features.things.standards.epcis_words import STEP, from_base64, named
@@ -74,6 +75,7 @@ def _events(document: Any) -> list[Json]:
             found = found.get(name, found) if isinstance(found, Mapping) else found
         if isinstance(found, Mapping):
             found = found.get("eventList", found.get("event"))
+    found = traced_events(document) or found
     if isinstance(found, Mapping) and str(found.get("type", "")).endswith("Event"):
         found = [found]
     if not isinstance(found, list) or not all(isinstance(event, dict) for event in found):
@@ -170,6 +172,8 @@ _TOLD: Final = frozenset(
         Happened.REPAIRED,
         Happened.PART_IN,
         Happened.PART_OUT,
+        Happened.LOST,
+        Happened.FOUND,
     }
 )
 """What says something of the thing as it is now. Amounts that have left are no longer there."""
@@ -200,6 +204,7 @@ def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
         amount=life.amount,
         at_ms=steps[0].event.at_ms,
         events=tuple(events),
+        copy_of=life.thing,
         notes=ThingNotes(
             text=say_number(
                 life.owners, "It had one owner before.", "It had {number} owners before."

@@ -6,6 +6,7 @@ events of its life where passby knows such; the rest stands in its notes, with t
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, tzinfo
@@ -13,11 +14,14 @@ from fractions import Fraction
 from typing import Any, Final, NamedTuple
 
 from passby.node.features.things.standards.epcis_words import (
+    DESCRIBED,
     WORDINGS,
     as_number,
     day_end_ms,
     last_word,
     listed,
+    mapping,
+    other_fields,
     short_text,
     term,
 )
@@ -94,6 +98,7 @@ class _ThingReport:
         self.facts: dict[str, str] = {}
         self.events: list[DraftEvent] = []
         self.lines: list[str] = []
+        self.besides: dict[str, list[Any]] = {}
         self.is_recalled = False
 
 
@@ -109,14 +114,23 @@ def things_in(
     """
     found: dict[str, _ThingReport] = {}
     refused: list[BadThing] = []
+    events = list(events)
+    taken_back = {mark for _, one in events if "errorDeclaration" in one for mark in _marks(one)}
     for number, event in events:
         try:
+            if taken_back and not taken_back.isdisjoint(_marks(event)):
+                raise UsageError(
+                    "The document itself takes this event back as a mistake."
+                )  # as its other faults
             at_ms = _at_ms(event)
             named = list(_things_of(event))
         except UsageError as error:
             refused.append(BadThing(line=number, reason=error.message))
             continue
-        for thing, role in named:
+        made = {thing.uri for thing, role in named if role is Happened.MADE}
+        for thing, role in dict.fromkeys(named):
+            if role is Happened.USED and thing.uri in made:
+                continue  # it was worked on, and is still there
             try:
                 known = found.get(thing.uri) or _begun(thing, len(found))
                 _add(known, event, at_ms, thing, role, zone)
@@ -125,6 +139,17 @@ def things_in(
                 refused.append(BadThing(line=number, reason=error.message))
     names = _names(document)
     return [_draft(known, names, zone) for known in found.values()], refused
+
+
+def _marks(event: Json) -> list[str]:
+    """Return by what an event is known when it is sent again as a mistake (EPCIS 2.0, 7.4.1.2)."""
+    if "eventID" in event:
+        return [str(event["eventID"])]
+    same = {name: one for name, one in event.items() if name not in _OF_THE_RECORD}
+    return [json.dumps(same, sort_keys=True)]
+
+
+_OF_THE_RECORD: Final = frozenset({"errorDeclaration", "recordTime"})
 
 
 def _things_of(event: Json) -> Iterator[tuple[_EventThing, Happened | None]]:
@@ -203,7 +228,7 @@ def _add(
     if named.unit is not known.named.unit:
         raise UsageError("This event counts a thing in another unit than the one before.")
     step, action = term(event.get("bizStep")), term(event.get("action"))
-    _describe(known, event)
+    _describe(known, event, is_input=role is Happened.USED)
     known.amount = max(known.amount, named.amount)
     is_beginning = role is Happened.MADE or (action == "add" and step == "commissioning")
     if is_beginning:
@@ -224,8 +249,27 @@ def _add(
         known.lines.append(" ".join([day, *(word.replace("_", " ") for word in words if word)]))
 
 
-def _describe(known: _ThingReport, event: Json) -> None:
-    """Note what an event says that its things are."""
+_BESIDES: Final = (
+    *("bizLocation", "readPoint", "madeAtFacility", "fromFacility", "toFacility"),
+    *("modifiedAtFacility", "bizTransactionList", "bizTransaction", "consignmentId"),
+    *("relatedDocument", "sourceList", "destinationList", "sourceParty", "destinationParty"),
+    *("relatedParty", "certificationInfo", "sensorData"),
+)
+"""Places, trade papers and parties, as EPCIS and UNTP call them."""
+_BESIDES_MAX: Final = 8
+"""Of each of these, the first that are kept: a line in the notes."""
+
+
+def _describe(known: _ThingReport, event: Json, *, is_input: bool) -> None:
+    """Note what an event says that its things are, and where and with whom it happened."""
+    for name in _BESIDES:
+        if name in event and len(kept := known.besides.setdefault(name, [])) < _BESIDES_MAX:
+            kept += [event[name]] * (event[name] not in kept)
+    for uri, facts in mapping(event.get(DESCRIBED)).items():
+        if _uri(uri) == known.named.uri:
+            known.facts |= {name: short_text(one, 120) for name, one in mapping(facts).items()}
+    if is_input:
+        return  # batch and dates are those of what was made of it (EPCIS 2.0, 7.3.7)
     fields = event.get("ilmd")
     for name, value in (fields if isinstance(fields, Mapping) else event).items():
         if ":" in str(name) and isinstance(value, str | int | float):
@@ -247,7 +291,7 @@ def _measured(event: Json) -> Iterator[Detail]:
             if value is None:
                 continue
             what, unit = (
-                short_text(last_word(report.get("type"))),
+                short_text(last_word(report.get("type", report.get("sensorType")))),
                 short_text(str(report.get("uom", ""))),
             )
             if value.is_integer() and abs(value) <= AMOUNT_MAX:
@@ -275,6 +319,18 @@ def _names(document: Any) -> dict[str, str]:
 
 
 _NAMES: Final = ("name", "productName", "descriptionShort", "tradeItemDescription", "description")
+_IN_PRODUCT: Final = frozenset(
+    {
+        *_NAMES,
+        "brand",
+        "model",
+        "serial",
+        "lotNumber",
+        "batch",
+        "bestBeforeDate",
+        "itemExpirationDate",
+    }
+)
 
 
 def _draft(known: _ThingReport, names: Mapping[str, str], zone: tzinfo) -> ThingDraft:
@@ -285,17 +341,20 @@ def _draft(known: _ThingReport, names: Mapping[str, str], zone: tzinfo) -> Thing
     code = path.get(GTIN) or next(iter(path.values()), re.split(r"[:/]", uri.rstrip("/"))[-1])
     said = [names.get(uri), names.get(kind), *(facts.get(name) for name in _NAMES)]
     name = next((text for text in said if text and text.strip()), None)
+    is_one = known.named.is_one and GTIN not in path and "#" not in uri
     notes = [say("Recalled!")] if known.is_recalled else []
     notes += known.lines[-EARLIER_LINES_MAX:]
     product = Product(
-        name=short_text(name or say("Product {code}", code=code), 120) or "?",
+        name=short_text(name or say("Thing with the number {code}", code=gtin or code), 120) or "?",
         unit=known.named.unit,
         brand=short_text(facts.get("brand")) or None,
         model=short_text(facts.get("model")) or None,
         gtin=gtin,
         batch=short_text(path.get(BATCH) or facts.get("lotNumber") or facts.get("batch", ""))
         or None,
-        serial=short_text(path.get(SERIAL) or ("" if GTIN in path else code)) or None,
+        serial=short_text(path.get(SERIAL) or facts.get("serial") or (code if is_one else ""))
+        or None,
+        use_by="itemExpirationDate" in facts and "bestBeforeDate" not in facts,
         made_ms=known.begun_ms,
         best_before_ms=day_end_ms(
             facts.get("bestBeforeDate") or facts.get("itemExpirationDate"), zone
@@ -310,7 +369,11 @@ def _draft(known: _ThingReport, names: Mapping[str, str], zone: tzinfo) -> Thing
         amount=amount,
         at_ms=min((event.at_ms for event in events), default=known.begun_ms),
         events=tuple(events),
-        notes=ThingNotes(text="\n".join(notes), source=f"epcis {uri}"[:512]),
+        notes=ThingNotes(
+            text="\n".join(notes),
+            fields=other_fields(known.besides | facts, _IN_PRODUCT),
+            source=f"epcis {uri}"[:512],
+        ),
     )
 
 

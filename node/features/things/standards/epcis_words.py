@@ -6,7 +6,7 @@ import math
 import re
 import unicodedata
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Sequence
+from collections.abc import Container, Mapping, Sequence
 from datetime import datetime, time, tzinfo
 from typing import Any, Final, NamedTuple
 
@@ -25,6 +25,8 @@ MASTER_DATA: Final = "urn:epcglobal:cbv:mda:"
 NAMESPACES: Final = {"passby": OWN_FIELDS, "cbvmda": MASTER_DATA}
 STEP: Final = "passby:step"
 """The step itself, as bytes in base64url: `protocol.life` reads it."""
+DESCRIBED: Final = "passby:described"
+"""In an event that was one of UNTP: what each of its things is, by its URI."""
 
 
 class Wording(NamedTuple):
@@ -119,6 +121,52 @@ def short_text(text: object, most: int = 64) -> str:
 def listed(value: Any) -> Sequence[Any]:
     """Return a list as it is, and what stands alone as a list of one; JSON-LD allows both."""
     return value if isinstance(value, list) else [] if value is None else [value]
+
+
+def mapping(value: Any) -> Mapping[str, Any]:
+    """Return an object of JSON as it is, and an empty one for anything else."""
+    return value if isinstance(value, Mapping) else {}
+
+
+FIELDS_MAX: Final = 60
+"""Fields of a document that are kept in the notes of a thing, each of up to 600 letters: a page."""
+_FIELD_LETTERS: Final = 600
+_FIELD_DEPTH: Final = 5
+_FORMAL: Final = frozenset({"type", "@type", "@context", "idScheme", "schemeID", "schemeId"})
+
+
+def other_fields(said: Mapping[str, Any], taken: Container[str]) -> dict[str, str]:
+    """Return in words what has no field of its own, by its name: "Country of production"."""
+    found = {
+        short_text(_spaced(name)).capitalize(): short_text(_words(value, 0), _FIELD_LETTERS)
+        for name, value in said.items()
+        if name not in taken and name not in _FORMAL
+    }
+    return dict([one for one in found.items() if all(one)][:FIELDS_MAX])
+
+
+def _spaced(name: str) -> str:
+    return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name.rpartition(":")[2]).lower()
+
+
+def _words(value: Any, depth: int) -> str:
+    if depth == _FIELD_DEPTH or value is None:
+        return ""
+    if isinstance(value, list):
+        return "; ".join(dict.fromkeys(filter(None, (_words(one, depth + 1) for one in value))))
+    if not isinstance(value, Mapping):
+        return str(value).lower() if isinstance(value, bool) else str(value)
+    if "unknown" in (value.get("name"), value.get("countryName")):
+        return ""  # where a schema asks for what nobody knows
+    told = [
+        words if name in {"name", "id"} else f"{_spaced(name)} {words}"
+        for name, one in value.items()
+        if name not in _FORMAL
+        and not name.startswith(OWN_FIELDS)
+        and not (name == "id" and "name" in value)
+        and (words := _words(one, depth + 1))
+    ]
+    return ", ".join(told)
 
 
 def last_word(value: object) -> str:

@@ -1,5 +1,6 @@
 """The code on a thing that its maker has minted: what it is and the proof, without any network.
 
+    short = its link ‖ "#s=" ‖ base64url of what `protocol.short_code` makes
     code  = its link ‖ "#p=" ‖ base64url of the proof
     proof = uvarint place ‖ u8 n ‖ hash b32 × n ‖ uvarint m ‖ serial number[m] ‖ record of the mint
 
@@ -9,10 +10,7 @@ GS1 Digital Link where there is a product number, else `passby://thing/` and the
 
 from __future__ import annotations
 
-import base64
-import binascii
 from collections.abc import Iterator, Sequence
-from datetime import UTC
 from typing import Final
 from urllib.parse import quote
 
@@ -20,17 +18,23 @@ import msgspec
 
 from passby.ledger.thing_history import SerialTree, is_minted, serial_leaf
 from passby.node.features.things.standards.digital_link import thing_link
+from passby.node.features.things.standards.epcis_words import from_base64, to_base64
 from passby.node.features.things.standards.gs1_keys import HOST
 from passby.node.features.things.standards.thing_draft import ThingDraft
+from passby.node.formats.times import local_zone
 from passby.protocol.codec import encode_uvarint, read_bytes, read_uvarint
 from passby.protocol.entry import HASH_BYTES, Record, encode_record, read_record
-from passby.protocol.errors import RemoteError, UsageError
+from passby.protocol.errors import Code, RemoteError, UsageError
+from passby.protocol.keys import SigningKey
 from passby.protocol.limits import SERIALS_DEPTH_MAX
 from passby.protocol.product import Minted, Product, decode_detail
+from passby.protocol.short_code import read_short_code, short_code
 from passby.protocol.types import check_record, check_signature
 
 MINTED_MARK: Final = "#p="
 """Stands between the link and the proof."""
+SHORT_MARK: Final = "#s="
+"""And between the link and a short code."""
 
 
 _RECORD: Final = 300
@@ -41,6 +45,22 @@ _CODE_READ_MAX: Final = 8192
 """Letters of a code that is read: more than a QR code holds."""
 _SERIAL_BYTES: Final = 256
 """Of a serial number of 64 letters."""
+
+
+def is_makers_code(text: str) -> bool:
+    """Tell whether a text is meant to be a code with its maker's word, long or short."""
+    return MINTED_MARK in text or SHORT_MARK in text
+
+
+def short_codes(key: SigningKey, mint: Record, serials: Sequence[str]) -> list[str]:
+    """Return the short code of each thing, signed by the author of the mint."""
+    product = minted_product(mint)
+    return [
+        _link(product, serial, mint.entry.at_ms)
+        + SHORT_MARK
+        + to_base64(short_code(key, mint.entry.id, msgspec.structs.replace(product, serial=serial)))
+        for serial in serials
+    ]
 
 
 def code_length(count: int, payload: int) -> int:
@@ -77,17 +97,15 @@ def minted_codes(mint: Record, serials: Sequence[str]) -> Iterator[tuple[str, st
             )
         )
         link = _link(product, serial, mint.entry.at_ms)
-        yield (
-            serial,
-            link,
-            link + MINTED_MARK + base64.urlsafe_b64encode(proof).decode().rstrip("="),
-        )
+        yield serial, link, link + MINTED_MARK + to_base64(proof)
 
 
 def _link(product: Product, serial: str, at_ms: int) -> str:
     if product.gtin is None:
         return f"passby://thing/{quote(serial, safe='')}"
-    return thing_link(HOST, msgspec.structs.replace(product, serial=serial), b"", at_ms, UTC)
+    return thing_link(
+        HOST, msgspec.structs.replace(product, serial=serial), b"", at_ms, local_zone()
+    )
 
 
 def minted_product(mint: Record) -> Product:
@@ -101,31 +119,40 @@ def minted_product(mint: Record) -> Product:
 
 
 def read_minted_code(text: str) -> ThingDraft:
-    """Return the thing that a code names, with the maker's entry that proves its serial number."""
-    _, _, packed = text.strip()[:_CODE_READ_MAX].partition(MINTED_MARK)
+    """Return the thing that a code names, with its maker's word for the serial number."""
+    _, mark, packed = text.strip()[:_CODE_READ_MAX].partition(MINTED_MARK)
     try:
-        proof = base64.urlsafe_b64decode(packed + "=" * (-len(packed) % 4))
-        place, at = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
-        depth, at = read_bytes(proof, at, 1)
-        hashes, at = read_bytes(proof, at, depth[0] * HASH_BYTES)
-        length, at = read_uvarint(proof, at, _SERIAL_BYTES)
-        serial, at = read_bytes(proof, at, length)
-        mint, end = read_record(proof, at)
-        check_record(mint)
-        check_signature(mint.entry)
-        path = tuple(hashes[n : n + HASH_BYTES] for n in range(0, len(hashes), HASH_BYTES))
-        product = msgspec.structs.replace(
-            minted_product(mint),
-            serial=serial.decode(),
-            minted=Minted(mint.entry.id, place, path),
-        )
-    except (RemoteError, ValueError, binascii.Error) as error:
+        if mark:
+            product, mint = _read_proof(from_base64(packed))
+        else:
+            packed = text.strip()[:_CODE_READ_MAX].partition(SHORT_MARK)[2]
+            (_, product), mint = read_short_code(from_base64(packed)), b""
+    except (RemoteError, ValueError) as error:
+        if isinstance(error, RemoteError) and error.code is Code.BAD_SIGNATURE:
+            raise UsageError(
+                "This code is not from the maker whom it names.",
+                "Somebody has copied or changed it. Ask whoever has sold you the thing.",
+            ) from error
         raise UsageError(
             "This code is cut off, or was not read whole.", "Scan it again, with the camera closer."
         ) from error
+    return ThingDraft(product=product, amount=product.content or 1, mint=mint)
+
+
+def _read_proof(proof: bytes) -> tuple[Product, bytes]:
+    """Return what a long code says, and the entry of its mint."""
+    place, at = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
+    depth, at = read_bytes(proof, at, 1)
+    hashes, at = read_bytes(proof, at, depth[0] * HASH_BYTES)
+    length, at = read_uvarint(proof, at, _SERIAL_BYTES)
+    serial, at = read_bytes(proof, at, length)
+    mint, end = read_record(proof, at)
+    check_record(mint)
+    check_signature(mint.entry)
+    path = tuple(hashes[n : n + HASH_BYTES] for n in range(0, len(hashes), HASH_BYTES))
+    product = msgspec.structs.replace(
+        minted_product(mint), serial=serial.decode(), minted=Minted(mint.entry.id, place, path)
+    )
     if end != len(proof) or not is_minted(product, mint.entry):
-        raise UsageError(
-            "This code is not from the maker whom it names.",
-            "Somebody has copied or changed it. Ask whoever has sold you the thing.",
-        )
-    return ThingDraft(product=product, mint=mint.entry.raw)
+        raise RemoteError(Code.BAD_SIGNATURE, "a serial number that was not given out")
+    return product, mint.entry.raw

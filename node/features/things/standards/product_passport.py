@@ -25,7 +25,9 @@ from passby.node.features.things.standards.epcis_words import (
     day_start_ms,
     kind_uri,
     listed,
+    mapping,
     named,
+    other_fields,
     short_text,
     thing_uri,
 )
@@ -126,7 +128,7 @@ def _subject(
         "itemNumber": product.serial,
         "idGranularity": "item",
         "characteristics": _own_fields(product, of_kind, reader),
-        "productCategory": [_named_class(product.category, _CATEGORIES)] * bool(product.category),
+        "productCategory": [_named_class(product.category or "unknown", _CATEGORIES)],
         "relatedDocument": [{"linkURL": product.link, "linkName": "From its maker"}]
         * bool(product.link),
         "relatedParty": _parties(product, thing),
@@ -137,11 +139,7 @@ def _subject(
         "dimensions": {"weight": _grams(product.grams)} if product.grams else None,
         "materialProvenance": _materials(product),
     }
-    return {
-        name: value
-        for name, value in fields.items()
-        if value not in (None, [], {}) or name == "productCategory"
-    }
+    return {name: value for name, value in fields.items() if value not in (None, [], {})}
 
 
 def _own_fields(product: Product, of_kind: str, reader: BatteryReader) -> Json:
@@ -204,21 +202,19 @@ def read_passport(document: Any) -> Product:
     tells.
 
     """
-    subject = document.get("credentialSubject") if isinstance(document, Mapping) else None
-    if isinstance(subject, Mapping) and isinstance(subject.get("product"), Mapping):
-        subject = subject["product"]
-    name = short_text(subject.get("name"), 120) if isinstance(subject, Mapping) else ""
-    if not isinstance(subject, Mapping) or not name:
+    subject = _product_in(document)
+    name = short_text(subject.get("name"), 120)
+    if not name:
         raise UsageError(
             "This is no product passport: it names no product.",
-            "passby reads those of the UN Transparency Protocol in JSON, and none within a token.",
+            "passby reads those of the UN Transparency Protocol, version 0.3 and later.",
         )
     path = dict(link_path(canonical_link(str(subject.get("id"))) or "") or ())
-    own = _mapping(subject.get("characteristics"))
+    own = mapping(subject.get("characteristics"))
     kind = dict(link_path(str(own.get(OWN_FIELDS + "kind"))) or ())
     unit = str(own.get(OWN_FIELDS + "unit"))
     opened = own.get(OWN_FIELDS + "openedForSeconds")
-    document_link = _mapping(next(iter(listed(subject.get("relatedDocument"))), None))
+    document_link = mapping(next(iter(listed(subject.get("relatedDocument"))), None))
     return Product(
         name=name,
         unit=Unit(unit) if unit in set(Unit) else Unit.PIECE,
@@ -233,7 +229,7 @@ def read_passport(document: Any) -> Product:
         best_before_ms=day_end_ms(subject.get("expiryDate"), UTC),
         opened_for_s=opened if isinstance(opened, int) and 0 < opened <= 10**10 else None,
         warranty_until_ms=day_end_ms(own.get(OWN_FIELDS + "warrantyUntil"), UTC),
-        grams=_in_grams(_mapping(subject.get("dimensions")).get("weight")),
+        grams=_in_grams(mapping(subject.get("dimensions")).get("weight")),
         materials=tuple(_read_materials(subject)),
         fits=tuple(filter(None, map(short_text, listed(own.get(OWN_FIELDS + "fits")))))[:16],
         take_back=short_text(own.get(OWN_FIELDS + "takeBack"), 1500) or None,
@@ -242,8 +238,26 @@ def read_passport(document: Any) -> Product:
     )
 
 
-def _mapping(value: Any) -> Mapping[str, Any]:
-    return value if isinstance(value, Mapping) else {}
+def _product_in(document: Any) -> dict[str, Any]:
+    """Return all that a passport says of its product, wherever its version has it."""
+    is_bare = "ProductPassport" in listed(mapping(document).get("type"))
+    subject = dict(mapping(document if is_bare else mapping(document).get("credentialSubject")))
+    product = mapping(subject.pop("product", None))
+    return {**subject, **product}
+
+
+_IN_PRODUCT: Final = frozenset(
+    {
+        *("id", "name", "modelNumber", "batchNumber", "itemNumber", "serialNumber"),
+        *("productionDate", "expiryDate", "idGranularity"),
+    }
+)
+
+
+def passport_notes(document: Any) -> dict[str, str]:
+    """Return what a passport says besides, and who has given it out."""
+    said = {"issuer": mapping(document).get("issuer"), **_product_in(document)}
+    return other_fields(said, _IN_PRODUCT)
 
 
 def _battery(fields: Any) -> Battery | None:
@@ -258,8 +272,8 @@ def _battery(fields: Any) -> Battery | None:
 
 def _category(subject: Mapping[str, Any]) -> str | None:
     """Return the category of a passport that passby wrote; others have classes of their own."""
-    for one in map(_mapping, listed(subject.get("productCategory"))):
-        if one.get("schemeId") == _CATEGORIES["schemeId"]:
+    for one in map(mapping, listed(subject.get("productCategory"))):
+        if one.get("schemeId") == _CATEGORIES["schemeId"] and one.get("code") != "unknown":
             return short_text(one.get("code")) or None
     return None
 
@@ -268,15 +282,15 @@ _MAKERS: Final = frozenset({"brandOwner", "manufacturer", "producer"})
 
 
 def _brand(subject: Mapping[str, Any]) -> str | None:
-    for one in map(_mapping, listed(subject.get("relatedParty"))):
-        name = short_text(_mapping(one.get("party")).get("name"))
+    for one in map(mapping, listed(subject.get("relatedParty"))):
+        name = short_text(mapping(one.get("party")).get("name"))
         if str(one.get("role")) in _MAKERS and name != "unknown":
             return name or None
-    return None
+    return short_text(mapping(subject.get("producedByParty")).get("name")) or None
 
 
 def _in_grams(measure: Any) -> int | None:
-    measure = _mapping(measure)
+    measure = mapping(measure)
     value, code = measure.get("value"), str(measure.get("unit"))
     if isinstance(value, bool) or not isinstance(value, int | float) or code not in TO_BASE:
         return None
@@ -288,17 +302,21 @@ def _in_grams(measure: Any) -> int | None:
 
 def _read_materials(subject: Mapping[str, Any]) -> list[Material]:
     """Return the materials whose weight is known, by itself or as a part of the whole."""
-    whole = _in_grams(_mapping(subject.get("dimensions")).get("weight"))
+    whole = _in_grams(mapping(subject.get("dimensions")).get("weight"))
     found: list[Material] = []
-    for one in map(_mapping, listed(subject.get("materialProvenance"))):
+    for one in map(
+        mapping, listed(subject.get("materialProvenance", subject.get("materialsProvenance")))
+    ):
         name, part = short_text(one.get("name")), one.get("massFraction")
         grams = _in_grams(one.get("mass"))
         if grams is None and whole and isinstance(part, int | float) and 0 < part <= 1:
             grams = round(whole * part)
-        recycled = one.get("recycledMassFraction", 0)
-        percent = round(recycled * 100) if isinstance(recycled, int | float) else 0
+        recycled = one.get("recycledMassFraction", one.get("recycledAmount", 0))
+        percent = (
+            round(recycled * 100) if isinstance(recycled, int | float) and 0 < recycled <= 1 else 0
+        )
         if name and grams:
-            found.append(Material(name, grams, min(100, max(0, percent))))
+            found.append(Material(name, grams, percent))
     return found[:MATERIALS_MAX]
 
 
@@ -321,6 +339,16 @@ _PLAIN_ZEROS: Final = -6
 def did_of(public: bytes) -> str:
     """Return the identifier of whoever has an Ed25519 key: `did:key:z6Mk...`."""
     return f"did:key:{_multibase(_ED25519 + public)}"
+
+
+def key_of(method: object) -> bytes | None:
+    """Return the Ed25519 key that stands in the name of a key itself; None if none does."""
+    try:
+        named = _decoded(str(method).rpartition("#")[2].removeprefix("did:key:"))
+    except ValueError:
+        return None
+    public = named.removeprefix(_ED25519)
+    return public if len(public) == KEY_BYTES and is_point(public) else None
 
 
 def prove(document: Mapping[str, Any], key: SigningKey, at_ms: int) -> Json:
@@ -356,9 +384,7 @@ def proven_by(document: Mapping[str, Any]) -> bytes | None:
     if not isinstance(proof, Mapping) or any(proof.get(name) != _SUITE[name] for name in _SUITE):
         return None
     try:
-        method, value = str(proof["verificationMethod"]), str(proof["proofValue"])
-        public = _decoded(method.rpartition("#")[2]).removeprefix(_ED25519)
-        signature = _decoded(value)
+        public, signature = key_of(proof["verificationMethod"]), _decoded(str(proof["proofValue"]))
         bare = {name: held for name, held in document.items() if name != "proof"}
         if "@context" in proof:
             if not _begins(bare.get("@context"), proof["@context"]):
@@ -367,7 +393,7 @@ def proven_by(document: Mapping[str, Any]) -> bytes | None:
         signed = _hashed(bare, proof)
     except (KeyError, ValueError, RecursionError):
         return None
-    if len(public) != KEY_BYTES or len(signature) != SIGNATURE_BYTES or not is_point(public):
+    if public is None or len(signature) != SIGNATURE_BYTES:
         return None
     return public if verify(public, signature + signed) else None
 

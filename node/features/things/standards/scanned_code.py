@@ -43,6 +43,7 @@ _DAYS: Final = ("17", "15", "16", "7003")
 _MEASURES: Final = {"310": "KGM", "315": "LTR", "316": "MTQ", "311": "MTR"}
 """Net contents; the last of four digits says how many decimals there are (3.6.2)."""
 _CONTENT, _PIECES, _COUNT, _URL, _MADE = "02", "8006", "30", "8200", "11"
+_ASSETS: Final = ("8003", "8004")
 _HALF: Final = 50
 """A year of two digits is at most 49 years ago and at most 50 to come (7.12)."""
 
@@ -70,6 +71,16 @@ class ScannedCode(NamedTuple):
     link: str | None = None
     thing: bytes | None = None
     numbers: Mapping[str, str] = MappingProxyType({})
+
+    @property
+    def is_asset(self) -> bool:
+        """Whether it names a crate, a tool or the like by a number of its own, its `serial`."""
+        return any(ai in self.numbers for ai in _ASSETS)
+
+    @property
+    def use_by(self) -> bool:
+        """Whether its day is one after which the thing is not safe."""
+        return next((ai for ai in _DAYS if ai in self.numbers), "") in {"17", "7003"}
 
 
 def read_code(text: str, now_ms: int, zone: tzinfo) -> ScannedCode:
@@ -173,6 +184,8 @@ def _unread(text: str) -> UsageError:
 
 def _said(numbers: dict[str, str], year: int, zone: tzinfo) -> ScannedCode:
     digits = numbers.get(GTIN) or numbers.get(_CONTENT) or numbers.get(_PIECES, "")[:14]
+    if not digits and (asset := next(filter(None, map(numbers.get, _ASSETS)), None)):
+        return ScannedCode(serial=asset[:64], numbers=numbers)
     if not digits:
         raise UsageError(
             "This code names no product.", "It may be that of a parcel. Scan the thing itself."

@@ -71,6 +71,8 @@ class ThingDraft(msgspec.Struct, frozen=True, kw_only=True):
     notes: ThingNotes = ThingNotes()
     mint: bytes = b""
     """The maker's entry that bears out its serial number, as it is signed."""
+    copy_of: bytes | None = None
+    """Where its history is read from a file: the id that it has there, or 32 zeros."""
 
 
 class BadThing(msgspec.Struct, frozen=True):

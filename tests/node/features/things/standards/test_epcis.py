@@ -111,9 +111,9 @@ def test_a_document_about_several_things_gives_a_draft_of_each() -> None:
     assert [(one.product.name, one.product.serial, one.amount) for one in read.drafts] == [
         ("Cargo bicycle", "B/42", 1),
         ("Cargo bicycle", "9876", 1),
-        ("Product 4012345motor-3", "4012345motor-3", 1),
-        ("Product 04012345222227", None, 2500),
-        ("Product 04012345333336", None, 25),
+        ("Thing with the number 4012345motor-3", "4012345motor-3", 1),
+        ("Thing with the number 4012345222227", None, 2500),
+        ("Thing with the number 4012345333336", None, 25),
     ]
     bicycle = next(one for one in read.drafts if one.product.serial == "9876")
     assert [event.kind for event in bicycle.events] == [

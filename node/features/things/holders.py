@@ -1,0 +1,145 @@
+"""Who else offers the same thing: the node reads the histories of what is on offer, unasked.
+
+What counts as the same, and who has shown how it came, is decided in `ledger.thing_claim`.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+import trio
+
+from passby.geo.lots import Side
+from passby.ledger.thing_claim import Claim, are_rivals, claim_of, stands_against
+from passby.node.market.offer_entries import thing_named
+from passby.node.participant import Participant
+from passby.protocol.entry import Record
+from passby.protocol.errors import RemoteError
+from passby.protocol.types import EntryType
+
+OFFERS_WATCHED_MAX: Final = 2048
+"""Offers that are looked at, the nearest first, and of which a claim is kept, 1 kB each."""
+OFFERS_LOOK_S: Final = 600
+"""How often the nearest are looked through, for those that came in bulk or before the start."""
+ASKED_AGAIN_S: Final = 2
+"""Until a history that nobody gave is asked for again; twice as long each time, up to an hour."""
+ASKED_AT_ONCE: Final = 4
+"""Histories under way: neighbours pass on one question a second for us."""
+RIVALS_WITHIN_S: Final = 2
+"""For so long who looks at an offer waits for the histories of others that have just come."""
+_YOUNG_S: Final = 16
+"""All nodes ask for a new history at once, and few have it yet: the first tries often fail."""
+_HOUR_S: Final = 3600
+_REACH_M: Final = 50_000
+
+
+@dataclass
+class _Watched:
+    """An offer that names a thing; `claim` is None until its history has come."""
+
+    entry: bytes
+    author: bytes
+    claim: Claim | None = None
+    next_s: float = 0
+    wait_s: float = ASKED_AGAIN_S
+
+
+class Rival(NamedTuple):
+    """Another's offer of the same thing; `is_outdone` if only ours shows how the thing came."""
+
+    lot: bytes
+    author: bytes
+    is_outdone: bool
+
+
+class Holders:
+    """Knows what the offers around claim to be."""
+
+    def __init__(self, node: Participant) -> None:
+        self._node = node
+        self._watched: dict[bytes, _Watched] = {}
+        self._new: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
+        self._news, self._rested = trio.Event(), trio.Event()
+        node.chains.on_records(self._see)
+
+    def _see(self, records: Sequence[Record]) -> None:
+        if offers := [one.entry.id for one in records if one.entry.body.type == EntryType.OFFER]:
+            self._new.extend(offers)
+            self._news.set()
+
+    async def run(self) -> None:
+        """Get the histories of what is on offer, until cancelled."""
+        market, look_s = self._node.market, trio.current_time()
+        while True:
+            self._news = trio.Event()
+            if trio.current_time() >= look_s:
+                look_s = trio.current_time() + (OFFERS_LOOK_S if market.is_whole else 1)
+                self._watched = {
+                    lot: one for lot, one in self._watched.items() if lot in market.offers
+                }
+                near = market.near(Side.OFFER, radius_m=_REACH_M, limit=OFFERS_WATCHED_MAX)
+                self._new.extend(lot.id for lot, _ in near if lot.id not in self._watched)
+            while self._new:
+                self._watch(self._new.popleft())
+                await trio.lowlevel.checkpoint()
+            now_s = trio.current_time()
+            due = [one for one in self._waiting() if one.next_s <= now_s]
+            async with trio.open_nursery() as nursery:
+                for _ in due[:ASKED_AT_ONCE]:
+                    nursery.start_soon(self._fetch, due)
+            if not self._new:
+                self._rested.set()
+                self._rested = trio.Event()
+            with trio.move_on_at(min([look_s, *(one.next_s for one in self._waiting())])):
+                await self._news.wait()
+
+    def _waiting(self) -> list[_Watched]:
+        offers = self._node.market.offers
+        return [one for lot, one in self._watched.items() if one.claim is None and lot in offers]
+
+    def _watch(self, lot: bytes) -> None:
+        record = self._node.chains.reader.record(lot)
+        if record is not None and (entry := thing_named(record)):
+            self._watched.setdefault(lot, _Watched(entry, record.entry.author))
+            if len(self._watched) > OFFERS_WATCHED_MAX:
+                del self._watched[next(iter(self._watched))]
+
+    async def _fetch(self, due: list[_Watched]) -> None:
+        while due:
+            one = due.pop()
+            try:
+                found = await self._node.histories.get(one.entry, one.author)
+            except RemoteError:  # who looks at the offer is told that it is false
+                found, one.wait_s = None, _HOUR_S
+            one.claim = None if found is None else claim_of(*found)
+            one.next_s, one.wait_s = trio.current_time() + one.wait_s, min(2 * one.wait_s, _HOUR_S)
+
+    async def catch_up(self) -> None:
+        """Ask once more for the histories of offers that have just come, and wait a moment."""
+        for one in self._waiting():
+            if one.wait_s <= _YOUNG_S:
+                one.next_s = 0
+                self._news.set()
+        with trio.move_on_after(RIVALS_WITHIN_S):
+            while self._new or any(not one.next_s for one in self._waiting()):
+                await self._rested.wait()
+
+    def claim_behind(self, entry: bytes) -> Claim | None:
+        """Return what is claimed by an entry about a thing, if an offer names it."""
+        return next((one.claim for one in self._watched.values() if one.entry == entry), None)
+
+    def rivals(self, claim: Claim, author: bytes) -> list[Rival]:
+        """Return the open offers by which others claim the same thing."""
+        person_of, now_ms = self._node.chains.reader.person_of, self._node.clock()
+        found = []
+        for lot, one in self._watched.items():
+            if one.claim is None or not are_rivals(claim, one.claim):
+                continue
+            held = self._node.market.offers.get(lot)
+            is_open = held is not None and held.remaining and held.until_ms > now_ms
+            if is_open and person_of(one.author) != person_of(author):
+                found.append(Rival(lot, one.author, stands_against(claim, one.claim)))
+        return found

@@ -1,0 +1,148 @@
+"""What is known of a thing, in the same words for terminal and page; `known` finds it out.
+
+Three levels: signed by its maker, signed by each owner at the time, only told. Each line says what
+its level covers, and what it does not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+from passby.protocol.language import say, say_number
+
+
+class Caution(NamedTuple):
+    """What to know before asking. One that `is_grave` takes a word of its own to go on."""
+
+    text: str
+    is_grave: bool
+
+
+def cautions(found: dict[str, Any]) -> list[Caution]:
+    """Return what speaks against a thing of the local API, the most urgent first."""
+    return sorted(_cautions(found), key=lambda one: not one.is_grave)
+
+
+def _cautions(found: dict[str, Any]) -> Iterator[Caution]:
+    for one in found.get("recalls", ()):
+        yield Caution(recall_words(one), one["is_makers_word"])
+    if found.get("fault"):
+        yield Caution(say("What is said of its life is false."), is_grave=True)
+    if found.get("serial_is_true") is False:
+        number = found["product"].get("serial", "?")
+        text = say("Its maker never gave out serial number {number}.", number=number)
+        yield Caution(text, is_grave=True)
+    if standing := [one for one in found.get("rivals", ()) if not one["is_outdone"]]:
+        text = say(
+            "{who} offers the very same thing. Only one can have it, and this offer does not show"
+            " that it is the one.",
+            who=standing[0]["author_name"] or say("A neighbour"),
+        )
+        yield Caution(text, is_grave=True)
+    if found.get("is_away"):
+        text = say("Its history cannot be had now, so nobody has looked for recalls of it.")
+        yield Caution(text, is_grave=False)
+
+
+def recall_words(recall: dict[str, Any]) -> str:
+    """Return who recalls a thing, how sure that is, and why."""
+    told = {"maker": recall["maker_name"], "text": recall["text"]}
+    if not recall["is_makers_word"]:
+        return say(
+            "Somebody called {maker}, who may not be its maker, warns of such things: {text}",
+            **told,
+        )
+    if recall["sure"]:
+        return say("{maker} recalls this: {text}", **told)
+    return say("{maker} recalls some of these: {text}", **told)
+
+
+def recalled_text(thing: dict[str, Any]) -> str:
+    """Return what an offer must say of a thing that its maker recalls; "" if it does not."""
+    return next((recall_words(one) for one in thing["recalls"] if one["is_makers_word"]), "")
+
+
+def offer_text(thing: dict[str, Any], text: str | None) -> str | None:
+    """Return the words of an offer, which begin with its maker's recall if there is one."""
+    return " ".join(filter(None, (recalled_text(thing)[:_RECALL_MAX], text))) or None
+
+
+_RECALL_MAX: Final = 400
+"""Letters of a recall in an offer, which leave room for its owner's words."""
+
+
+def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
+    """Yield who has signed what of a thing with its history; `day` names a moment."""
+    product, signed = found["product"] or {}, [one["at_ms"] for one in found["proven"]]
+    if found["serial_is_true"]:
+        maker = found["maker_name"] or product.get("maker", "?")[:8]
+        told = {"maker": maker, "number": product["serial"]}
+        yield (
+            say(
+                "Signed by its maker, {maker}: number {number}, and that it began with them.",
+                **told,
+            )
+            if found["level"] == "maker"
+            else say(
+                "Signed by its maker, {maker}: only that number {number} exists. A code can be"
+                " copied, and nothing shows how this one came from them.",
+                **told,
+            )
+        )
+    if found["owners"] > 1 and signed:
+        yield say_number(
+            found["owners"] - 1,
+            "Signed by each owner at the time: that it changed hands once since {day}. What"
+            " they wrote down was not changed afterwards.",
+            "Signed by each owner at the time: that it changed hands {number} times since {day}."
+            " What they wrote down was not changed afterwards.",
+            day=day(min(signed)),
+        )
+    if found["is_imported"]:
+        yield say(
+            "Only told: its history was read from a file. Nothing shows that it is of this very"
+            " thing, or who had it before."
+        )
+    elif product.get("serial") and found["serial_is_true"] is None:
+        yield say("Only told: what it is, its serial number, and what happened to it.")
+    else:
+        yield say("Only told: what it is, and what happened to it.")
+    if any(one["is_outdone"] for one in found["rivals"]):
+        yield say("Somebody else offers the same, but only this offer shows how it came here.")
+
+
+_SYMBOLS: Final = {
+    "CEL": "°C",
+    "FAH": "°F",
+    "KEL": "K",
+    "P1": "%",
+    "A93": "g/m³",
+    "LUX": "lx",
+    "BAR": "bar",
+    "GRM": "g",
+    "KGM": "kg",
+    "MLT": "ml",
+    "LTR": "l",
+    "MTR": "m",
+    "KMT": "km",
+    "KMH": "km/h",
+    "MTS": "m/s",
+    "VLT": "V",
+    "WTT": "W",
+    "KWH": "kWh",
+    "SEC": "s",
+    "MIN": "min",
+    "HUR": "h",
+}
+"""Codes of UN/ECE Recommendation 20, as documents of others name units."""
+
+
+def measure_words(value: float, unit: str | None) -> str:
+    """Return what was measured as people write it: "26 °C"."""
+    return f"{value} {_SYMBOLS.get(unit or '', unit or '')}".strip()
+
+
+def in_order(events: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return events by their dates, behind the one with which the thing was written down."""
+    return [*events[:1], *sorted(events[1:], key=lambda one: one["at_ms"])]

@@ -1,0 +1,98 @@
+"""Second-hand with open eyes, at the command line: levels, recalls, copies and makers' codes."""
+
+from __future__ import annotations
+
+import csv
+import json
+from pathlib import Path
+
+from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, told, until
+
+
+def minted(maker: Neighbour, capsys: Capture, folder: Path, line: str) -> list[dict[str, str]]:
+    told(maker, capsys, f"maker mint {line} --out {folder / 'codes.csv'}")
+    with (folder / "codes.csv").open(newline="") as file:
+        return list(csv.DictReader(file))
+
+
+def test_a_maker_says_how_much_and_the_code_fits_a_lid(
+    pair: Pair, capsys: Capture, tmp_path: Path
+) -> None:
+    anna, bo = pair
+    line = "10 bottles of 500 ml syrup --gtin 4012345111118 --batch 7 --best-before 2030-03-31"
+    first, second, *rest = minted(anna, capsys, tmp_path, line)
+    assert (first["serial"], len(rest)) == ("1", 8)
+    assert first["link"].endswith("?15=300331")
+    assert len(first["code"]) <= 251  # a QR code of 61 modules, of which 15 % may be spoilt
+    for code in (first["code"], second["long code"]):
+        bottle = bo.says(capsys, "thing", "add", code)
+        assert (bottle["product"]["name"], bottle["amount"]) == ("syrup", 500)
+        assert bo.says(capsys, "thing", "split", bottle["id"], "200 ml")["amount"] == 200
+    fish = minted(anna, capsys, tmp_path, "2 trouts --gtin 4006381333931 --use-by 2030-03-31")
+    assert "?17=300331" in fish[0]["link"]
+    assert "use by" in bo.shows(capsys, "thing", "scan", fish[0]["link"])
+    assert "called" in bo.refuses(capsys, 2, "thing", "add", fish[0]["link"])
+    assert bo.says(capsys, "thing", "add", "trout", fish[0]["link"])["product"]["serial"] == "1"
+
+
+def test_a_recall_is_told_before_it_is_offered_and_before_it_is_asked_for(
+    pair: Pair, capsys: Capture, tmp_path: Path
+) -> None:
+    anna, bo = pair
+    jar, _ = minted(anna, capsys, tmp_path, "2 jars of honey --batch H")
+    bo.says(capsys, "thing", "add", jar["code"])
+    told(anna, capsys, "maker recall --batch H Glass splinters.")
+    recall = "Anna recalls this: Glass splinters."
+    until(lambda: recall in told(bo, capsys, "thing show honey"))
+    assert recall in bo.refuses(capsys, 2, "thing", "offer", "honey", "4 euro")
+    lot = bo.says(capsys, "thing", "offer", "honey", "4 euro", "--anyway")
+    assert lot["lot"]["text"] == recall
+    finds(anna, capsys, "honey")
+    history = told(anna, capsys, f"thing history {lot['id'][:8]}")
+    assert recall in history
+    assert "Signed by its maker, Anna: only that number 1 exists." in history
+    assert "roven" not in history
+    for asking in (["buy", "honey", "--yes"], ["propose", "honey"]):
+        assert recall in anna.refuses(capsys, 2, *asking)
+    assert anna.says(capsys, "buy", "honey", "--yes", "--anyway")["state"] == "PROPOSED"
+
+
+def test_a_copied_code_is_marked_and_its_maker_s_own_jar_is_not(
+    pair: Pair, capsys: Capture, tmp_path: Path
+) -> None:
+    anna, bo = pair
+    (jar,) = minted(anna, capsys, tmp_path, "--serials 1 --name mustard --batch M --keep")
+    bo.says(capsys, "thing", "add", jar["code"])
+    for one in pair:
+        told(one, capsys, "thing offer mustard 4 euro")
+    until(lambda: "Anna offers the very same thing." in told(bo, capsys, "thing show mustard"))
+    finds(anna, capsys, "mustard")
+    assert "very same thing" in anna.refuses(capsys, 2, "buy", "mustard", "--yes")
+    genuine = told(bo, capsys, "thing history mustard")
+    assert "number 1, and that it began with them" in genuine
+    assert "very same" not in genuine
+
+
+def test_a_history_from_a_file_is_told_as_such(pair: Pair, capsys: Capture, tmp_path: Path) -> None:
+    anna, bo = pair
+    told(anna, capsys, "thing add drill, bought 12 march 2024")
+    for line in ("lose drill", "find drill", "mend drill new plug --when 2025-01-02"):
+        told(anna, capsys, f"thing {line}")
+    own = told(anna, capsys, "thing show drill")
+    assert "2024-03-12" in own
+    assert own.index("mended") < own.index("lost")
+    file = str(tmp_path / "my drill.json")
+    anna.says(capsys, "thing", "export", "drill", file)
+    bo.says(capsys, "thing", "import", file)
+    told(bo, capsys, "thing offer drill 5 euro")
+    finds(anna, capsys, "drill")
+    history = told(anna, capsys, "thing history drill")
+    assert all(word in history for word in ("read from a file", "lost", "found again"))
+    assert "one owner" not in history
+
+    signed = anna.says(capsys, "thing", "export", "drill", "--as", "untp", "--signed")
+    signed["credentialSubject"]["name"] = "Golden hammer"
+    Path(file).write_text(json.dumps(signed), encoding="utf-8")
+    assert "Its signature is broken" in bo.shows(capsys, "thing", "import", file)
+    (tmp_path / "my stock.csv").write_text("name,amount\nnails,3\n", encoding="utf-8")
+    assert bo.says(capsys, "thing", "import", str(tmp_path / "my stock.csv"))["added"] == 1

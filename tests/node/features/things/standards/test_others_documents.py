@@ -1,0 +1,165 @@
+"""Documents of others: what they take back, what they wrap, and what has no field of its own."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC
+from typing import Any
+
+import pytest
+
+from passby.node.features.things.known_words import in_order, measure_words
+from passby.node.features.things.standards.battery_pass import battery_draft
+from passby.node.features.things.standards.credentials import unwrapped
+from passby.node.features.things.standards.epcis_in import read_epcis
+from passby.node.features.things.standards.epcis_words import to_base64
+from passby.node.features.things.standards.product_passport import (
+    Issuer,
+    did_of,
+    passport_notes,
+    product_passport,
+    prove,
+    read_passport,
+)
+from passby.node.features.things.standards.scanned_code import read_code
+from passby.protocol.errors import UsageError
+from passby.protocol.keys import SigningKey
+from passby.protocol.life import Happened
+from passby.protocol.product import Product
+
+KEY = SigningKey(bytes(range(32)))
+NOW_MS = 1_800_000_000_000
+JAR = "https://id.gs1.org/01/04012345111118/21/9"
+SUGAR = "https://id.gs1.org/01/04006381333931"
+WHEN = "2026-03-01T10:00:00Z"
+PASSPORT: dict[str, Any] = {
+    "type": ["DigitalProductPassport"],
+    "issuer": {"id": "did:web:pots.example", "name": "Pots Ltd"},
+    "credentialSubject": {
+        "product": {
+            "id": JAR,
+            "name": "Kettle",
+            "description": "Two litres",
+            "producedByParty": {"name": "Pots"},
+            "countryOfProduction": "NL",
+        },
+        "materialsProvenance": [{"name": "Steel", "mass": {"value": 1, "unit": "KGM"}}],
+        "conformityClaim": [{"description": "Free of lead", "conformance": True}],
+    },
+}
+
+
+def event(**said: Any) -> dict[str, Any]:
+    return {"type": "ObjectEvent", "eventTime": WHEN, "epcList": [JAR], **said}
+
+
+def token(document: dict[str, Any]) -> str:
+    header = {"alg": "EdDSA", "kid": did_of(KEY.public)}
+    signed = ".".join(to_base64(json.dumps(part).encode()) for part in (header, document))
+    return f"{signed}.{to_base64(KEY.sign(signed.encode()))}"
+
+
+@pytest.mark.parametrize("named", [{}, {"eventID": "urn:uuid:1"}])
+def test_an_event_that_its_document_takes_back_has_not_happened(named: dict[str, str]) -> None:
+    destroyed = event(bizStep="destroying", **named)
+    mistake = {**destroyed, "errorDeclaration": {"reason": "did_not_occur"}}
+    found = read_epcis([event(bizStep="repairing"), destroyed, mistake])
+    assert [one.kind for one in found.drafts[0].events] == [Happened.REPAIRED]
+    assert [one.line for one in found.refused if "takes this event back" in one.reason] == [2, 3]
+
+
+def test_ingredients_do_not_get_the_batch_and_places_papers_and_parties_are_kept() -> None:
+    made = event(
+        epcList=[],
+        inputQuantityList=[{"epcClass": SUGAR, "quantity": 2, "uom": "KGM"}],
+        outputEPCList=[JAR],
+        ilmd={"cbvmda:lotNumber": "L7", "cbvmda:itemExpirationDate": "2027-01-01"},
+        bizLocation={"id": "urn:example:kitchen"},
+        bizTransactionList=[{"bizTransaction": "urn:example:order-5"}],
+        sourceList=[{"source": "urn:example:mill"}],
+    )
+    sugar, jar = read_epcis([made]).drafts
+    assert (sugar.product.batch, sugar.product.best_before_ms) == (None, None)
+    assert (jar.product.batch, jar.product.use_by) == ("L7", True)
+    assert jar.product.name == "Thing with the number 4012345111118"
+    noted = " ".join(jar.notes.fields.values())
+    assert all(word in noted for word in ("kitchen", "order-5", "mill"))
+
+
+def test_traceability_events_are_about_things_in_both_of_their_forms() -> None:
+    older = {
+        "eventTime": "2026-03-01T10:00:00",
+        "bizStep": "https://ref.gs1.org/cbv/BizStep-repairing",
+        "epcList": [{"id": JAR, "name": "Kettle"}],
+    }
+    wool = {"id": "https://farm.example/wool", "name": "Wool", "batchNumber": "B2"}
+    newer = {
+        "eventDate": WHEN,
+        "outputProduct": [{"product": wool, "quantity": {"value": 3, "unit": "KGM"}}],
+        "madeAtFacility": {"id": "https://farm.example", "name": "Hill farm"},
+    }
+    kettle, made = read_epcis({"credentialSubject": [older, newer]}).drafts
+    assert (kettle.product.name, kettle.events[0].kind) == ("Kettle", Happened.REPAIRED)
+    assert (made.product.batch, made.product.serial, made.amount) == ("B2", None, 3000)
+    assert made.notes.fields == {"Made at facility": "Hill farm"}
+
+
+def test_what_a_passport_says_besides_stands_in_the_notes() -> None:
+    product, notes = read_passport(PASSPORT), passport_notes(PASSPORT)
+    assert (product.brand, product.materials[0].grams) == ("Pots", 1000)
+    assert (notes["Description"], notes["Country of production"]) == ("Two litres", "NL")
+    assert "Free of lead" in notes["Conformity claim"]
+
+
+def test_a_wrapped_passport_is_read_and_a_broken_signature_is_told() -> None:
+    whole = token(PASSPORT)
+    envelope = {"type": "EnvelopedVerifiableCredential", "id": f"data:application/vc+jwt,{whole}"}
+    for wrapped in (whole, envelope, {"verifiableCredential": envelope}):
+        assert unwrapped(wrapped) == (PASSPORT, f"Signed by {did_of(KEY.public)}.", False)
+    other = token({**PASSPORT, "id": "another"})
+    assert unwrapped(f"{other.rpartition('.')[0]}.{whole.rpartition('.')[2]}").is_broken
+    signed = prove(PASSPORT, KEY, NOW_MS)
+    assert [unwrapped(one).is_broken for one in (signed, {**signed, "id": "x"})] == [False, True]
+    assert "cannot check" in unwrapped({**PASSPORT, "proof": {"jws": "x"}}).signature
+    with pytest.raises(UsageError, match="cut off"):
+        unwrapped(whole[:80])
+
+
+@pytest.mark.parametrize("kind", ["ConformityAttestation", "RegisteredIdentity", "Facility"])
+def test_a_certificate_or_a_company_is_no_thing(kind: str) -> None:
+    with pytest.raises(UsageError, match="and no thing"):
+        unwrapped({"credentialSubject": {"type": [kind], "name": "Pots Ltd"}})
+
+
+def test_a_battery_passport_is_read_with_its_general_part() -> None:
+    part = {
+        "batteryCondition": {"stateOfCharge": {"stateOfChargeValue": 180}},
+        "batteryTechicalProperties": {"ratedCapacity": 13.4, "nominalVoltage": -1e38},
+    }
+    with pytest.raises(UsageError, match="one part of a battery passport"):
+        battery_draft(part)
+    general = {"batteryCategory": "lmt", "productIdentifier": "B-1", "batteryMass": 2.5}
+    found = battery_draft(general | part)
+    battery = found.product.battery
+    assert battery is not None
+    assert (found.product.serial, found.product.grams, battery.capacity_mah) == ("B-1", 2500, 13400)
+    assert (battery.nominal_mv, battery.charge_percent) == (None, None)
+    assert "180" in found.notes.fields["Battery condition"]
+
+
+def test_a_passport_always_names_a_category_and_none_comes_back() -> None:
+    written = product_passport(Product(name="Ladder"), bytes(32), Issuer(KEY.public, "Ada"), NOW_MS)
+    assert written["credentialSubject"]["productCategory"]
+    assert read_passport(written).category is None
+
+
+def test_the_link_of_an_asset_is_scanned_and_use_by_is_not_best_before() -> None:
+    assert read_code("https://id.gs1.org/8004/4012345ABC", NOW_MS, UTC).serial == "4012345ABC"
+    dated = [read_code(f"{JAR}?{field}=271231", NOW_MS, UTC).use_by for field in (15, 17)]
+    assert dated == [False, True]
+
+
+def test_events_stand_by_their_dates_and_units_in_words() -> None:
+    events = [{"at_ms": at_ms} for at_ms in (5, 9, 7)]
+    assert [one["at_ms"] for one in in_order(events)] == [5, 7, 9]
+    assert measure_words(26, "CEL") == "26 °C"

@@ -1,0 +1,46 @@
+"""Second-hand with open eyes, on pages: what is recalled, and what somebody only says."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.node.web.browsers import Browser, seen
+
+from passby.node.formats.periods import parse_period
+from passby.node.formats.times import local_zone
+from passby.node.lab.demo.street import wait_for
+
+GTIN = "4012345678901"
+
+
+def added(home: Browser, **new: Any) -> str:
+    (thing,) = home.home.post("/v1/things", {"things": [new]})["things"]
+    return f"/at-home/{thing['id']}"
+
+
+def test_a_maker_s_recall_takes_a_word_and_one_that_nobody_can_prove_only_informs(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = both
+    product = {"name": "Honey", "gtin": GTIN}
+    mint = anna.home.post("/v1/mints", {"product": product, "serials": ["1"]})["id"]
+    coded = added(bo, code=anna.home.get(f"/v1/mints/{mint}/codes")["codes"][0]["code"])
+    plain = added(bo, product=product)
+    anna.home.post("/v1/own-notices", {"kind": "recall", "text": "Glass.", "gtin": GTIN})
+    wait_for("the recall", lambda: "Anna recalls it" in bo.read(coded))
+    assert "nothing proves who made it" not in bo.read(coded)
+    assert "nothing proves who made it" in bo.read(plain)
+    assert "Could a neighbour use it?" in bo.read(plain)
+    assert bo.post(f"{plain}/offer", way="give").status == 303
+    assert bo.post(f"{coded}/offer", way="give").status == 422
+    path = bo.post(f"{coded}/offer", way="give", anyway="yes").goes_to.partition("?")[0]
+    seen(anna, path.rpartition("/")[2])
+    above = anna.read(path, whole="1").partition("Its life so far")[0]
+    assert above.count("Anna recalls this: Glass.") == 2  # as her node knows, and in the offer
+    assert "Signed by its maker, Anna" in above
+    assert "Only told" in above
+
+
+def test_a_day_of_purchase_is_that_day(both: tuple[Browser, Browser]) -> None:
+    notes = {"bought_ms": parse_period("2024-03-12", 1_800_000_000_000, local_zone()).from_ms}
+    assert "12 March 2024" in both[0].read(added(both[0], product={"name": "Saw"}, notes=notes))
