@@ -23,7 +23,7 @@ from passby.protocol.types import EntryType
 OFFERS_WATCHED_MAX: Final = 2048
 """Offers that are looked at, the nearest first, and of which a claim is kept, 1 kB each."""
 OFFERS_LOOK_S: Final = 600
-"""How often the nearest are looked through, for those that came in bulk or before the start."""
+"""How often the nearest are looked through, for loans, and what came in bulk or earlier."""
 ASKED_AGAIN_S: Final = 2
 """Until a history that nobody gave is asked for again; twice as long each time, up to an hour."""
 ASKED_AT_ONCE: Final = 4
@@ -66,7 +66,8 @@ class Holders:
         node.chains.on_records(self._see)
 
     def _see(self, records: Sequence[Record]) -> None:
-        if offers := [one.entry.id for one in records if one.entry.body.type == EntryType.OFFER]:
+        entries = (one.entry for one in records if one.entry.body.refs)
+        if offers := [one.id for one in entries if one.body.type == EntryType.OFFER]:
             self._new.extend(offers)
             self._news.set()
 

@@ -1,0 +1,14 @@
+"""A market day with four cheats; `passby simulate market` plays it with forty homes."""
+
+from __future__ import annotations
+
+from passby.node.lab.simulate.market_day import HOMES_LEAST, market_day
+
+
+def test_every_buyer_is_warned_of_cheats_and_an_honest_seller_only_until_the_way_is_shown() -> None:
+    found = market_day(HOMES_LEAST, seed=1)
+    assert (found.cheats_seen, found.unwarned) == (5 * HOMES_LEAST, 0)
+    assert (found.honest_seen > 0, found.marked) == (True, 0)
+    assert found.informed > 0
+    assert found.both_marked == HOMES_LEAST - 1
+    assert found.holds
