@@ -28,7 +28,7 @@ Recalls = Callable[[Product, int | None], Sequence[tuple[SignedNotice, NoticeFit
 """Gives the recalls of a product that was opened then."""
 
 
-class Known:
+class ThingJudge:
     """Judges own things and those on offer alike."""
 
     def __init__(self, node: Participant, things: OwnThings, recalls: Recalls) -> None:

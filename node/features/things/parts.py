@@ -18,7 +18,7 @@ from passby.node.api.which_words import Candidate
 from passby.node.events import thing_changed
 from passby.node.features.things.codes import FoodFacts, ProductCodes, ProductFacts, ScannedThings
 from passby.node.features.things.documents import ThingDocuments
-from passby.node.features.things.known import Known, Recalls
+from passby.node.features.things.known import Recalls, ThingJudge
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.features.things.standards.thing_draft import ThingNotes
 from passby.node.formats.amounts import TypedAmount, show_amount
@@ -54,7 +54,7 @@ class KeepingParts:
         things.on_changed(lambda one: node.events.tell(thing_changed(one.id)))
         service.at_end.append(things.close)
         service.tasks["the things that change hands"] = ChangingHands(things, node).run
-        self.known = Known(node, things, recalls)
+        self.known = ThingJudge(node, things, recalls)
         service.tasks["the histories of what is on offer"] = self.known.holders.run
         service.pictures.store.stay = things.photos
         service.meant.places |= {

@@ -21,7 +21,7 @@ import trio
 
 from passby.node.features.makers.contact import MakerContact
 from passby.node.features.makers.minting import Mint
-from passby.node.features.things.known import Known
+from passby.node.features.things.known import ThingJudge
 from passby.node.features.things.known_words import cautions
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.features.things.parts import ChangingHands
@@ -134,7 +134,7 @@ class _Stall:
         self.villager, self.node = villager, villager.participant
         self.things = OwnThings(None, self.node.chains)
         self.makers = MakerContact(self.node, self.things)
-        self.known = Known(self.node, self.things, self.makers.concerned.recalls)
+        self.known = ThingJudge(self.node, self.things, self.makers.concerned.recalls)
         for part in (ChangingHands(self.things, self.node), self.makers, self.known.holders):
             nursery.start_soon(part.run)
 
