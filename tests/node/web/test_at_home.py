@@ -246,7 +246,7 @@ def test_a_recall_is_somebodys_turn_until_it_is_answered(both: tuple[Browser, Br
     page = wait_for("the recall", lambda: _with(bo.read("/"), "Teaworks recalls: Kettle It leaks."))
     assert "Your turn" in page
     shown = bo.get(kettle)
-    assert "Could a neighbour use it?" not in shown.page
+    assert "Offer it although it is recalled." in shown.page
     (notice,) = re.findall(r'name="notice" value="(\w+)"', shown.page)
     for _ in range(2):
         done = bo.post(f"{kettle}/answer", notice=notice, answer="What now?", once="1")
