@@ -9,6 +9,7 @@ import click
 
 from passby.node.cli import show
 from passby.node.cli.command import Session, command
+from passby.node.cli.known import anyway_option, tell_known
 from passby.node.cli.pay import how_to_pay, paid_trade, tell_paid
 from passby.node.cli.questions import (
     ask_another_day,
@@ -105,6 +106,7 @@ HANDOVER_WORDS = 4
     help='How long they have to answer: "3 hours"; else a day.',
 )
 @click.option("--by", metavar="TIME", help="When the goods must be handed over at the latest.")
+@anyway_option
 @text_option
 @measure_option
 def propose_command(
@@ -122,6 +124,7 @@ def propose_command(
     backup: bool,
     wait: str | None,
     by: str | None,
+    anyway: bool,
     text: str | None,
     measure: str | None,
 ) -> None:
@@ -155,6 +158,7 @@ def propose_command(
         body["backup"] = True
     if wait is not None:
         body["respond_within_s"] = max(1, round((moment_option(wait) - show.now_ms()) / 1000))
+    tell_known(session, one, *(part["lot"] for part in body.get("more", ())), anyway=anyway)
     ask_for(session, {key: value for key, value in body.items() if value is not None})
 
 

@@ -55,7 +55,7 @@ def parse_period(text: str, now_ms: int, tz: tzinfo) -> Period:
             found = None
     if found is None or found[1] <= found[0] or found[0] < _FIRST:
         raise UsageError(
-            say("“{text}” is no stretch of time.", text=shown(text)),
+            say("“{text}” is no day, month or year that passby can read.", text=shown(text)),
             'Write it like "this year", "last month", "march", "2026" or "january to march".',
         )
     start, end = (to_ms(datetime.combine(day, time(), tz)) for day in found)
@@ -136,6 +136,13 @@ def _dated(plain: str, today: date) -> tuple[date, date] | None:
         return _year(int(plain))
     if re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", plain):
         day = date.fromisoformat(plain)
+        return day, day + _DAY
+    if told := re.fullmatch(r"([0-9]{1,2})(?:\.|st|nd|rd|th)? (?:of )?([^\W\d_].*)", plain):
+        if (month_of := _dated(told[2], today)) is None or (month_of[1] - month_of[0]).days < 28:
+            return None
+        day = month_of[0].replace(day=int(told[1]))
+        if day > today and not told[2][-1].isdecimal():
+            day = day.replace(year=day.year - 1)
         return day, day + _DAY
     if numbered := re.fullmatch(r"([0-9]{4})-([0-9]{1,2})|([0-9]{1,2})/([0-9]{4})", plain):
         year, month = int(numbered[1] or numbered[4]), int(numbered[2] or numbered[3])

@@ -171,6 +171,7 @@ def _figure(value: object) -> str:
     "passby simulate city --nodes 1000 --duration 60 --json",
     "passby simulate mine.toml --seed 7",
     "passby simulate recall --nodes 50",
+    "passby simulate market --seeds 5",
     "passby simulate people --seeds 100",
     "passby simulate town --plots plots --nodes 200",
 )
@@ -221,6 +222,8 @@ def simulate_command(
     """
     if scenario == "recall":
         return _recall(session, nodes or RECALL_NODES, range(seed, seed + seeds))
+    if scenario == "market":
+        return _market(session, nodes, range(seed, seed + seeds))
     if scenario == "people":
         return _people(session, nodes, range(seed, seed + seeds))
     import msgspec
@@ -260,6 +263,20 @@ def _recall(session: Session, nodes: int, seeds: Iterable[int]) -> int:
         failed += not found.holds
         answer = {**msgspec.to_builtins(found), "holds": found.holds}
         session.out(answer, partial(_recall_lines, found))
+    return 1 if failed else 0
+
+
+def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
+    """Have a market day; return 1 if a buyer was not warned, or an honest seller was marked."""
+    import msgspec
+
+    from passby.node.lab.simulate.market_day import HOMES, HOMES_LEAST, market_day
+
+    failed = 0
+    for seed in seeds:
+        found = market_day(max(nodes or HOMES, HOMES_LEAST), seed, session.note)
+        failed += not found.holds
+        session.out({**msgspec.to_builtins(found), "holds": found.holds}, found.lines)
     return 1 if failed else 0
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import io
 import json
+import math
 import sys
 from typing import Final
 
@@ -38,12 +39,20 @@ def read_codes(data: bytes) -> list[str]:
             opened.draft("L", (side, side))
             grey = ImageOps.exif_transpose(opened).convert("L")
         grey.thumbnail((side, side), Image.Resampling.BOX)
-        found = zxingcpp.read_barcodes(grey)
+        found = [code for code in zxingcpp.read_barcodes(grey) if not _is_half(code)]
         if found:
             middle = grey.width / 2, grey.height / 2
             found = sorted(found, key=lambda code: _distance(code, middle))
             return list(dict.fromkeys(code.text for code in found))[:CODES_MAX]
     return []
+
+
+def _is_half(code: zxingcpp.Barcode) -> bool:
+    """Tell whether a line has left a slanted EAN-13 at its middle, which reads as a UPC-E."""
+    at = code.position
+    corner, right, below = ((one.x, one.y) for one in (at.top_left, at.top_right, at.bottom_left))
+    is_thin = 16 * math.dist(corner, below) < math.dist(corner, right)
+    return is_thin and code.format == zxingcpp.BarcodeFormat.UPCE
 
 
 def _distance(code: zxingcpp.Barcode, middle: tuple[float, float]) -> float:

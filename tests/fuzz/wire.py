@@ -109,6 +109,7 @@ from passby.protocol.picture import (
 from passby.protocol.price import Price
 from passby.protocol.product import Material, Product, decode_detail, encode_detail
 from passby.protocol.sealed import BoxKey, seal, unseal
+from passby.protocol.short_code import read_short_code
 from passby.protocol.statements import Heal, Opening, Seal, parse_statement
 from passby.protocol.talk import (
     TALK_PREFIX,
@@ -777,6 +778,13 @@ TARGETS = [
         ("node.features.things.standards.minted_code.read_minted_code",),
         LocalError,
         text=True,
+    ),
+    Target(
+        "short_code",
+        read_short_code,
+        None,
+        (bytes.fromhex(THINGS["short_code"]["code"]),),
+        ("protocol.short_code.read_short_code",),
     ),
     Target(
         "thing_history",

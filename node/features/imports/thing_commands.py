@@ -72,9 +72,9 @@ def thing_import(
             "Name the file that you want to import.",
             say("Like this: {command}", command=session.line("thing import things.csv")),
         )
-    path = Path(files[0]).expanduser()
-    if len(files) == 1 and path.is_file() and (document := document_in(path)) is not None:
-        take_in_document(session, path, document, is_dry=dry_run)
+    paths = [Path(file).expanduser() for file in files]
+    if all(map(Path.is_file, paths)) and (document := document_in(*paths)) is not None:
+        take_in_document(session, paths[0], document, is_dry=dry_run)
         return Exit.DONE
     name, data = _export(session, files, key_file, at_home=at_home)
     answer = session.client.call(
