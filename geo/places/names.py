@@ -55,9 +55,10 @@ _CAR_SIGNS: Final = {
     "N": "NO", "P": "PT", "S": "SE", "V": "VA",
 }  # fmt: skip
 """Countries whose letter on cars is not their code of two letters."""
+_BRITISH: Final = re.compile(r"[A-Z]{1,2}\d[A-Z\d]?\d[A-Z]{2}")
 _FORMS: Final = (
     (re.compile(r"\d{4}[A-Z]{2}"), "NL"),
-    (re.compile(r"[A-Z]{1,2}\d[A-Z\d]?\d[A-Z]{2}"), "GB"),
+    (_BRITISH, "GB"),
     (re.compile(r"[A-Z]\d[A-Z]\d[A-Z]\d"), "CA"),
 )
 """Codes that can be of one country only."""
@@ -106,6 +107,8 @@ def place_of_code(text: str, country: str) -> Place | None:
     code, known = _bare(found["code"]), _bare(rows[0].partition("\t")[0])
     digits = code.rstrip(_LETTERS)
     tries = [code, country + code, digits, found["code"].replace(" ", "-").partition("-")[0]]
+    if country == "GB" and _BRITISH.fullmatch(code):
+        tries = [code[:-3]]  # N1 1AA lies in N1, and not in N11
     if not known.isdecimal():
         # Some are kept by their first part only: SW for SW1A 1AA.
         tries += [code[:size] for size in range(len(code) - 1, 0, -1)]

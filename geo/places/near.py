@@ -5,9 +5,11 @@ from __future__ import annotations
 import gzip
 import math
 import re
+from collections import Counter
 from collections.abc import Iterator
 from functools import lru_cache
 from importlib.resources import files
+from itertools import repeat
 from typing import Final, NamedTuple
 
 from passby.geo.cells import PUBLISHED_RESOLUTION, centre_of, reach_of_cell_m, resolution_of
@@ -223,6 +225,27 @@ def town_around(at: Point) -> Place | None:
         if found := _places_within(at, reach_km):
             return max(found, key=lambda town: town.people / (apart_km(town.at, at) + 2) ** 2)
     return None
+
+
+def known_around(at: Point, reach_km: float) -> list[Place]:
+    """Return by what people know where they are around a point in degrees.
+
+    Towns and quarters come first, the largest before the others; then postcodes, but for those that
+    share their point: it is only the middle of their town.
+    """
+    codes = [
+        Place(code, float(latitude), float(longitude), 0, country)
+        for country in countries_at(at)
+        for code, latitude, longitude in map(
+            str.split, text_of(f"{country}-codes").decode().splitlines(), repeat("\t")
+        )
+        if abs(float(latitude) - at[0]) * _KM_PER_DEG <= reach_km
+    ]
+    sharing = Counter(code.at for code in codes)
+    return [
+        *sorted(_places_within(at, reach_km), key=lambda place: -place.people),
+        *(one for one in codes if sharing[one.at] == 1 and apart_km(one.at, at) <= reach_km),
+    ]
 
 
 def _places_within(at: Point, reach_km: float) -> list[Place]:

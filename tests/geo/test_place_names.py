@@ -52,9 +52,13 @@ def test_a_place_is_found_as_people_write_it(text: str, home: Point | None, at: 
     [
         ("1012 AB", None, (52.374, 4.89)),
         ("1012ab", AMSTERDAM, (52.374, 4.89)),
-        ("10999", BERLIN, (52.524, 13.411)),
-        ("D-10999", AMSTERDAM, (52.524, 13.411)),
-        ("SW1A 1AA", None, (51.462, -0.169)),
+        ("1015", AMSTERDAM, (52.378, 4.884)),
+        ("1019", AMSTERDAM, (52.373, 4.939)),
+        ("10999", BERLIN, (52.497, 13.427)),
+        ("D-10999", AMSTERDAM, (52.497, 13.427)),
+        ("SW1A 1AA", None, (51.502, -0.14)),
+        ("N1 1AA", None, (51.537, -0.103)),
+        ("N11 1AA", None, (51.614, -0.139)),
         ("100 04", (59.33, 18.07), (59.329, 18.069)),
         ("90210", LOS_ANGELES, (34.101, -118.415)),
     ],
@@ -84,7 +88,7 @@ def test_a_town_is_found_beside_a_postcode_a_country_or_something_unknown(
     text: str, note: str, home: Point | None
 ) -> None:
     found = find_place(text, home)
-    assert apart_km(found.at, LEIPZIG) < 1
+    assert apart_km(found.at, (51.325, 12.334) if "04229" in text else LEIPZIG) < 1
     assert found.note == note
 
 
