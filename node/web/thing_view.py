@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import re
 from datetime import tzinfo
+from functools import cache
 from typing import Any, Final, NamedTuple
 
-from passby.node.formats.word_tables import lines_of, meanings_of, tables
+from passby.geo.words.meaning import shipped_names
+from passby.node.formats.word_tables import lines_of, tables
 from passby.node.web import words
 from passby.protocol.language import say
 from passby.protocol.picture import HASH_BYTES
 
-# What a page shows of an offer: its photo, or a drawing for the kind of thing that it is.
+# What a page shows of an offer: its photo, or a drawing if there is one of such a thing.
 
 _TABLES: Final = tables(__file__)
 
-_WORDS: Final = tuple(
-    (name, re.compile(rf"(?:^|[-/ ])(?:{words})"))
-    for name, words in lines_of(_TABLES["by_word"]).items()
+_SHOWS: Final = tuple(
+    (name, re.compile(things)) for name, things in lines_of(_TABLES["shows"]).items()
 )
-_BY_CATEGORY: Final = meanings_of(_TABLES["by_category"])
+NO_DRAWING: Final = "none"
+"""An empty place on the shelf, for what no drawing shows."""
 
 
 class ShownPhoto(NamedTuple):
@@ -61,12 +63,15 @@ def _colours(picture: str) -> tuple[str, ...]:
 
 
 def drawing_of(lot: dict[str, Any]) -> str:
-    """Return the name of the drawing for a lot, as the local API describes it."""
-    kind = (lot.get("kind") or lot.get("name") or "").lower()
-    # Of several words the last says what it is: plum jam, apple tree.
-    matches = ((name, list(words.finditer(kind))) for name, words in _WORDS)
-    found = max(((each[-1].start(), name) for name, each in matches if each), default=(0, ""))[1]
-    return found or _BY_CATEGORY.get((lot.get("category") or "").partition("/")[0], "other")
+    """Return the name of the drawing that shows a lot, whatever language it is called in."""
+    if (lot.get("category") or "").partition("/")[0] in {"rides", "carriage"}:
+        return "ride"
+    return _drawing(shipped_names().meaning(lot.get("name") or "").thing or "")
+
+
+@cache  # the list of things is its bound
+def _drawing(thing: str) -> str:
+    return next((name for name, shown in _SHOWS if shown.fullmatch(thing)), NO_DRAWING)
 
 
 class ThingView(NamedTuple):
@@ -84,6 +89,7 @@ class ThingView(NamedTuple):
         is_free: it costs nothing.
         is_wanted: somebody asks for it.
         is_own: of this person.
+        stars: of whoever has it, and how many have given them: "4.5 (2)"; or "".
     """
 
     id: str
@@ -97,6 +103,7 @@ class ThingView(NamedTuple):
     is_free: bool
     is_wanted: bool
     is_own: bool
+    stars: str = ""
 
 
 def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
