@@ -1,13 +1,16 @@
 """The map: cells around home, each a link that says how many things lie there, drawn as SVG.
 
-Home lies in the middle. No picture comes from elsewhere, so nobody learns where somebody looks.
+Home lies in the middle; own places, quarters and postcodes say where the rest is. No picture
+comes from elsewhere, so nobody learns where somebody looks.
 """
 
 from __future__ import annotations
 
 import math
+import textwrap
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
+from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
 from passby.geo.cells import (
@@ -21,6 +24,7 @@ from passby.geo.cells import (
     resolution_of,
 )
 from passby.geo.map_cells import map_around, map_cell
+from passby.geo.places.near import known_around
 from passby.node.web.visit import Visit
 from passby.protocol.errors import LocalError
 from passby.protocol.language import say, say_number
@@ -32,8 +36,12 @@ _LEVELS: Final = 5
 """Colours of cells, from one thing to the most."""
 _MANY_FROM: Final = 6
 """So many things have the strongest colour, unless another cell has more."""
-_NAME_MAX: Final = 10
-"""Letters of an own place that fit into a cell."""
+_NAME_MAX: Final = 12
+"""Letters of a name that fit into one line of a cell, which has two."""
+_SEEN_EDGES: Final = 7
+"""From home to a corner of the drawing, in edges of a cell."""
+_PAPERS_KEPT: Final = 3
+"""One home at each resolution."""
 
 
 class MapPatch(NamedTuple):
@@ -47,9 +55,10 @@ class MapPatch(NamedTuple):
         x: of its middle.
         y: of its middle.
         things: how many.
-        name: of an own place in it, or "".
+        name: of an own place in it; else of a quarter or a postcode, or "".
         is_rough: whether all of them lie somewhere around there.
         is_chosen: whether the page lists this one.
+        is_own: whether the name is of an own place.
     """
 
     path: str
@@ -62,14 +71,16 @@ class MapPatch(NamedTuple):
     name: str
     is_rough: bool
     is_chosen: bool
+    is_own: bool = False
 
 
 class MapName(NamedTuple):
-    """An own place in a cell without things."""
+    """What a cell without things is called, and whether that is the name of an own place."""
 
     x: int
     y: int
     name: str
+    is_own: bool = False
 
 
 class MapView(NamedTuple):
@@ -78,7 +89,7 @@ class MapView(NamedTuple):
     Attributes:
         patches: cells with things.
         empty: the outlines of all others.
-        names: own places there.
+        names: what these are called.
         note: how wide a cell is.
         closer: the resolution of the next closer map, None where this is the closest.
         wider: the same of a wider one.
@@ -118,19 +129,17 @@ async def map_view(
     home = parse_cell(found["home"])
     cells = map_around(home, resolution)
     counted = found["cells"] if lots is None else _counted(lots, resolution, cells)
-    drawn = _Paper(map_cell(home, resolution))
-    names = _names(places, resolution)
+    drawn = _paper(map_cell(home, resolution))
+    own = _names(places, resolution)
+    names = drawn.names | own
     most = max((one["lots"] for one in counted), default=0)
-    patches = tuple(
-        _patch(drawn, one, names.pop(parse_cell(one["cell"]), ""), most, counted_as, chosen=cell)
-        for one in counted
-    )
+    patches = tuple(_patch(drawn, one, own, most, counted_as, chosen=cell) for one in counted)
     full = {one["cell"] for one in counted}
     rest = [at for at in cells if cell_text(at) not in full]
     return MapView(
         patches,
         "".join(map(drawn.outline, rest)),
-        tuple(MapName(*drawn.middle(at), names[at]) for at in rest if at in names),
+        tuple(MapName(*drawn.middle(at), names[at], at in own) for at in rest if at in names),
         _NOTES[resolution](),
         resolution + 1 if resolution < _CLOSEST else None,
         resolution - 1 if resolution > _WIDEST else None,
@@ -177,15 +186,22 @@ def _names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
     found: dict[int, str] = {}
     for number, place in enumerate(places):
         name = place["name"] if number else say("you")
-        short = name if len(name) <= _NAME_MAX else f"{name[: _NAME_MAX - 1]}…"
-        found.setdefault(cell_at(place["latitude"], place["longitude"], resolution), short)
+        at = cell_at(place["latitude"], place["longitude"], resolution)
+        found.setdefault(at, _in_lines(name))
     return found
+
+
+def _in_lines(name: str) -> str:
+    """Return a name in one or two lines that fit into a cell."""
+    lines = textwrap.wrap(name, _NAME_MAX, break_long_words=False)
+    lines[1:] = [" ".join(lines[1:])] if lines[1:] else []
+    return "\n".join(one if len(one) <= _NAME_MAX else f"{one[: _NAME_MAX - 1]}…" for one in lines)
 
 
 def _patch(
     drawn: _Paper,
     found: dict[str, Any],
-    name: str,
+    own: dict[int, str],
     most: int,
     counted_as: Callable[[int], str],
     *,
@@ -193,11 +209,11 @@ def _patch(
 ) -> MapPatch:
     cell, count = parse_cell(found["cell"]), found["lots"]
     is_rough = found["rough"] == count
-    things = counted_as(count)
+    things, name = counted_as(count), own.get(cell) or drawn.names.get(cell, "")
     label = (
         say("{things} around you", things=things)
         if cell == drawn.home
-        else say("{things} near {place}", things=things, place=name)
+        else say("{things} near {place}", things=things, place=" ".join(name.split()))
         if name
         else say("{things}, roughly", things=things)
         if is_rough
@@ -216,16 +232,45 @@ def _patch(
         name=name,
         is_rough=is_rough,
         is_chosen=found["cell"] == chosen,
+        is_own=cell in own,
     )
 
 
+async def every_patch(visit: Visit, chosen: str | None) -> MapView:
+    """Return the map around home on which any cell can be chosen, whatever lies there."""
+    resolution = _resolution(visit.query.get("res", ""), chosen)
+    places = (await visit.node.places.places())["places"]
+    home = parse_cell(places[0]["cell"])
+    drawn, own = _paper(map_cell(home, resolution)), _names(places, resolution)
+    patches = [
+        _patch(drawn, {"cell": cell_text(at), "lots": 1, "rough": 0}, own, 1, _this, chosen=chosen)
+        for at in map_around(home, resolution)
+    ]
+    free = tuple(one._replace(things=0, level=3 if one.is_chosen else 1) for one in patches)
+    return MapView(free, "", (), _NOTES[resolution](), None, None, 0)
+
+
+def _this(_: int) -> str:
+    return say("A patch")
+
+
 class _Paper:
-    """Puts degrees on paper, the middle of `home` at 0, 0; north is up."""
+    """Puts degrees on paper, the middle of `home` at 0, 0; north is up.
+
+    Attributes:
+        names: of the quarter in a cell, else of its postcode.
+    """
 
     def __init__(self, home: int) -> None:
         self.home = home
         self._latitude, self._longitude = centre_of(home)
-        self._scale = math.radians(EARTH_RADIUS_M) * _EDGE / edge_m(resolution_of(home))
+        resolution = resolution_of(home)
+        self._scale = math.radians(EARTH_RADIUS_M) * _EDGE / edge_m(resolution)
+        self._outlines = {at: self._outline(at) for at in map_around(home, resolution)}
+        self.names: dict[int, str] = {}
+        for place in known_around(centre_of(home), _SEEN_EDGES * edge_m(resolution) / 1000):
+            if (at := cell_at(*place.at, resolution)) not in self.names:
+                self.names[at] = _in_lines(place.name)
 
     def _point(self, latitude: float, longitude: float) -> tuple[int, int]:
         east = (longitude - self._longitude + 180) % 360 - 180
@@ -237,5 +282,11 @@ class _Paper:
 
     def outline(self, cell: int) -> str:
         """Return a cell as the data of an SVG path."""
+        return self._outlines.get(cell) or self._outline(cell)
+
+    def _outline(self, cell: int) -> str:
         corners = (f"{x} {y}" for x, y in (self._point(*corner) for corner in corners_of(cell)))
         return f"M{' '.join(corners)}z"
+
+
+_paper = lru_cache(maxsize=_PAPERS_KEPT)(_Paper)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from typing import Any, Final, Literal, NamedTuple
 
 import trio
 
 from passby.node.formats.said_lot import lent_until_ms
+from passby.node.pieces import in_pieces
 from passby.node.web import words
+from passby.node.web.thing_view import ThingView, thing_view
 from passby.node.web.visit import Visit
 from passby.protocol.language import say, say_number
 from passby.protocol.price import price_from
@@ -303,6 +305,21 @@ def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
     trades = partners.get(before, 0)
     joined = say_number(trades, "{number} trade", "{number} trades") if trades else say("trust")
     return (you, *houses, target._replace(joined=joined))
+
+
+async def with_stars(visit: Visit, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
+    """Return lots as lists show them, each with the stars of whoever has it."""
+    authors = {lot["author"] for lot in lots}
+    known = await in_pieces(visit.node.people.reputation(author=one) for one in authors)
+    stars = {
+        author: f"{one['stars']:.1f}".removesuffix(".0") + f" ({len(one['ratings'])})"
+        for author, one in zip(authors, known, strict=True)
+        if one["stars"] is not None and not one["frozen"]
+    }
+    return [
+        thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))
+        for lot in lots
+    ]
 
 
 def judged(known: dict[str, Any]) -> str:

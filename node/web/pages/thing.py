@@ -27,6 +27,7 @@ from passby.node.web.thing_details import (
     total_at,
     trust_of,
     where_of,
+    with_stars,
 )
 from passby.node.web.thing_life import tally_of
 from passby.node.web.thing_view import ThingView, thing_view
@@ -132,7 +133,7 @@ async def _beside(visit: Visit, lot: dict[str, Any]) -> list[ThingView]:
     """Return what else there is in the same patch, for whoever goes there anyway."""
     found = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
     others = [one for one in found["lots"] if one["id"] != lot["id"]]
-    return [thing_view(one, visit.now_ms, visit.zone) for one in others[:SHOWN_NEW]]
+    return await with_stars(visit, others[:SHOWN_NEW])
 
 
 def _takes(trade: dict[str, Any], lot: dict[str, Any]) -> bool:

@@ -73,6 +73,17 @@ document.addEventListener("click", async (event) => {
 
 document.addEventListener("click", (event) => {
   if (event.target.closest("[data-prints]")) print();
+  // A link to a mail opens the phone's own sharing, where there is one.
+  const shared = event.target.closest("[data-shares]");
+  if (!shared || !navigator.share) return;
+  event.preventDefault();
+  navigator.share({ text: document.getElementById(shared.dataset.shares).value }).catch(() => {});
+});
+
+// Chips filter at once. The address follows, so that "back" from a thing finds the same list.
+document.addEventListener("change", ({ target }) => {
+  if (!target.closest("[data-sifts]")) return;
+  history.replaceState(null, "", `?${new URLSearchParams(new FormData(target.form))}`);
 });
 
 const prepared = new WeakSet();

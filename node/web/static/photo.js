@@ -82,13 +82,19 @@ async function choose(field) {
   for (const before of shown.querySelectorAll("canvas")) before.remove();
   const ready = new DataTransfer();
   for (const file of chosen) {
-    ready.items.add(await shrunk(file, shown).catch(() => file));
+    ready.items.add(await shrunk(file, shown).catch(() => {
+      field.parentElement.classList.remove("shows");
+      return file;
+    }));
   }
   field.files = ready.files;
   preview();
 }
 
 for (const field of document.querySelectorAll(".photos input[type=file]")) {
-  if (drawsTruly()) field.addEventListener("change", () => choose(field));
+  if (!drawsTruly()) continue;
+  field.addEventListener("change", () => choose(field));
+  // What was chosen is shown here, so the browser's own words for it can go.
+  field.parentElement.classList.add("shows");
 }
 document.addEventListener("htmx:after:swap", preview);

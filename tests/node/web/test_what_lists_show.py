@@ -1,0 +1,55 @@
+"""Drawings, names on the map, and things that are the same though one of them is old."""
+
+from __future__ import annotations
+
+import pytest
+
+from passby.geo.kinds import serving_as
+from passby.geo.places.near import known_around
+from passby.geo.words.listed import read_lines
+from passby.geo.words.meaning import listed_categories, listed_text, shipped_names
+from passby.node.web.serving import FOLDER
+from passby.node.web.thing_view import drawing_of
+
+LISTED = [line for one in listed_categories() for line in read_lines(listed_text(one), one)]
+
+
+@pytest.mark.parametrize(
+    ("name", "drawing"),
+    [
+        ("Curtains", "curtains"),
+        ("Alter Tisch", "table"),
+        ("Nähmaschine", "sewing"),
+        ("Honig", "honey"),
+        ("Plum jam", "jam"),
+        ("Bike lock", "none"),
+        ("Toaster", "none"),
+        ("Eggplant", "none"),
+        ("Xqzt", "none"),
+    ],
+)
+def test_a_drawing_shows_the_thing_or_there_is_none(name: str, drawing: str) -> None:
+    assert drawing_of({"name": name, "category": "food"}) == drawing
+
+
+def test_every_drawing_that_a_thing_gets_is_there_for_pages_and_for_chats() -> None:
+    for drawing in {drawing_of({"name": line.ways[0][0]}) for line in LISTED}:
+        assert (FOLDER / f"static/art/{drawing}.svg").is_file()
+        assert (FOLDER / f"static/drawn/{drawing}.jpg").is_file()
+
+
+def test_an_old_thing_serves_who_asks_for_the_thing() -> None:
+    names, apart = shipped_names(), set()
+    for way in (way for line in LISTED for way in line.ways[0]):
+        age, _, rest = way.partition(" ")
+        if age in {"old", "used", "second-hand", "antique", "vintage", "broken"}:
+            plain = names.meaning(rest)
+            if plain.thing and plain.likeness > 0.9:
+                apart |= {way} if names.meaning(way).thing not in serving_as(plain.thing) else set()
+    assert apart == {"old mobile"}  # a mobile alone hangs above a cot
+
+
+def test_quarters_come_before_postcodes_and_no_postcode_stands_for_a_whole_town() -> None:
+    hamburg = [place.name for place in known_around((53.56, 9.96), 2)]
+    assert hamburg.index("St. Pauli") < hamburg.index("20357")
+    assert not any(place.name.startswith("201") for place in known_around((45.464, 9.19), 1))
