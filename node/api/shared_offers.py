@@ -124,10 +124,10 @@ class SharedOffersApi(RunningPart):
         return {
             "offer": self._lot(first) if first and link else None,
             "link": link,
-            "come": self._come(),
+            "come": self.come(),
         }
 
-    def _come(self) -> str | None:
+    def come(self) -> str | None:
         """Return where somebody becomes a guest here whom nobody has invited; None for nowhere."""
         config = self._running.config()
         origin = guests_origin(config) if config.guests_open else None

@@ -10,9 +10,11 @@ vouch that the inviter has written, and nobody else can use it.
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import hmac
 import logging
+import re
 from collections.abc import Callable, Sequence
 from enum import IntEnum
 from typing import Final
@@ -45,6 +47,8 @@ JOIN_PROTOCOL: Final = "/passby/join/1"
 _PROVEN_BYTES: Final = 8
 """Expiry and nonce, before the proof. Every wrong guess counts against the peer that makes it, so 8
 bytes of proof are plenty."""
+_PAGE_KEY: Final = re.compile(r"[\w-]{32}", re.ASCII)
+"""A token and its proof for a page, 24 bytes, in base64url."""
 log = logging.getLogger(__name__)
 
 
@@ -106,14 +110,25 @@ class Joining:
         """Return an invite to here, good for one neighbour and for INVITE_FOR_S."""
         expires_s = self._clock() // 1000 + INVITE_FOR_S
         said = expires_s.to_bytes(4, "big") + self._draw(_PROVEN_BYTES - 4)
+        return self._invite_with(said + self._proof(said), home, name)
+
+    def page_key(self, token: bytes) -> str:
+        """Return what opens an invite in a browser. The token alone does not: it only joins."""
+        return base64.urlsafe_b64encode(token + self._proof(b"page" + token)).decode()
+
+    def invite_by(self, key: str, home: int, name: str) -> Invite | None:
+        """Return the invite of a `page_key`; None if it is used, over, or was never given."""
+        if not _PAGE_KEY.fullmatch(key):
+            return None
+        token = base64.urlsafe_b64decode(key)[:TOKEN_BYTES]
+        is_over = token in self._spent or self._expires_s(token) < self._clock() // 1000
+        if is_over or not hmac.compare_digest(key, self.page_key(token)):
+            return None
+        return self._invite_with(token, home, name)
+
+    def _invite_with(self, token: bytes, home: int, name: str) -> Invite:
         # Links are passed on. So the cell is as wide as the topics that peers can see anyway.
-        return Invite(
-            self._where(),
-            cell_text(topic_cell(home)),
-            name,
-            self._chains.author,
-            said + self._proof(said),
-        )
+        return Invite(self._where(), cell_text(topic_cell(home)), name, self._chains.author, token)
 
     def _where(self) -> tuple[str, ...]:
         """Return the addresses for an invite, the best first.

@@ -84,7 +84,10 @@ find("begin").addEventListener("submit", (event) => {
     const answer = await fetch(`${here}/device`, { method: "POST", headers, body: JSON.stringify(body) });
     if (answer.status === 400 && typed) await offerPlaces(typed);
     const { path } = await asked(answer);
-    location.replace(path);
+    if (!location.search) return location.replace(path);
+    // Who has come for a thing goes on to it, once the new node answers.
+    for (let look = 0; look < LOOKS && !(await fetch("/state")).ok; look += 1) await pause(LOOK_EVERY_MS);
+    location.replace(`/arriving${location.search}`);
   });
 });
 find("place").addEventListener("input", () => { find("places").hidden = true; find("places").replaceChildren(); });

@@ -1,0 +1,96 @@
+"""From an invitation to the first question, on a phone with nothing installed.
+
+To time it: python -m tests.browser.invited
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+from playwright.sync_api import Browser, Page, expect, sync_playwright
+from tests.browser.street import PATIENCE_MS, chromium
+from tests.node.host.conftest import Operator
+from tests.node.web.own_certificate import write_certificate
+
+from passby.node.home.config import with_value
+from passby.node.lab.demo.street import Household, wait_for
+
+PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}, "has_touch": True}
+QUESTION: Final = "Does it reach the gutter?"
+
+
+@contextmanager
+def host(folder: Path) -> Iterator[Operator]:
+    """Give Ada, who takes guests by HTTPS."""
+    ada = Operator(folder / "ada")
+    files = {"certificate": folder / "chain.pem", "certificate_key": folder / "key.pem"}
+    write_certificate(files["certificate"], files["certificate_key"], "localhost")
+    for key, path in files.items():
+        ada.home.write_config(with_value(ada.home.config_path.read_text(), key, str(path)))
+    ada.start()
+    try:
+        ada.wait_until_up()
+        ada.wait_until_open()
+        yield ada
+    finally:
+        ada.stop()
+
+
+def offer(home: Household, name: str, minor: int = 0, **more: Any) -> str:
+    """Have a thing listed; return its id."""
+    price = {"minor": minor, "per_amount": 1, "currency": "EUR"}
+    lot = {"side": "offer", "name": name, "unit": "H87", "amount": 1, "price": price, **more}
+    return str(home.post("/v1/lots", {"lots": [lot]})["results"][0]["id"])
+
+
+@contextmanager
+def new_phone(browser: Browser) -> Iterator[tuple[Page, list[str]]]:
+    """Give a browser that has seen nothing yet, and what is clicked in it, as its pages hear it."""
+    context = browser.new_context(**PHONE, locale="en-GB", ignore_https_errors=True)
+    context.set_default_timeout(PATIENCE_MS)
+    clicks: list[str] = []
+    context.expose_function("clicked", clicks.append)
+    context.add_init_script("addEventListener('pointerdown', (one) => clicked(one.target.tagName))")
+    page = context.new_page()
+    try:
+        yield page, clicks
+    except BaseException:
+        print(page.url, page.locator("main").inner_text(), sep="\n")
+        raise
+    finally:
+        context.close()
+
+
+def ask_first_question(page: Page, link: str, ada: Household, thing: str) -> None:
+    """Open an invitation and ask about a thing; return once Ada has the question."""
+    page.goto(link)
+    page.get_by_role("button", name=thing).click()
+    page.get_by_label("What do neighbours call you?").click()
+    page.keyboard.type("Cleo")
+    page.get_by_text("Later", exact=True).click()
+    page.get_by_role("button", name="Move in").click()
+    page.get_by_label("Ask Ada something first").click()
+    page.keyboard.type(QUESTION)
+    page.get_by_role("button", name="Send").click()
+    expect(page.get_by_text(QUESTION).last).to_be_visible()
+    wait_for("the question", lambda: QUESTION in str(ada.get("/v1/threads")))
+
+
+def main() -> None:
+    """Print the seconds and the clicks; reading and typing at a person's pace come on top."""
+    with TemporaryDirectory() as folder, host(Path(folder)) as ada, sync_playwright() as started:
+        offer(ada, "Wooden ladder")
+        link = ada.get("/v1/invitation")["page"]
+        with new_phone(chromium(started)) as (page, clicks):
+            began = time.monotonic()
+            ask_first_question(page, link, ada, "Wooden ladder")
+            print(f"{time.monotonic() - began:.1f} s, {len(clicks)} clicks")
+
+
+if __name__ == "__main__":
+    main()

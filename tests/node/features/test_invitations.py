@@ -1,0 +1,110 @@
+"""An invitation in a browser: what it shows, what it hands out, and whom it lets in."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+import pytest
+from tests.node.host.conftest import Operator
+from tests.node.host.guest_browser import move_in
+from tests.node.web.asking import Answer, ask
+from tests.node.web.browsers import Browser, listed, words
+
+from passby.node.features.invitations.packages import Packages
+from passby.node.home.config import with_value
+from passby.node.lab.demo.street import wait_for
+from passby.node.trust.invite_link import Invite
+from passby.protocol.errors import RefusedError
+
+NAME: Final = "passby_0.1.0_debian12_amd64.deb"
+ORIGIN: Final = "https://elm.example"
+LED: Final = {"Host": "elm.example", "Origin": ORIGIN}
+"""What a web server with a certificate says that leads to the door for guests."""
+
+
+@pytest.fixture(scope="module")
+def ada(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
+    found = Operator(tmp_path_factory.mktemp("i") / "ada")
+    found.home.write_config(with_value(found.home.config_path.read_text(), "guests_link", ORIGIN))
+    found.start()
+    try:
+        found.wait_until_up()
+        wait_for("the door", lambda: found.is_answered(door(found)))
+        yield found
+    finally:
+        found.stop()
+
+
+def door(ada: Operator) -> str:
+    return f"http://{ada.home.config().guests}"
+
+
+def opened(ada: Operator, link: str, form: dict[str, str] | None = None) -> Answer:
+    return ask(door(ada), link.removeprefix(ORIGIN), form, **LED)
+
+
+def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
+    ada: Operator,
+) -> None:
+    owner, data = Browser(ada), b"!<arch> all of passby"
+    listed(owner, name="Ladder <b>")
+    (ada.home.path / "packages").mkdir()
+    for name in (NAME, "notes.txt"):
+        (ada.home.path / "packages" / name).write_bytes(data)
+    made = ada.get("/v1/invitation")
+    assert Invite.link_in(made["message"]) == made["link"]
+    assert f"{NAME}: {sha256(data).hexdigest()}" in made["message"]
+    page = opened(ada, made["page"])
+    assert "Ladder &lt;b&gt;" in page.page
+    ways = ("Ladder", "Begin in this browser", "double click", "With a terminal")
+    assert sorted(ways, key=words(page).index) == list(ways)
+    assert opened(ada, f"{made['page']}/{NAME}").page == data.decode()
+    assert owner.get(f"/invite/package/{NAME}").page == data.decode()
+    assert opened(ada, f"{made['page']}/notes.txt").status == 404
+    owner.post("/invite/package")
+    assert opened(ada, f"{made['page']}/{NAME}").status == 404
+
+
+def test_a_link_that_was_never_given_shows_nothing_and_gives_no_place(ada: Operator) -> None:
+    page = ada.get("/v1/invitation")["page"]
+    wrong = page[:-1] + ("A" if page[-1] != "A" else "B")
+    assert opened(ada, wrong).status == 404
+    assert "Ada" not in words(opened(ada, wrong))
+    assert opened(ada, f"{wrong}/begin", {}).status == 403
+
+
+def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operator) -> None:
+    page = ada.get("/v1/invitation")["page"]
+    first, second = (opened(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
+    assert opened(ada, first).status == 404
+    move_in(door(ada) + second, "Cleo / Tom", **LED)
+    assert opened(ada, f"{page}/begin", {}).status == 403
+    wait_for("the invite to be used", lambda: opened(ada, page).status == 404)
+    (name,) = ada.guests.names()
+    assert re.fullmatch("Invited [0-9a-f]+", name)
+
+
+def test_a_neighbour_who_takes_guests_is_named_by_an_address_with_https(ada: Operator) -> None:
+    owner = Browser(ada)
+    assert owner.post("/invite/street", street="http://oak.example").status == 422
+    for typed in (" Oak.example ", "https://oak.example/come"):
+        owner.post("/invite/street", street=typed)
+        assert ada.get("/v1/invitation")["street"] == "https://oak.example/come"
+    owner.post("/invite/street", street="")
+    assert ada.get("/v1/invitation")["street"] is None
+
+
+def test_a_package_that_is_not_what_its_checksum_says_is_not_handed_out(tmp_path: Path) -> None:
+    packages, found = Packages(tmp_path / "packages"), tmp_path / NAME
+    found.write_bytes(b"half of it")
+    (tmp_path / "SHA256SUMS").write_text(f"{sha256(b'all of it').hexdigest()}  {NAME}\n")
+    with pytest.raises(RefusedError, match="checksum"):
+        packages.take(found)
+    assert list(packages.folder.iterdir()) == []
+    found.write_bytes(b"all of it")
+    packages.take(found)
+    assert (packages.folder / NAME).read_bytes() == b"all of it"

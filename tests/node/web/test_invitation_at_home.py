@@ -1,0 +1,23 @@
+"""The invitation of somebody who takes no guests: it leads to the home network, or to no page."""
+
+from __future__ import annotations
+
+from tests.node.web.asking import ask
+from tests.node.web.browsers import Browser, listed, words
+
+
+def test_it_opens_in_the_home_network_and_leads_to_the_streets_host(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = both
+    lot = listed(anna, name="Harp")
+    made = anna.home.get("/v1/invitation")
+    assert "make install" not in anna.read("/invite")
+    origin, _, rest = made["page"].partition("/hello/")
+    page = words(ask(origin, f"/hello/{rest}"))
+    assert "Harp" in page
+    assert "Begin in this browser" not in page
+    anna.post("/invite/street", street="oak.example")
+    assert f"https://oak.example/come?thing={lot}" in ask(origin, f"/hello/{rest}").page
+    bo.post("/join", address=made["message"])
+    assert ask(origin, f"/hello/{rest}").status == 404
