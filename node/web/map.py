@@ -25,6 +25,7 @@ from passby.geo.cells import (
 )
 from passby.geo.map_cells import map_around, map_cell
 from passby.geo.places.near import known_around
+from passby.node.home.places import LANDMARKS_MAX
 from passby.node.web.visit import Visit
 from passby.protocol.errors import LocalError
 from passby.protocol.language import say, say_number
@@ -134,8 +135,8 @@ async def map_view(
     names = drawn.names | own
     most = max((one["lots"] for one in counted), default=0)
     patches = tuple(_patch(drawn, one, own, most, counted_as, chosen=cell) for one in counted)
-    full = {one["cell"] for one in counted}
-    rest = [at for at in cells if cell_text(at) not in full]
+    full = {parse_cell(one["cell"]) for one in counted}
+    rest = [at for at in cells if at not in full]
     return MapView(
         patches,
         "".join(map(drawn.outline, rest)),
@@ -191,6 +192,7 @@ def _names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
     return found
 
 
+@lru_cache(maxsize=LANDMARKS_MAX)
 def _in_lines(name: str) -> str:
     """Return a name in one or two lines that fit into a cell."""
     lines = textwrap.wrap(name, _NAME_MAX, break_long_words=False)
@@ -266,7 +268,9 @@ class _Paper:
         self._latitude, self._longitude = centre_of(home)
         resolution = resolution_of(home)
         self._scale = math.radians(EARTH_RADIUS_M) * _EDGE / edge_m(resolution)
-        self._outlines = {at: self._outline(at) for at in map_around(home, resolution)}
+        cells = map_around(home, resolution)
+        self._outlines = {at: self._outline(at) for at in cells}
+        self._middles = {at: self._point(*centre_of(at)) for at in cells}
         self.names: dict[int, str] = {}
         for place in known_around(centre_of(home), _SEEN_EDGES * edge_m(resolution) / 1000):
             if (at := cell_at(*place.at, resolution)) not in self.names:
@@ -278,7 +282,7 @@ class _Paper:
         return round(x), round((self._latitude - latitude) * self._scale)
 
     def middle(self, cell: int) -> tuple[int, int]:
-        return self._point(*centre_of(cell))
+        return self._middles.get(cell) or self._point(*centre_of(cell))
 
     def outline(self, cell: int) -> str:
         """Return a cell as the data of an SVG path."""

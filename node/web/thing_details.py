@@ -310,11 +310,11 @@ def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
 async def with_stars(visit: Visit, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
     """Return lots as lists show them, each with the stars of whoever has it."""
     authors = {lot["author"] for lot in lots}
-    known = await in_pieces(visit.node.people.reputation(author=one) for one in authors)
+    known = await in_pieces(visit.node.people.stars(one) for one in authors)
     stars = {
-        author: f"{one['stars']:.1f}".removesuffix(".0") + f" ({len(one['ratings'])})"
+        author: f"{one['stars']:.1f}".removesuffix(".0") + f" ({one['ratings']})"
         for author, one in zip(authors, known, strict=True)
-        if one["stars"] is not None and not one["frozen"]
+        if one["stars"] is not None
     }
     return [
         thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))

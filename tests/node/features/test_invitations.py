@@ -29,7 +29,8 @@ LED: Final = {"Host": "elm.example", "Origin": ORIGIN}
 @pytest.fixture(scope="module")
 def ada(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Operator]:
     found = Operator(tmp_path_factory.mktemp("i") / "ada")
-    found.home.write_config(with_value(found.home.config_path.read_text(), "guests_link", ORIGIN))
+    text = with_value(found.home.config_path.read_text(), "guests_link", ORIGIN)
+    found.home.write_config(with_value(text, "guests_open", "true"))
     found.start()
     try:
         found.wait_until_up()
@@ -81,11 +82,18 @@ def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operato
     page = ada.get("/v1/invitation")["page"]
     first, second = (opened(ada, f"{page}/begin", {"thing": "x"}).goes_to for _ in range(2))
     assert opened(ada, first).status == 404
-    move_in(door(ada) + second, "Cleo / Tom", **LED)
+    cleo = move_in(door(ada) + second, "Cleo / Tom", **LED)
     assert opened(ada, f"{page}/begin", {}).status == 403
     wait_for("the invite to be used", lambda: opened(ada, page).status == 404)
     (name,) = ada.guests.names()
     assert re.fullmatch("Invited [0-9a-f]+", name)
+
+    # She invites, too: to the door that is open to all, and not to her own node.
+    shown = ask(door(ada), "/invite", Cookie=cleo.cookie, **LED).page
+    (hers,) = re.findall(r'href="(https://elm.example/hello/[^"]+)"', shown)
+    assert "Cleo / Tom invites you" in words(opened(ada, hers))
+    assert "passby://" not in opened(ada, hers).page
+    assert opened(ada, f"{hers}/begin", {"thing": "ab" * 32}).goes_to == f"/come?thing={'ab' * 32}"
 
 
 def test_a_neighbour_who_takes_guests_is_named_by_an_address_with_https(ada: Operator) -> None:
