@@ -56,11 +56,11 @@ class Invitations(NodeFeature):
         }
         return made | {"message": _message(made)}
 
-    @route("GET /v1/invitation/{key}")
-    async def opened(self, key: str) -> Json:
-        """Return the invite whose page ends in `key`; `link` is null if it is used or over."""
+    @route("GET /v1/invitation/{id}")
+    async def opened(self, id: str) -> Json:
+        """Return the invite whose page ends in `id`; `link` is null if it is used or over."""
         node = self._node.participant
-        found = node.joining.invite_by(key, node.location_privacy.topic, node.identity.name)
+        found = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
         if found is None:
             return {"link": None}
         return {"link": found.link(), "name": found.name, **await self._ways()}
