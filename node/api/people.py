@@ -83,6 +83,14 @@ class PeopleApi(NodePart):
             "note": self._reach.note(),
         }
 
+    def stars(self, author: str) -> Json:
+        """Return of `reputation` what a list shows, for a whole key in hex: `stars`, `ratings`."""
+        key = bytes.fromhex(author)
+        found = self._node.reputations.of(key)
+        if found.stars_milli is None or self._node.chains.is_frozen(key):
+            return {"stars": None, "ratings": 0}
+        return {"stars": found.stars_milli / 1000, "ratings": len(found.ratings)}
+
     @route("POST /v1/vouches")
     async def vouch(self, author: str, *, stands: bool = True) -> Json:
         """Vouch for an author, or take that back.

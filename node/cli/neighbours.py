@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command, used_alone
+from passby.node.cli.command import Session, beside, clean, command, used_alone
 from passby.node.cli.files import FILE, writing
 from passby.node.cli.which import which_person
 from passby.protocol.errors import Exit, UsageError
@@ -173,6 +173,8 @@ def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path 
     session.out(answer, lambda: [link])
     if answer.get("note"):
         session.note(f"  {clean(answer['note'])}")
+    for tell in () if session.as_json else beside("invite"):
+        tell(session)
     if picture is not None:
         session.note(say("  The QR code is in {picture}.", picture=picture))
     if drawn or (sys.stdout.isatty() and not session.as_json and not plain):

@@ -345,13 +345,15 @@ async def sheet(visit: Visit) -> Response:
     offers = [lot for lot in book["lots"] if lot["id"] not in resting]
     # Whoever reads it may be a stranger: nobody is vouched for by this link, and it does not end.
     made = await visit.node.people.new_invite(open=True)
+    come = visit.node.sharing.come()
     shown = [_line(visit, lot) for lot in offers[:SHEET_THINGS]]
     return await visit.page(
         "sheet",
         things=shown,
         density=next(name for name, most in _DENSITIES if len(shown) <= most),
         more=len(offers) - len(shown),
-        code=qr_code.drawn(made["link"]),
+        code=qr_code.drawn(come or made["link"]),
+        come=come,
         strips=range(SHEET_STRIPS),
         where=" ".join(visit.query.get("where", "").split())[:_WHERE_MAX],
         where_max=_WHERE_MAX,
@@ -372,15 +374,15 @@ def _line(visit: Visit, lot: dict[str, Any]) -> dict[str, Any]:
 
 async def invite(visit: Visit) -> Response:
     """Show a link and a code, each good for one neighbour."""
-    made = await visit.node.people.new_invite()
+    made = await _invitation(visit)
     peers = visit.node.peering.peers()["peers"]
     known = [peer for peer in peers if peer["author"]]
     return await visit.page(
         "invite",
         here="/invite",
         invite=made,
-        message=_message(made["link"]),
-        code=qr_code.drawn(made["link"], error="l"),
+        message=made.get("message", made["link"]),
+        code=qr_code.drawn(made.get("scanned", made["link"]), error="l"),
         newest=max(known, key=lambda peer: peer["since_ms"], default=None),
         is_first=not peers,
     )
@@ -388,8 +390,8 @@ async def invite(visit: Visit) -> Response:
 
 async def code(visit: Visit) -> Response:
     """Show the code alone, for pages that have no link."""
-    made = await visit.node.people.new_invite()
-    svg = qr_code.as_svg(made["link"])
+    made = await _invitation(visit)
+    svg = qr_code.as_svg(made.get("scanned", made["link"]))
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
@@ -405,21 +407,9 @@ async def state(visit: Visit) -> Response:
     return await visit.page("states")
 
 
-def _message(link: str) -> str:
-    """Return what is sent with a link: whoever gets it may never have heard of passby."""
-    return "\n".join(
-        (
-            say(
-                "We have a market in our street, passby: we lend, give and sell each other things."
-            ),
-            say(
-                "Ask me for its folder and type there: {commands}",
-                commands="make install && .venv/bin/passby start",
-            ),
-            say("Then paste this under “I have a link from a neighbour”:"),
-            link,
-        )
-    )
+async def _invitation(visit: Visit) -> dict[str, Any]:
+    """Return a new invite; as a feature makes it, it has a page and a message, too."""
+    return next(iter(await visit.told("invite")), None) or await visit.node.people.new_invite()
 
 
 PATHS: Final[list[Path]] = [

@@ -65,6 +65,9 @@ NOT_ASKED: Final = {
     "GET /v1/phones",  # `tests/node/web` tells one
     "POST /v1/passes/{id}/tell",
     "POST /v1/lots/{id}/share",  # the same shares one
+    "GET /v1/invitation",  # `tests/node/features/test_invitations.py`
+    "GET /v1/invitation/{id}",
+    "POST /v1/invitation/street",
     "GET /v1/shared",
     "GET /v1/shared/{id}",
     "POST /v1/code",  # takes a photo: `tests/node/pictures`

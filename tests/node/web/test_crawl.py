@@ -26,6 +26,9 @@ BY_SCRIPT: Final = {
     ("GET", "/node/seal.svg"): "guests of a host",
     ("GET", "/node/devices/{device}"): "guests of a host",
     ("POST", "/node/devices/seal"): "guests of a host",
+    ("GET", "/arriving"): "guests of a host",
+    ("GET", "/invite/package/{name}"): "who has a package: test_invitations.py",
+    ("POST", "/invite/package"): "who has a package: test_invitations.py",
 }
 """Where no link or form leads, and who asks instead."""
 
