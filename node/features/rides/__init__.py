@@ -95,9 +95,10 @@ class OwnRides(NodeFeature):
     async def learn(
         self,
         trips: Annotated[list[list[tuple[Latitude, Longitude, int]]], Meta(max_length=TRIPS_MAX)],
+        more: bool = False,  # noqa: FBT001, FBT002  # a question of the API
     ) -> Json:
-        """Learn such ways from recorded trips, in place of those learnt before."""
-        return {"commutes": [_commute(one) for one in self.rides.learn(trips)]}
+        """Learn such ways from recorded trips, in place of those before, or `more` of them."""
+        return {"commutes": [_commute(one) for one in self.rides.learn(trips, more=more)]}
 
     def _kept(self) -> Iterator[Json]:
         """Yield what a copy of everything says of own rides."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator, Sequence
 from datetime import datetime
 from functools import partial
 from pathlib import Path
@@ -329,27 +330,34 @@ def _published_lines(ride: dict[str, Any]) -> list[str]:
 
 POINTS_MAX: Final = 60_000
 """Points of all trips together: so many fit into one request to the node."""
+_TRACKS: Final = click.Path(path_type=Path, exists=True)
 _DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
 
-@command("commute", "passby commute --learn tracks.csv", "passby commute")
+@command(
+    "commute", "passby commute --learn tracks.csv", "passby commute --learn *.gpx", "passby commute"
+)
+@click.argument("further", nargs=-1, type=_TRACKS, metavar="[FILE]...")
 @click.option(
     "--learn",
     "track",
-    type=EXISTING_FILE,
+    type=_TRACKS,
+    multiple=True,
     metavar="FILE",
     help="Read your recorded trips: GPX, GeoJSON, OwnTracks, Google Timeline or CSV, also gzipped.",
 )
 @click.option("--forget", is_flag=True, help="Forget all these ways.")
-def commute_command(session: Session, *, track: Path | None, forget: bool) -> None:
+def commute_command(
+    session: Session, *, track: tuple[Path, ...], further: tuple[Path, ...], forget: bool
+) -> None:
     """Show the ways you make again and again.
 
     Your node looks for offers along them, as if you had typed each as a ride. Nobody else learns
-    of them.
+    of them. --learn takes several files, or a folder, and adds to what your node knows.
     """
-    if track is not None or forget:
-        trips = ways(read_trips(track).values(), POINTS_MAX)[-TRIPS_MAX:] if track else []
-        answer = session.call(OwnRides.learn, trips)
+    if track or further or forget:
+        trips = ways(_recorded(session, (*track, *further)), POINTS_MAX)[-TRIPS_MAX:]
+        answer = session.call(OwnRides.learn, trips, more=not forget)
         if trips and not answer["commutes"]:
             session.note(
                 say(
@@ -360,6 +368,27 @@ def commute_command(session: Session, *, track: Path | None, forget: bool) -> No
     else:
         answer = session.call(OwnRides.commutes)
     session.out(answer, lambda: _commute_lines(session, answer["commutes"]))
+
+
+def _recorded(session: Session, named: Sequence[Path]) -> Iterator[list[TrackPoint]]:
+    """Yield the trips in files and folders; one file that is no track holds up no other."""
+    files = [
+        file
+        for path in named
+        for file in (sorted(path.glob("[!.]*.*")) if path.is_dir() else [path])
+    ]
+    if named and not files:
+        raise UsageError(say("{path} is empty.", path=named[0]))
+    failed: list[UsageError] = []
+    for file in files:
+        try:
+            yield from read_trips(file).values()
+        except UsageError as error:
+            failed.append(error)
+    if failed and len(failed) == len(files):
+        raise failed[0]
+    for one in failed:
+        session.note(clean(one.message))
 
 
 def _town(at: list[float]) -> str:

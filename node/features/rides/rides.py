@@ -57,6 +57,8 @@ _LOOK_SPREAD_M: Final = 1_500
 """How far the way may be from the middle of such a cell."""
 
 _MINUTE_MS: Final = 60_000
+TRIPS_KEPT_MAX: Final = 200
+"""Trips whose ends are kept: the ways to work and back of five months."""
 _DAY_MS: Final = 24 * 3_600_000
 
 
@@ -81,11 +83,13 @@ class OwnWays(msgspec.Struct, frozen=True):
     Attributes:
         commutes: learnt from recorded trips that the person gave.
         seen: learnt from positions that came by themselves.
+        ends: first and last point of the newest recorded trips: later ones make habits with them.
     """
 
     rides: tuple[Ride, ...] = ()
     commutes: tuple[Commute, ...] = ()
     seen: tuple[Commute, ...] = ()
+    ends: tuple[tuple[Fix, Fix], ...] = ()
 
 
 class Rides:
@@ -189,19 +193,37 @@ class Rides:
         self._update_topics()
         return gone
 
-    def learn(self, trips: Sequence[Sequence[Fix]]) -> Sequence[Commute]:
+    def learn(self, trips: Sequence[Sequence[Fix]], *, more: bool = False) -> Sequence[Commute]:
         """Learn habits from recorded trips, in place of those learnt before; return all habits.
 
-        Without any trip, those that were learnt by `learn_more` are forgotten, too.
+        With `more` they add to the trips and habits from before; no trip counts twice. Else,
+        without any trip, those that were learnt by `learn_more` are forgotten, too.
         """
-        found = tuple(learn(trips, self._local)[:COMMUTES_MAX])
-        kept = msgspec.structs.replace(self._current(), commutes=found)
-        if not trips:
+        kept = self._current()
+        before = [*kept.ends, *(one.track for one in kept.commutes)] if more else []
+        every = {trip[0][2]: trip for trip in (*before, *trips) if trip}
+        whole = [trip for trip in every.values() if len(trip) > 2]  # not only its ends
+        found = [
+            self._with_way(one, whole)
+            for one in learn([*every.values()], self._local)[:COMMUTES_MAX]
+        ]
+        for old in kept.commutes if more else ():
+            if not any(is_same_way(old, one, self._local) for one in found):
+                found.append(old)
+        ends = tuple((every[at][0], every[at][-1]) for at in sorted(every)[-TRIPS_KEPT_MAX:])
+        kept = msgspec.structs.replace(kept, commutes=tuple(found[:COMMUTES_MAX]), ends=ends)
+        if not trips and not more:
             kept = msgspec.structs.replace(kept, seen=())
             for tell in self.on_forgotten:
                 tell()
         self._learnt(kept)
         return self.commutes()
+
+    def _with_way(self, habit: Commute, whole: Sequence[Sequence[Fix]]) -> Commute:
+        """Return a habit with the way of one of these trips, if it has only the ends of its own."""
+        others = (msgspec.structs.replace(habit, track=tuple(trip)) for trip in whole)
+        same = (one for one in others if is_same_way(habit, one, self._local))
+        return habit if len(habit.track) > 2 else next(same, habit)  # more than its ends
 
     def learn_more(self, trips: Sequence[Sequence[Fix]], kept_ms: int) -> None:
         """Learn habits from trips that came by themselves, beside all that are known.
