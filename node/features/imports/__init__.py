@@ -6,6 +6,8 @@ stands in the ledger's database.
 
 from __future__ import annotations
 
+import os
+import shlex
 from collections.abc import AsyncIterable  # what is asked is read from the types
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Final
@@ -15,9 +17,11 @@ from msgspec import Meta
 from passby.node.feature import NodeFeature, route
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.language import say, speaking
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from passby.node.api.lots import LotsBody
     from passby.node.api.service import Service
     from passby.node.formats.json_value import Json
@@ -52,6 +56,7 @@ class Imports(NodeFeature):
             participant.clock,
             OwnPlaces.of(home).cell_of,
             node.pictures.add,
+            self._tell_waiting,
         ).run
 
     @route("POST /v1/imports")
@@ -76,7 +81,8 @@ class Imports(NodeFeature):
         """
         if not whole:
             found = await self._stock.begin(source, keys)
-            return {"rows": len(keys), "follows": found.follows, "missing": found.missing}
+            is_known, room = await self._stock.known(keys)
+            return {"rows": len(keys), **found._asdict(), "known": is_known, "room": room}
         _is_noted()
         gone = await self._stock.take(
             source, [], whole=True, still=keys, follows=follows, run=run, is_dry=dry_run
@@ -104,6 +110,21 @@ class Imports(NodeFeature):
         return await take_things(
             self._service, export, name, is_dry=dry_run, currency=currency, dates=dates
         )
+
+    def _tell_waiting(self, file: Path, doubt: str) -> None:
+        """Tell the person that nothing of a watched file is listed before they say yes."""
+        from passby.node.language.catalogue import catalogue
+        from passby.node.notices.notice_book import Notice, notice_id, shortened
+
+        with speaking(catalogue(self._service.language())):
+            text = say(
+                "Nothing of {file} is published. {doubt} If it is goods: `passby import {path}`",
+                file=file.name,
+                doubt=say(doubt),
+                path=shlex.quote(str(file)),
+            )
+        named = notice_id("file", os.fsencode(file), doubt)
+        self._service.notices.add(Notice(named, "rule", shortened(text), self._node.clock()))
 
     async def _keep(self, source: str, body: LotsBody) -> Json:
         """List lots that follow the rows of a file; what is listed already is not listed twice."""

@@ -6,7 +6,8 @@ import json
 import shlex
 import sys
 import time
-from contextlib import nullcontext
+from contextlib import ExitStack
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, Final
 
@@ -71,6 +72,7 @@ EVERYWHERE_M: Final = 20_000_000
     "--all-of-it", "whole", is_flag=True, help="End the offers of rows that FILE has no more."
 )
 @click.option("--undo", is_flag=True, help="Take back the last import.")
+@click.option("--yes", is_flag=True, help="Do not ask.")
 def import_command(
     session: Session,
     *,
@@ -84,6 +86,7 @@ def import_command(
     dry_run: bool,
     whole: bool,
     undo: bool,
+    yes: bool,
 ) -> int:
     """Offer or request all that is in FILE: a table (.csv, .xlsx, .ods) or schema.org JSON-LD.
 
@@ -91,6 +94,9 @@ def import_command(
     for a column that it does not know. Fields of a table: name, gtin, brand, category, amount,
     unit, step, minimum, price, currency, condition, best_before, until, window, at, lat, lon,
     radius_m, text, pay, photo, side.
+
+    Of a new FILE you see the first rows, and are asked. Where nobody can be asked, it goes in;
+    but what looks like payments, contacts, appointments or readings only with --yes.
 
     You can import the same FILE again. Rows that are the same are left as they are, a new amount
     sets what is left, the amount 0 ends the offer, and any other change replaces it. So does the
@@ -108,7 +114,7 @@ def import_command(
     if undo:
         if file is not None:
             raise used_alone("--undo", session.line("import --undo"))
-        take_back(session, is_dry=dry_run)
+        take_back(session, is_dry=dry_run, is_agreed=yes)
         return Exit.DONE
     if file is None:
         raise UsageError(
@@ -124,6 +130,7 @@ def import_command(
             ),
         )
     from passby.node.features.imports import STOCK_ROWS_MAX
+    from passby.node.features.imports.preview import agree_to_file
     from passby.node.features.imports.readers import (
         Columns,
         Reading,
@@ -177,17 +184,22 @@ def import_command(
         TablePhotos(session, file, is_dry=dry_run),
         is_dry=dry_run,
     )
+    told: dict[str, Any] = {}
+    if table is not None:
+        told = {"understood": table.understood, "unused": list(table.unused)}
+        told |= {"doubt": table.doubt} if table.doubt and dry_run else {}
+    must_agree = not (yes or dry_run) and (session.can_ask or (table and table.doubt))
+    agree = partial(agree_to_file, session, file, table) if must_agree else None
     length = line_count(file) if table is None else table.row_count
-    bar = (
-        click.progressbar(length=length, label=file.name, file=sys.stderr)
-        if sys.stderr.isatty() and not session.as_json
-        else nullcontext(None)
-    )
-    with bar as progress:
-        upload.run(drafts, first, progress.update if progress else lambda _: None)
+    with ExitStack() as shown:
+        is_seen = sys.stderr.isatty() and not session.as_json
+        bar = click.progressbar(length=length, label=file.name, file=sys.stderr)
+        # It begins with the first step, behind the question.
+        begun = cache(lambda: shown.enter_context(bar))
+        advance = (lambda rows: begun().update(rows)) if is_seen else lambda _: None
+        upload.run(drafts, first, advance, agree)
         if whole:
             upload.end_missing()
-    told = {"understood": table.understood, "unused": list(table.unused)} if table else {}
     return upload.report(time.monotonic() - started_s, told)
 
 
@@ -207,12 +219,13 @@ def _pairs(option: str, given: tuple[str, ...]) -> dict[str, str]:
 @command("watch", "passby watch ~/shop/stock", "passby watch", "passby watch --off")
 @click.argument("words", nargs=-1, metavar="[FOLDER]")
 @click.option("--off", is_flag=True, help="Watch no folder. What is on offer stays.")
-def watch_command(session: Session, *, words: tuple[str, ...], off: bool) -> None:
+@click.option("--yes", is_flag=True, help="Do not ask.")
+def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: bool) -> None:
     """Keep your offers the same as the stock files in FOLDER.
 
     The files are those that `passby import` reads. Your node looks at them every few seconds. It
     offers new rows, and a new amount sets what is left. If a row or a file is deleted, its offers
-    end.
+    end. A file that does not look like goods waits until you have imported it once.
 
     What is no folder is taken for a thing that you look for, as by `passby wish save`.
     """
@@ -225,6 +238,10 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool) -> Non
             say("There is no folder {folder}.", folder=folder),
             "Make it, and put a stock file into it.",
         )
+    if folder is not None and not off and session.can_ask and not yes:
+        from passby.node.features.imports.preview import agree_to_folder
+
+        agree_to_folder(session, folder)
     if folder is not None or off:
         change(session, "stock_folder", "none" if off or folder is None else str(folder.absolute()))
     watched = session.home.config().stock_folder
@@ -325,10 +342,10 @@ def undo_command(session: Session, *, what: tuple[str, ...], dry_run: bool) -> N
     take_back(session, is_dry=dry_run)
 
 
-def take_back(session: Session, *, is_dry: bool) -> None:
+def take_back(session: Session, *, is_dry: bool, is_agreed: bool = False) -> None:
     """Take back the last import, and say what was done and what could not be."""
     asked: dict[str, Any] = {"dry_run": is_dry}
-    if session.can_ask and not is_dry:
+    if session.can_ask and not (is_dry or is_agreed):
         plan = session.post("/v1/imports/undo", {"dry_run": True})
         click.confirm(_question(plan), abort=True)
         asked["run"] = plan["run"]

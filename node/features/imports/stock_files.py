@@ -28,7 +28,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from itertools import starmap
 from pathlib import Path
@@ -189,6 +189,13 @@ class StockFiles:
             records = map(self._node.chains.reader.record, missing)
             said = [said_in(one) for one in records if one is not None and self._is_open(one)]
             return Beginning(follows, sorted(one.name for one in said if one is not None))
+
+    async def known(self, keys: Collection[str]) -> tuple[bool, int]:
+        """Return whether most of these rows were listed before, and for how many there is room."""
+        async with self._node.chains.moving_stock:
+            rows = await self.rows()
+        same = {key for _, key in rows}.intersection(keys)
+        return 2 * len(same) > len(keys), STOCK_ROWS_MAX - len(rows)
 
     def _check_room(self, kept: ListedRows, source: str, keys: Sequence[str]) -> None:
         count = len(kept.keys() | {(source, key) for key in keys})

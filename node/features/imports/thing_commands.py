@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import re
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +13,7 @@ import click
 
 from passby.node.cli import show
 from passby.node.cli.command import Session, clean, command, used_alone
-from passby.node.cli.files import FILE, unreadable
+from passby.node.cli.files import FILE, taken_photos, unreadable
 from passby.node.features.things.document_commands import document_in, take_in_document
 from passby.protocol.errors import Exit, UsageError
 from passby.protocol.language import say, say_number
@@ -77,6 +78,8 @@ def thing_import(
         take_in_document(session, paths[0], document, is_dry=dry_run)
         return Exit.DONE
     name, data = _export(session, files, key_file, at_home=at_home)
+    if len(files) == 1 and path.suffix.lower() == ".csv" and path.is_file() and not dry_run:
+        data = _with_photos(session, path, data)
     answer = session.client.call(
         "POST",
         "/v1/things/import",
@@ -86,6 +89,17 @@ def thing_import(
     )
     session.out(answer, lambda: _lines(session, answer, is_dry=dry_run))
     return Exit.DONE if answer["things"] else Exit.REFUSED
+
+
+def _with_photos(session: Session, table: Path, data: bytes) -> bytes:
+    """Return a table of `export everything` with its photos taken, and named as the node does."""
+    from passby.node.features.imports.readers.draft import photo_file
+
+    def taken(found: re.Match[bytes]) -> bytes:
+        file = photo_file(table, found[0].decode())
+        return taken_photos(session, [file])[0].encode() if file else found[0]
+
+    return re.sub(rb"photos/[0-9a-f]{16}\.jpg", taken, data)
 
 
 def _export(

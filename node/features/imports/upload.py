@@ -16,10 +16,12 @@ from passby.node.cli import show
 from passby.node.cli.command import Session, clean
 from passby.node.cli.files import taken_photos
 from passby.node.features.imports import STOCK_ROWS_MAX
-from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft
+from passby.node.features.imports.preview import lot_line
+from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
 from passby.node.features.imports.readers.draft import photo_file
 from passby.node.features.imports.readers.grid import too_many_rows
 from passby.node.features.imports.readers.listed import keyed_rows
+from passby.node.formats.lot_cells import photo_name
 from passby.protocol.errors import Exit, LocalError, NotRunningError
 from passby.protocol.language import say, say_number
 
@@ -77,7 +79,9 @@ class Upload:
         self._cell_of = cell_of
         self._photos = photos
         self._is_dry = is_dry
-        self._is_part = False
+        self._is_part = self._is_known = False
+        self._named: dict[int, tuple[str, ...]] = {}
+        """The photos that a line of a table names, until it is sent."""
         self._is_asked = True
         """Whether the node can be asked what a dry run would do."""
         self._keys: Counter[str] = Counter()
@@ -92,19 +96,54 @@ class Upload:
         self.bad: list[tuple[int, str, str]] = []
 
     def run(
-        self, drafts: Iterable[LotDraft | BadRow], first: int, advance: Callable[[int], None]
+        self,
+        drafts: Iterable[LotDraft | BadRow],
+        first: int,
+        advance: Callable[[int], None],
+        agree: Callable[[list[dict[str, Any]], int], None] | None = None,
     ) -> None:
-        """Send what is read from the line `first` on; nothing if there is too much of it."""
+        """Send what is read from the line `first` on; nothing if there is too much of it.
+
+        `agree` is called before that with the lots and how many rows cannot be read, unless most
+        of them were imported before.
+        """
         self._is_part = first > 1
-        rows = self._rows(drafts, first)
+        rows: Iterable[Row] = self._rows(drafts, first)
         if self._source is not None:
             # All of it is read before any of it is listed.
-            rows = iter(self._checked(list(islice(rows, STOCK_ROWS_MAX + 1))))
-        for part in _parts(rows):
+            head = list(islice(rows, BATCH))
+            if isinstance(drafts, TableLots) and len(head) == BATCH:
+                self._tell_room(head, drafts.row_count + 1 - first)
+            rows = self._checked([*head, *islice(rows, STOCK_ROWS_MAX + 1 - len(head))])
+        if agree is not None and not self._is_known:
+            rows = list(rows)
+            agree([lot for _, _, lot in rows if lot["amount"]], len(self.bad))
+        for part in _parts(map(self._with_photos, rows)):
             self._send(part)
             advance(part[-1][0] - self._line)
             self._line = part[-1][0]
         self._photos.tell_missed()
+
+    def _tell_room(self, head: Sequence[Row], count: int) -> None:
+        """Say at once that a table is likely too long; only all its rows show that for sure."""
+        asked = {"source": self._source, "keys": [key for _, key, _ in head]}
+        begun = self._ask("/v1/imports", asked) or {}
+        if not begun.get("known") and count > begun.get("room", count):
+            self._session.note(
+                say(
+                    "Only {room:,} more rows can be kept in step, and this file has about "
+                    "{count:,}. If all are new, none is listed. --again lists them, and remembers"
+                    " no rows.",
+                    room=begun["room"],
+                    count=count,
+                )
+            )
+
+    def _with_photos(self, row: Row) -> Row:
+        line, key, lot = row
+        names = self._named.pop(line, ())
+        pictures = () if self._photos.are_shown(lot, names) else self._photos.taken(names)
+        return line, key, (lot | {"pictures": pictures} if pictures else lot)
 
     def _checked(self, rows: Sequence[Row]) -> Sequence[Row]:
         if len(rows) > STOCK_ROWS_MAX:
@@ -113,6 +152,7 @@ class Upload:
             self._all_keys, self._unread = [key for _, key, _ in rows], len(self.bad)
             asked = {"source": self._source, "keys": self._all_keys}
             begun = self._ask("/v1/imports", asked) or self._begun
+            self._is_known = begun.get("known", False)
             missing = [] if self._is_part else begun["missing"]
             self._begun = {"follows": begun["follows"], "missing": missing}
         return rows
@@ -158,8 +198,8 @@ class Upload:
             elif isinstance(row, BadRow):
                 self._skip(row.line, row.reason, row.hint)
                 continue
-            elif pictures := self._photos.taken(row.photos):
-                lot["pictures"] = pictures
+            elif row.photos:
+                self._named[row.line] = row.photos
             yield row.line, key, lot
 
     def _tell_gone(self, row: GoneRow) -> None:
@@ -221,8 +261,7 @@ class Upload:
     def _show(self, done: str, lot: dict[str, Any]) -> None:
         """Keep what a dry run would do about a lot, to be shown as neighbours will see it."""
         if sum(one["done"] == done for one in self._shown) < DRY_SHOWN:
-            fields = ("name", "amount", "unit", "price")
-            self._shown.append({"done": done, **{name: lot.get(name) for name in fields}})
+            self._shown.append({"done": done, "price": None, **lot})
 
     def _stopped(self, error: LocalError, line: int) -> LocalError:
         """Return an error with how far it came, and how to go on."""
@@ -265,8 +304,11 @@ class Upload:
             self._session.note(say("... and {more:,} more; --json lists them all.", more=more))
         if "understood" in told:
             self._session.note(say("Read as {understood}.", understood=clean(told["understood"])))
+        if "doubt" in told:
+            self._session.note(say(told["doubt"]))
         self._tell_file()
-        done = self._done
+        done, fields = self._done, {"done", "name", "amount", "unit", "price"}
+        offers = [{key: one[key] for key in one if key in fields} for one in self._shown]
         answer = {
             "taken": self.taken,
             "same": done["same"],
@@ -281,7 +323,7 @@ class Upload:
             **self._begun,
             "off": done["off"],
             "kept": done["kept"],
-            **({"offers": self._shown} if self._is_dry else {}),
+            **({"offers": offers} if self._is_dry else {}),
         }
         summary = say(
             "{good}, {number:,} skipped, {seconds:.1f} s.",
@@ -356,14 +398,11 @@ class Upload:
 
 def _shown_line(one: dict[str, Any]) -> str:
     """Return a line of a dry run: "new: Green kite, 3 pc, 7.00 EUR each"."""
-    name = clean(one["name"])
     if one["done"] == "gone":
-        return say("  would end: {name}", name=name)
-    what = f"{name}, {show.amount(one['amount'], one['unit'])}"
-    what += f", {show.price(one['price'], one['unit'])}"
+        return say("  would end: {name}", name=clean(one["name"]))
     if one["done"] == "listed":
-        return say("  new: {what}", what=what)
-    return say("  changed: {what}", what=what)
+        return say("  new: {what}", what=lot_line(one))
+    return say("  changed: {what}", what=lot_line(one))
 
 
 def _parts(rows: Iterable[Row]) -> Iterator[list[Row]]:
@@ -395,6 +434,20 @@ class TablePhotos:
         self._table = table
         self._is_dry = is_dry
         self._missed = 0
+
+    def are_shown(self, lot: dict[str, Any], names: Sequence[str]) -> bool:
+        """Tell whether these are the copies of the photos that the offer of a row has now.
+
+        Taken anew they would be other photos, and the offer another one.
+        """
+        if not names or "exported" not in lot:
+            return False
+        try:
+            now = self._session.get(f"/v1/lots/{lot['exported']}")
+        except LocalError:
+            return False
+        is_on = now["own"] and now["remaining"] and now["until_ms"] > show.now_ms()
+        return bool(is_on and list(map(photo_name, now["pictures"])) == list(names))
 
     def taken(self, names: Iterable[str]) -> list[str]:
         """Return what a listing says of these photos; those that cannot be had are counted."""

@@ -17,6 +17,7 @@ from passby.node.features.imports.readers import (
     GoneRow,
     LotDraft,
     Reading,
+    TableLots,
     UnreadRow,
     read_file,
     written_ms,
@@ -58,6 +59,7 @@ class FileRows(NamedTuple):
         still: keys of the lots that `bad` may have been before, which do not end.
         whole: it is known of each bad row what it may have been.
         photos: names of photos beside the file, by the key of their lot.
+        doubt: what it looks like, if that is no list of goods.
     """
 
     rows: list[tuple[str, dict[str, Any]]]
@@ -65,6 +67,7 @@ class FileRows(NamedTuple):
     still: list[str]
     whole: bool
     photos: dict[str, tuple[str, ...]]
+    doubt: str = ""
 
 
 class WatchedFolders:
@@ -72,7 +75,8 @@ class WatchedFolders:
 
     A file is read once it has looked the same twice, so that none is read half written. A row that
     cannot be read keeps the lot that it was before. Only where nobody can tell which one that was,
-    as behind an unclosed quote, no lot of the file is closed.
+    as behind an unclosed quote, no lot of the file is closed. Of a file that does not look like
+    goods nothing is listed before the person has imported it once.
 
     Args:
         config: gives the settings, the folder among them; read at each look.
@@ -80,6 +84,7 @@ class WatchedFolders:
         clock: Unix milliseconds.
         cell_of: finds the cell of a place by its name, for one reading of a file.
         take_photo: takes a photo; returns what an offer says of it.
+        tell_waiting: is called with such a file, and what it looks like.
     """
 
     def __init__(
@@ -89,7 +94,9 @@ class WatchedFolders:
         clock: Callable[[], int],
         cell_of: Callable[[str], int] = parse_place,
         take_photo: Callable[[bytes], Awaitable[bytes]] | None = None,
+        tell_waiting: Callable[[Path, str], None] = lambda _file, _doubt: None,
     ) -> None:
+        self._tell_waiting = tell_waiting
         self._take_photo = take_photo
         self._cell_of = cell_of
         self._config = config
@@ -113,7 +120,7 @@ class WatchedFolders:
         if config.stock_folder is None:
             self._stock.watched = frozenset()
             return
-        files = await trio.to_thread.run_sync(_files, config.stock_folder)
+        files = await trio.to_thread.run_sync(stock_files_in, config.stock_folder)
         if files is None:
             return
         before, self._seen = self._seen, files
@@ -131,14 +138,21 @@ class WatchedFolders:
 
     async def _take(self, path: Path, config: Config) -> None:
         try:
-            found = await trio.to_thread.run_sync(_read, path, config, self._clock(), self._cell_of)
+            found = await trio.to_thread.run_sync(
+                read_rows, path, config, self._clock(), self._cell_of
+            )
         except UsageError as error:
             log.warning("%s: %s %s", path.name, error.message, error.hint)
             return
         for row in found.bad[:3]:
             log.warning("%s, line %s: %s %s", path.name, row.line, row.reason, row.hint)
+        keys = [key for key, _ in found.rows]
+        if found.doubt and not (await self._stock.known(keys))[0]:
+            log.warning("%s: nothing is published. %s", path.name, found.doubt)
+            self._tell_waiting(path, found.doubt)
+            return
         await self._add_photos(path, found)
-        begun = await self._stock.begin(str(path), [key for key, _ in found.rows])
+        begun = await self._stock.begin(str(path), keys)
         results = await self._stock.take(
             str(path), found.rows, whole=found.whole, still=found.still, follows=begun.follows
         )
@@ -161,7 +175,7 @@ class WatchedFolders:
                     log.warning("%s: the photo %s: %s", table.name, name, error)
 
 
-def _files(named: str) -> dict[Path, FileStamp] | None:
+def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
     """Return the stock files of a folder; None where it cannot be looked at."""
     folder = Path(named).expanduser()
     try:
@@ -182,7 +196,8 @@ def _files(named: str) -> dict[Path, FileStamp] | None:
     return found
 
 
-def _read(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], int]) -> FileRows:
+def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], int]) -> FileRows:
+    """Return what a stock file says."""
     since_ms = written_ms(path, now_ms)
     days = (now_ms - since_ms) // DAY_MS + LISTED_FOR_S * 1000 // DAY_MS
     reading = Reading(
@@ -194,9 +209,11 @@ def _read(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], int]
         cell_of=cell_of,
         rows_max=STOCK_ROWS_MAX,
     )
-    found = FileRows([], [], [], whole=True, photos={})
+    rows = read_file(path, reading)
+    doubt = rows.doubt if isinstance(rows, TableLots) else ""
+    found = FileRows([], [], [], whole=True, photos={}, doubt=doubt)
     seen = Counter[str]()
-    for row, key, lot in keyed_rows(read_file(path, reading), cell_of, seen):
+    for row, key, lot in keyed_rows(rows, cell_of, seen):
         if isinstance(row, LotDraft):
             found.rows.append((key, lot))
             if row.photos:

@@ -5,6 +5,7 @@ A record is what `GET /v1/everything` gives. Times are on the wall clock of the 
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from datetime import UTC, tzinfo
@@ -12,11 +13,13 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.cli import show
 from passby.node.cli.trade_state import state_words
+from passby.node.formats.lot_cells import cells_of, photo_name
 from passby.node.formats.spreadsheet import Cell, decimal
 from passby.node.formats.times import show_moment
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
+from passby.protocol.picture import NAMED_BYTES
 
 _TABLES: Final = tables(__file__)
 
@@ -54,6 +57,7 @@ class CopyWords:
     price: Callable[[dict[str, Any], str], str] = show.price
     state: Callable[[Record], str] = state_words
     zone: tzinfo = UTC
+    now_ms: int = 0
     event: Callable[[Record, str], str] = lambda event, _unit: str(event["kind"])
 
     def entry(self, kind: str, record: Record, row: Row) -> CopyEntry:
@@ -61,6 +65,8 @@ class CopyWords:
         if kind == "trades":
             return self._trade(record)
         facts = {column: "" if value is None else str(value) for column, value in row.items()}
+        if kind in ("offers", "requests") and record.get("price"):
+            facts |= {"price": self.price(record["price"], record["unit"]), "cell": ""}
         title = facts.get("thing") or facts.get("name") or facts.get("from") or ""
         lists: tuple[tuple[str, tuple[str, ...]], ...] = ()
         if kind == "belongings":
@@ -202,7 +208,7 @@ class CopyWords:
         )
 
     def _lot(self, lot: Record) -> Row:
-        unit, is_offer = lot.get("unit"), "remaining" in lot and lot.get("side") == "offer"
+        unit = lot.get("unit")
         found: Row = {
             "day": self._day(lot["at_ms"]),
             "thing": lot.get("name") or "(erased)",
@@ -214,9 +220,13 @@ class CopyWords:
             "text": lot.get("text"),
             "id": lot.get("id"),
         }
-        if is_offer:
-            found["left"] = lot["remaining"]
-            found["state"] = "closed" if lot["closed"] else "open"
+        if "remaining" in lot:  # a wish has none
+            is_over = lot.get("closed") or lot.get("is_over") or lot.get("is_erased")
+            found |= {"left": lot["remaining"], "state": "closed" if is_over else "open"}
+        if "remaining" in lot and lot.get("price"):
+            said = lot | {"carry_to": lot.get("carriage", {}).get("to"), "until_ms": None}
+            found |= cells_of(said, self.now_ms)
+            found["photo"] = "; ".join(map(photo_name, pictures_of(lot)))
         return {column: found.get(column) for column in COLUMNS[f"{lot['side']}s"]}
 
     def _belonging(self, record: Record) -> Row:
@@ -227,7 +237,7 @@ class CopyWords:
             product.get("name") or "(erased)",
             record["amount"],
             self._unit(product.get("unit", "H87")),
-            ", ".join(notes.get("place", ())),
+            " / ".join(notes.get("place", ())),
             self._day(record["best_before_ms"]),
             product.get("brand"),
             product.get("serial"),
@@ -237,6 +247,12 @@ class CopyWords:
             currency,
             notes.get("text"),
             record["id"],
+            product.get("model"),
+            product.get("gtin"),
+            self._day(product.get("warranty_until_ms")),
+            notes.get("bought_at"),
+            "; ".join(notes.get("tags", ())),
+            "; ".join(map(photo_name, pictures_of(record))),
         )
 
     def _message(self, record: Record) -> Row:
@@ -272,6 +288,12 @@ class CopyWords:
 
     def _day(self, at_ms: int | None) -> str:
         return self.moment(at_ms).partition(" ")[0]
+
+
+def pictures_of(record: Record) -> list[str]:
+    """Return the photos of an offer or a thing; other programs may have left only file names."""
+    named = record.get("notes", record).get("pictures", ())
+    return [one for one in named if re.fullmatch(f"[0-9a-f]{{{2 * NAMED_BYTES}}}", one)]
 
 
 def _row(table: str, *values: Cell) -> Row:

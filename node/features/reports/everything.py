@@ -4,7 +4,7 @@
     everything.txt    all of it as text
     pages/            the same as pages, COPY_PAGE_MAX entries each
     receipts/         a page for each trade that is finished
-    tables/           a CSV file for each kind, for spreadsheets
+    tables/           a CSV file for each kind, for spreadsheets; photos/ has what they name
     data/             a JSON file for each kind, with every field, for programs
 
 Each record is written as it comes; no more than a page of each kind is held.
@@ -20,8 +20,8 @@ import shutil
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Final, Self
@@ -32,16 +32,24 @@ from passby.node.cli import show
 from passby.node.cli.command import Session, beside, clean
 from passby.node.cli.files import writing
 from passby.node.features.reports import template
-from passby.node.features.reports.copy_words import COLUMNS, KINDS, CopyEntry, CopyWords
+from passby.node.features.reports.copy_words import (
+    COLUMNS,
+    KINDS,
+    CopyEntry,
+    CopyWords,
+    pictures_of,
+)
 from passby.node.features.reports.receipt import receipt
-from passby.node.formats.spreadsheet import cell
+from passby.node.formats.lot_cells import photo_name
+from passby.node.formats.spreadsheet import cell, text_cell
 from passby.node.formats.times import local_zone
 from passby.node.home.files import place_to_write
-from passby.protocol.errors import UsageError
+from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
 
 COPY_PAGE_MAX: Final = 200
 """Entries on one page: what a phone still scrolls, and a browser finds."""
+_WORDS: Final = frozenset({"thing", "brand"})
 LEFT_OUT: Final = (
     "Nothing secret is in this copy: not your 24 words, no keys, and no hand-over codes. It does"
     " hold your messages and your address, if you told them: keep it as you keep letters."
@@ -68,12 +76,13 @@ def write_everything(session: Session, target: Path | None) -> None:
         )
     whose = session.get("/v1/id")["name"]
     event_words = next(beside("everything"), lambda event, _unit: str(event["kind"]))
-    words = CopyWords(zone=local_zone(), event=event_words)
+    words = CopyWords(zone=local_zone(), event=event_words, now_ms=show.now_ms())
     with writing(path), _beside(path) as folder:
         with CopyFiles(folder, words, whose, show.now_ms()) as files:
             for line in session.client.lines("/v1/everything"):
                 found = json.loads(line)
                 files.add(found["kind"], found["record"])
+        _add_photos(session, folder / "tables", files.pictures)
         if is_zip:
             _pack(folder, path)
         else:
@@ -81,6 +90,16 @@ def write_everything(session: Session, target: Path | None) -> None:
     answer: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
     begin = say("Begin with index.html in {path}", path=path)
     session.out(answer, lambda: [begin, LEFT_OUT])
+
+
+def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None:
+    """Put photos where the tables name them, as far as the node still has them."""
+    for picture in pictures:
+        file = tables / photo_name(picture)
+        with suppress(RefusedError):
+            photo = session.client.content(f"/v1/pictures/{picture}")
+            file.parent.mkdir(exist_ok=True)
+            file.write_bytes(photo)
 
 
 def _place(session: Session, target: Path | None) -> Path:
@@ -150,6 +169,8 @@ class CopyFiles:
         self._in_text = ""
         self.counts: Counter[str] = Counter()
         """How many records of each kind were written."""
+        self.pictures: set[str] = set()
+        """The photos of things and of open offers."""
 
     def __enter__(self) -> Self:
         with self._open as opening:
@@ -203,7 +224,11 @@ class CopyFiles:
             return  # a newer node may know more kinds
         rows = list(self._words.rows(kind, record))
         for table, row in rows:
-            self._tables[table].writerow([cell(value) for value in row.values()])
+            self._tables[table].writerow(
+                (text_cell if column in _WORDS else cell)(value) for column, value in row.items()
+            )
+            if row.get("photo") and row.get("state") != "closed":
+                self.pictures.update(pictures_of(record))
         entry = self._words.entry(kind, record, rows[0][1])
         self._add(kind, record, entry)
         self._add_text(kind, entry)

@@ -27,7 +27,7 @@ from passby.protocol.entry import Record
 from passby.protocol.limits import STREAM_WRITE_MAX
 from passby.protocol.payloads import Offer, Request
 from passby.protocol.trade import Trade
-from passby.protocol.types import PLACED_TYPES
+from passby.protocol.types import PLACED_TYPES, EntryType
 
 _INVITE: Final = "passby://join/"
 """What begins so lets somebody in."""
@@ -111,6 +111,7 @@ class EverythingApi:
         cell, until_ms = cell_until(record)
         is_offer = stock is not None or isinstance(said, Offer)
         payload = {} if said is None else _payload(said)
+        is_withdrawn = node.chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author)
         return {
             **payload,
             "id": entry.id.hex(),
@@ -123,6 +124,7 @@ class EverythingApi:
             "remaining": stock.remaining if stock else None,
             "closed": stock.closed if stock else None,
             "is_erased": said is None,
+            "is_over": bool(is_withdrawn) or until_ms < node.clock(),
         }
 
     def _trade(self, trade: Trade, messages: list[StoredMessage]) -> Json:
@@ -187,6 +189,8 @@ def _payload(said: Offer | Request) -> Json:
     )
     if said.window is not None:
         found["window"] = shown_window(said.window)
+    if isinstance(said, Offer) and said.pictures:
+        found["pictures"] = [picture.hex() for picture in said.pictures]
     if said.carriage is not None:
         found["carriage"] = {"to": cell_text(said.carriage.to)}
     return found

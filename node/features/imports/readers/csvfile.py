@@ -3,6 +3,8 @@
     decoding, grid      in which letters a text file is saved, and what parts its columns
     sheets              .xlsx and .ods, unpacked within bounds
     heading, titles     which row names the columns, and what each name says
+    own_copy            the tables of `export everything`
+    other_tables        what is no list of goods
     layout              which column holds which field
     habits              how all cells of a column write numbers and dates
     articles            rows of one article: its sizes and colours
@@ -16,12 +18,12 @@ the value of a field for all rows whose cell is missing or empty.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import chain, islice, pairwise
+from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from passby.node.features.imports.readers.articles import with_articles
 from passby.node.features.imports.readers.bare_prices import bare_prices_in, has_dollars, is_bare
 from passby.node.features.imports.readers.draft import (
     DEFAULTS,
@@ -39,12 +41,18 @@ from passby.node.features.imports.readers.grid import (
     too_many_rows,
     unquoted,
 )
-from passby.node.features.imports.readers.habits import COMPARED, TableHabits, habits_in
-from passby.node.features.imports.readers.layout import MEASURED, Column, Layout, layout_of, said
+from passby.node.features.imports.readers.habits import COMPARED, SHORTENED, TableHabits, habits_in
+from passby.node.features.imports.readers.layout import (
+    MEASURED,
+    Column,
+    Layout,
+    layout_of,
+)
+from passby.node.features.imports.readers.other_tables import doubt_of
+from passby.node.features.imports.readers.own_copy import as_lots
 from passby.node.features.imports.readers.rows import RowReader
 from passby.node.features.imports.readers.table_cells import is_mistyped
 from passby.node.features.imports.readers.titles import (
-    ONLY_ONE,
     Heading,
     Title,
     find_heading,
@@ -83,6 +91,7 @@ class TableLots(Iterator[LotDraft | BadRow]):
 
     `understood` says on one line how the table was read, for people. `unused` names the columns
     that hold something which no lot says. `row_count` is how many rows there are below the titles.
+    `doubt` says what the table looks like, if that is no list of goods.
     """
 
     def __init__(
@@ -91,11 +100,13 @@ class TableLots(Iterator[LotDraft | BadRow]):
         understood: str,
         unused: tuple[str, ...],
         row_count: int,
+        doubt: str = "",
     ) -> None:
         self._rows = rows
         self.understood = understood
         self.unused = unused
         self.row_count = row_count
+        self.doubt = doubt
 
     def __next__(self) -> LotDraft | BadRow:
         return next(self._rows)
@@ -116,11 +127,11 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
         return heading.points if heading else 0
 
     grid = find_table(path, known, reading.rows_max)
+    top = next(grid.rows(), None)
+    grid, private = as_lots(grid, top.cells if isinstance(top, GridRow) else ())
     sample = [row for row in islice(grid.rows(), _SAMPLE_ROWS) if isinstance(row, GridRow)]
     heading = find_heading(sample, mapped)
-    listed = None if columns.names else _listed(grid, heading, reading, columns)
-    if listed is not None:
-        return listed
+    found = heading
     if heading is None:
         first = next((row for row in sample if not row.is_blank), None)
         if first is None:
@@ -132,7 +143,14 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
         titles = (read_title(cell)._replace(is_other=True) for cell in first.cells)
         heading = Heading(tuple(titles), first.line)
     goods = [row for row in sample if row.line > heading.line and not row.is_blank]
-    layout = layout_of(heading, goods, columns.names, columns.constants, path)
+    doubt = private or doubt_of(heading, goods)
+    listed = None if columns.names or doubt else _listed(grid, found, reading, columns)
+    if listed is not None:
+        return listed
+    try:
+        layout = layout_of(heading, goods, columns.names, columns.constants, path)
+    except UsageError as error:
+        raise UsageError(error.message, f"{doubt}\n{error.hint}".lstrip()) from None
     most = IMPORT_ROWS_MAX if reading.rows_max is None else reading.rows_max
     cells, mistyped, count = _compared(grid, heading, layout, most)
     if count > most:
@@ -155,6 +173,7 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
         ),
         layout.unused,
         count,
+        doubt,
     )
 
 
@@ -230,12 +249,10 @@ def _compared(
         if count > most:
             break
         for field, place in places:
-            if place < len(row.cells) and (cell := row.cells[place].strip()):
+            if cell := row.cell(place):
                 found[field].add(cell)
-        if codes and codes.place < len(row.cells):
-            code = unquoted(row.cells[codes.place].strip())
-            if code and is_mistyped(code, codes):
-                mistyped.append(code)
+        if codes and (code := unquoted(row.cell(codes.place))) and is_mistyped(code, codes):
+            mistyped.append(code)
     return found, mistyped, count
 
 
@@ -323,7 +340,15 @@ def _passed_over(layout: Layout, mistyped: Sequence[str]) -> list[str]:
     told = []
     if mistyped:
         codes = _first(mistyped)
-        told.append(say("bar codes with a wrong digit, left out: {codes}", codes=codes))
+        told.append(
+            say("bar codes that a spreadsheet has shortened, left out: {codes}", codes=codes)
+            if SHORTENED.fullmatch(mistyped[0])
+            else say("bar codes with a wrong digit, left out: {codes}", codes=codes)
+        )
+    if layout.discount:
+        told.append(
+            say("the discount in {column} is not taken off", column=_called(layout.discount))
+        )
     if layout.unused:
         told.append(say("not used: {columns}", columns=_first(layout.unused)))
     return told
@@ -366,82 +391,3 @@ def _beside(field: str, title: Title) -> str:
     per = say("per {unit}", unit=title.per) if title.per else share
     said = " ".join(filter(None, (title.currency.upper(), per)))
     return f" ({said})" if said else ""
-
-
-# Rows that belong to one article: its sizes and colours, and what a shop writes only once for it.
-#
-#     Article;Size;Price          Article - colour;Price
-#     Shirt;S;5                   Shirt;
-#          ;M;6                   Shirt - red;5
-#
-# Shops write so, and so do spreadsheets where cells were merged. Each variant becomes a row that
-# says all of itself: "Shirt, M".
-
-_SHARED: Final = ("category", "brand", "text", "condition", "currency", "until", "who")
-"""Fields of the first row that hold for the variants below it, too, where those say nothing."""
-_PARTED: Final = re.compile(r"\s*(?:[-–—:,(/|]|$)")
-"""What stands between the name of an article and that of its variant."""
-
-
-def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[GridRow | BadRow]:
-    """Yield rows that each name their article, and how it differs from others of that name."""
-    name, price = layout.columns.get("name"), layout.columns.get("price")
-    if name is None or price is None:
-        yield from rows
-        return
-    shared = [layout.columns[field].place for field in _SHARED if field in layout.columns]
-    shared += [state.place for state in layout.states]
-    used = [column.place for column in layout.columns.values()]
-    above: GridRow | None = None
-    for row, below in pairwise(chain(rows, (None,))):
-        if not isinstance(row, GridRow):
-            if row is not None:
-                yield row
-            continue
-        after = below if isinstance(below, GridRow) else None
-        own, costs = _cell(row, name.place), _cell(row, price.place)
-        differs = _differing(row, layout)
-        article = _cell(above, name.place) if above else ""
-        if not own and not any(_cell(row, place) for place in used):
-            continue  # such as one more picture of the article
-        if not own and article and differs and above:
-            cells = _filled(row, above, shared)
-            cells[name.place] = f"{article}, {differs}"
-            yield row._replace(cells=cells)
-            continue
-        next_name = _cell(after, name.place) if after else ""
-        next_differs = _differing(after, layout) if after and not next_name else ""
-        if own:
-            above = row
-        if own and not costs and after and (next_differs or _is_variant(next_name, own)):
-            continue  # it only says what its variants share
-        is_named = any(_cell(row, place) for place in layout.variants)
-        if own and differs and (is_named or own in (article, next_name) or next_differs):
-            cells = list(row.cells)
-            cells[name.place] = f"{own}, {differs}"
-            yield row._replace(cells=cells)
-        else:
-            yield row
-
-
-def _cell(row: GridRow, place: int) -> str:
-    return row.cells[place].strip() if place < len(row.cells) else ""
-
-
-def _differing(row: GridRow, layout: Layout) -> str:
-    """Return in what a row differs from others of its article: "M, red"."""
-    found = (_cell(row, place) for place in layout.varying)
-    return ", ".join(each for each in found if each and said(each) not in ONLY_ONE)
-
-
-def _filled(row: GridRow, above: GridRow, shared: Iterable[int]) -> list[str]:
-    """Return the cells of a row, with those above where it leaves out what is shared."""
-    cells = [*row.cells, *[""] * (len(above.cells) - len(row.cells))]
-    for place in shared:
-        if place < len(cells) and not cells[place].strip():
-            cells[place] = _cell(above, place)
-    return cells
-
-
-def _is_variant(name: str, article: str) -> bool:
-    return name.startswith(article) and _PARTED.match(name, len(article)) is not None

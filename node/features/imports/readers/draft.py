@@ -87,7 +87,8 @@ class LotDraft(msgspec.Struct, frozen=True, kw_only=True):
         until_ms: when it ends: as the file says, but not after an offer's best-before or the end of
             its window.
         at: where it is; the home cell if neither this nor `place` is given.
-        place: the name of a place or a cell as written, for the caller to look up.
+        place: the name of a place or a cell as written, for the caller to look up. Beside `at`
+            it is a cell, which counts if `at` lies in it.
         who: the household it belongs to, if the file names one.
         exported: the id of the offer that `passby export` made the entry from.
         photos: names of files beside the table.
@@ -256,6 +257,12 @@ def name_of(text: str) -> str:
     return name
 
 
+def text_of(text: str, *, is_own: bool) -> str | None:
+    """Return the text of a lot on one line; one that passby has written keeps its lines."""
+    lines = text.splitlines() if is_own else [text]
+    return "\n".join(clean(line, TEXT_MAX) for line in lines)[:TEXT_MAX].strip() or None
+
+
 def category_of(text: str) -> str:
     """Return `text` as a category path: "Home & Garden > Tools" is home-garden/tools."""
     levels = re.split("[/>]", clean(text, NAME_MAX))
@@ -303,7 +310,7 @@ def condition_of(text: str) -> Condition:
 def latlon_of(lat: str, lon: str) -> LatLon:
     """Return the point at two numbers of degrees."""
     try:
-        point = LatLon(float(lat), float(lon))
+        point = LatLon(float(lat.replace(",", ".")), float(lon.replace(",", ".")))
     except ValueError:
         point = LatLon(math.nan, math.nan)
     if not (-90 <= point.lat <= 90 and -180 <= point.lon <= 180):

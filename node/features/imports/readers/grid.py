@@ -25,6 +25,15 @@ class GridRow(NamedTuple):
     line: int
     cells: Sequence[str]
 
+    def cell(self, place: int) -> str:
+        """Return what stands in a column, without blanks around it; a short row has nothing."""
+        return self.cells[place].strip() if place < len(self.cells) else ""
+
+    def with_cell(self, place: int, text: str) -> GridRow:
+        """Return the row with another text in a column."""
+        before = [*self.cells[:place], *[""] * (place - len(self.cells))]
+        return GridRow(self.line, [*before, text, *self.cells[place + 1 :]])
+
     @property
     def is_blank(self) -> bool:
         """Tell whether no cell says anything: it is empty, or part of a line that was drawn."""
@@ -85,11 +94,12 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
             sample = file.read(_SAMPLE_LETTERS).splitlines(keepends=True)
     first = sample[0].strip() if sample else ""
     named = first[4:] if len(first) == 5 and first.lower().startswith("sep=") else None
-    separator = named or _separator(sample[:_SAMPLE_ROWS], known)
+    is_wrapped = _is_wrapped(sample[:_SAMPLE_ROWS])
+    separator = "," if is_wrapped else named or _separator(sample[:_SAMPLE_ROWS], known)
 
     def rows() -> Iterator[GridRow | BadRow]:
         with path.open(encoding=encoding.codec, errors="surrogateescape", newline="") as file:
-            found = _parted(file, separator)
+            found = _parted(_unwrapped(file) if is_wrapped else file, separator)
             yield from islice(found, 1, None) if named else found
 
     def lines() -> Iterator[str]:
@@ -99,6 +109,28 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
     parted = _SEPARATORS.get(separator, f'"{separator}"')
     form = f"{encoding.name}, {parted} between columns"
     return TableSource(rows, form, lines=lines, letters=encoding.name)
+
+
+def _is_wrapped(sample: Sequence[str]) -> bool:
+    """Tell whether a table with commas was saved by a spreadsheet that expected semicolons.
+
+    That has each line in its first column, and puts it in quotes if it holds any.
+    """
+    if not sample or not _WRAPPED_TITLES.fullmatch(sample[0]):
+        return False
+    firsts = [row.cell(0) for row in _rows(sample, ";") if not row.is_blank]
+    if sum(cell.count(",") > 1 for cell in firsts) * 2 <= len(firsts):
+        return False  # a title above a table with semicolons
+    return sample[0].rstrip().endswith(";") or any(map(_WRAPPED.fullmatch, sample))
+
+
+_WRAPPED_TITLES: Final = re.compile(r'(?:[^";]*|"(?:[^"]|"")*");*\s*')
+_WRAPPED: Final = re.compile(r'"(?=.*"")(?:[^"]|"")*";*\s*')
+
+
+def _unwrapped(lines: Iterator[str]) -> Iterator[str]:
+    for row in _parted(lines, ";"):
+        yield ";".join(row.cells).rstrip(";") + "\n" if isinstance(row, GridRow) else "\n"
 
 
 def too_many_rows(path: Path, most: int) -> UsageError:
@@ -113,13 +145,17 @@ def _separator(sample: Sequence[str], known: Callable[[Sequence[GridRow]], int])
     """Return what parts cells: most titles are understood, and most rows are equally wide."""
 
     def fits(separator: str) -> tuple[int, float, int]:
-        rows = [row for row in _parted(iter(sample), separator) if isinstance(row, GridRow)]
+        rows = _rows(sample, separator)
         widths = Counter(len(row.cells) for row in rows if not row.is_blank)
         width, same = max(widths.items(), key=lambda item: item[1], default=(1, 0))
         even = same / widths.total() if width > 1 else 0.0
         return known(rows), even, sum(len(row.cells) for row in rows)
 
     return max(_SEPARATORS, key=fits)
+
+
+def _rows(sample: Sequence[str], separator: str) -> list[GridRow]:
+    return [row for row in _parted(iter(sample), separator) if isinstance(row, GridRow)]
 
 
 def _parted(lines: Iterator[str], separator: str) -> Iterator[GridRow | BadRow]:

@@ -9,9 +9,11 @@ from decimal import Decimal
 from typing import Final, NamedTuple
 
 from passby.node.features.imports.readers.bare_prices import BarePrices
+from passby.node.formats.calendar_words import MONTHS
 from passby.node.formats.days import month_first_of
 from passby.node.formats.numbers import mark_of
 from passby.node.formats.readings import Habits, Mark
+from passby.node.formats.word_tables import meanings_of
 
 COMPARED: Final = (
     "price", "sale_price", "currency", "amount", "unit", "until", "best_before",
@@ -81,6 +83,10 @@ def plain_date(text: str, *, is_day: bool) -> str:
         days, minutes = divmod(round(float(text.replace(",", ".")) * _DAY_MINUTES), _DAY_MINUTES)
         day, at = _DAY_ZERO + timedelta(days=days), f"{minutes // 60:02}:{minutes % 60:02}"
         return f"{day}T{at}" if minutes else f"{day}"
+    if (zoned := _ZONED.fullmatch(text)) and zoned["zone"] in _ZONES:
+        month = MONTHS.get((zoned["month"] or zoned["later"]).casefold(), 0)
+        on = f"20{zoned['year']}-{month:02}-{zoned['day'] or zoned['first']:0>2}"
+        return f"{on}T{zoned['at']}{_ZONES[zoned['zone']]}:00" if month else text
     named = _NAMED_MONTH.fullmatch(text)
     if named is not None:
         return f"{named[1]} {named[2]} {named[3] if len(named[3]) > 2 else f'20{named[3]}'}"
@@ -95,6 +101,16 @@ _NAMED_MONTH: Final = re.compile(
     r"([0-9]{1,2})[-/. ]([^\W\d_]{3,})\.?[-/. ]['’]?([0-9]{4}|[0-9]{2})", re.IGNORECASE
 )
 """24-Jan-27, as spreadsheets show a day."""
+_ZONED: Final = re.compile(
+    r"(?:(?P<month>[^\W\d_]{3,4})-(?P<day>[0-9]{1,2})|(?P<first>[0-9]{1,2})-(?P<later>[^\W\d_]{3,4}))"
+    r"-(?P<year>[0-9]{2}) (?P<at>[0-9]{2}:[0-9]{2}:[0-9]{2}) (?P<zone>[A-Z]{3,4})"
+)
+"""Dec-24-31 06:09:06 PST, as an auction site writes an end."""
+_ZONES: Final = meanings_of("""
+    -08: PST\n-07: PDT MST\n-06: MDT\n-05: EST\n-04: EDT\n+00: GMT UTC
+    +01: BST CET MEZ\n+02: CEST MESZ\n+10: AEST\n+11: AEDT
+""")
+"""Hours ahead of UTC."""
 _DAY_ZERO: Final = date(1899, 12, 30)
 _YEAR_FIRST: Final = re.compile(r"^([0-9]{4})([-/.])([0-9]{1,2})\2([0-9]{1,2})(?![0-9])")
 

@@ -12,8 +12,12 @@ from passby.node.features.imports.readers.draft import SideName, exported_id, is
 from passby.node.features.imports.readers.grid import GridRow, unquoted
 from passby.node.features.imports.readers.remarks import asks_for_whom, left_in
 from passby.node.features.imports.readers.titles import (
+    AUCTIONS,
     CONDITIONS,
+    CONTENTS,
     DEPOSITS,
+    DISCOUNTS,
+    FIXED,
     GONE,
     ITEMS,
     NAMES,
@@ -55,6 +59,7 @@ class Layout(NamedTuple):
         varying: places of columns in which the variants of an article differ, such as its size.
         variants: those of them that are part of its name, even where it has one variant only.
         deposit: the column with what is paid and given back.
+        discount: one that makes some things cheaper than their price says.
         unused: titles of the other columns that hold anything.
         width: how many columns there are.
     """
@@ -66,6 +71,7 @@ class Layout(NamedTuple):
     varying: tuple[int, ...] = ()
     variants: tuple[int, ...] = ()
     deposit: Column | None = None
+    discount: Column | None = None
 
 
 def layout_of(
@@ -85,11 +91,12 @@ def layout_of(
             name holds them as well.
         path: the file, for errors.
     """
-    cells = [_below(rows, place) for place in range(len(heading.titles))]
+    cells = columns_of(rows, len(heading.titles))
     found = _named(heading.titles, names, path)
     taken = {column.place for column in found.values()}
     wanted = sorted(
-        (rank, place, field)
+        # Shops have columns for prices that they do not fill.
+        (rank if cells[place] or field != "price" else max(rank, _UNFILLED), place, field)
         for place, title in enumerate(heading.titles)
         for field, rank in title.fields
         if place not in taken and field not in found
@@ -99,7 +106,10 @@ def layout_of(
         if field not in found and place not in taken:
             found[field] = Column(place, heading.titles[place], is_own=rank == 0)
             taken.add(place)
-    _without_reorder_level(found, heading.titles, names)
+    if "minimum" not in names and any(title.is_reorder for title in heading.titles):
+        found.pop("minimum", None)  # beside such a column it is the shop's own, and no buyer's
+    if "unit" in found and "unit" not in names and _is_of_content(found, heading.titles, cells):
+        del found["unit"]
     if "name" not in found and "name" not in constants:
         # Books and games may be called by a number alone.
         called = [
@@ -126,15 +136,13 @@ def layout_of(
         if (place not in used or ("availability" in found and found["availability"].place == place))
         and _tells_state(title, cells[place])
     )
+    # Beside another such column, "on sale" is a shop's word for a lower price.
+    states = tuple(one for one in states if not said(one.title.text).startswith("onsale")) or states
     used |= {column.place for column in states}
-    deposit = next(
-        (
-            Column(place, title)
-            for place, title in enumerate(heading.titles)
-            if place not in used and any(word in DEPOSITS for word in folded(title.text))
-        ),
-        None,
-    )
+    free = [Column(place, title) for place, title in enumerate(heading.titles) if place not in used]
+    deposit = next((one for one in free if not DEPOSITS.isdisjoint(folded(one.title.text))), None)
+    cheaper = (one for one in free if not DISCOUNTS.isdisjoint(folded(one.title.text)))
+    discount = next((one for one in cheaper if any(map(_SOME.fullmatch, cells[one.place]))), None)
     used |= {deposit.place} if deposit else set()
     unused = [
         title.text or say("column {number}", number=place + 1)
@@ -146,8 +154,25 @@ def layout_of(
     variants = tuple(
         place for place in varying if _names_variant(folded(heading.titles[place].text))
     )
-    told = tuple(unused)
-    return Layout(found, told, len(heading.titles), states, varying, variants, deposit)
+    width = len(heading.titles)
+    return Layout(found, tuple(unused), width, states, varying, variants, deposit, discount)
+
+
+_UNFILLED: Final = 999
+"""The rank of an empty column: behind all that are understood as a whole."""
+_SOME: Final = re.compile(r"(?=.*[1-9])[0-9.,]+\s*%?")
+
+
+def _is_of_content(
+    found: Mapping[str, Column], titles: Sequence[Title], cells: Sequence[Sequence[str]]
+) -> bool:
+    """Tell whether the units are those of how much is in each piece, and the stock stands apart."""
+    before, amount = found["unit"].place - 1, found.get("amount")
+    if before < 0 or amount is None or amount.place in (before, before + 2):
+        return False
+    is_used = any(column.place == before for column in found.values())
+    words = folded(titles[before].text)
+    return not is_used and bool(cells[before]) and bool(words) and words[0] in CONTENTS
 
 
 def _tells_state(title: Title, cells: Sequence[str]) -> bool:
@@ -195,10 +220,9 @@ def _names_variant(words: Sequence[str]) -> bool:
     )
 
 
-def _below(rows: Sequence[GridRow], place: int) -> list[str]:
-    """Return what a column holds, without its blank cells."""
-    cells = (unquoted(row.cells[place].strip()) for row in rows if place < len(row.cells))
-    return [cell for cell in cells if cell]
+def columns_of(rows: Sequence[GridRow], width: int) -> list[list[str]]:
+    """Return what each column holds, without its blank cells."""
+    return [[cell for row in rows if (cell := unquoted(row.cell(place)))] for place in range(width)]
 
 
 def _listed(titles: Sequence[Title]) -> str:
@@ -216,8 +240,8 @@ def _where_to_look(
     filled = [title for title, below in zip(titles, cells, strict=True) if title.text and below]
     if not filled:
         return say("give one for all: --set {example}", example=example)
-    fits = [title for title, below in zip(titles, cells, strict=True) if _may_hold(field, below)]
-    likely = next((title for title in fits if title.text), filled[0])
+    fits = (title for title, below in zip(titles, cells, strict=True) if _fits(field, below))
+    likely = next((title for title in fits if title in filled), filled[0])
     return say(
         'say which of {titles} it is, as in --map "{field}={column}", or one for all: '
         "--set {example}",
@@ -230,10 +254,6 @@ def _where_to_look(
 
 _NAMED_MAX: Final = 8
 """Columns that are named to somebody who looks for one."""
-
-
-def _may_hold(field: str, cells: Sequence[str]) -> bool:
-    return bool(cells) and _fits(field, cells)
 
 
 def _named(titles: Sequence[Title], names: Mapping[str, str], path: Path) -> dict[str, Column]:
@@ -260,14 +280,21 @@ def _fits(field: str, cells: Sequence[str]) -> bool:
     if not cells:
         return True
     check = _CHECKS.get(field)
-    if field == "amount" and any(_has_letters(cell) and said(cell) in THERE for cell in cells):
-        return False  # who says "yes" does not count
+    if field == "amount" and any(map(is_there, cells)):
+        # Who says "yes" does not count, but a shop may count only some of its things.
+        return any(map(str.isdecimal, cells))
     return check is None or sum(map(check, cells)) * 2 > len(cells)
 
 
+@lru_cache(maxsize=4096)
 def said(cell: str) -> str:
     """Return the words of a cell as the tables of `titles` have them, without blanks."""
     return "".join(folded(cell))
+
+
+def is_there(cell: str) -> bool:
+    """Tell whether a cell says in words that something is left, and not how much."""
+    return _has_letters(cell) and said(cell) in THERE
 
 
 _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
@@ -343,16 +370,10 @@ _CHECKS: Final = {
     "availability": _is_state,
     "lat": _has_digits,
     "lon": _has_digits,
+    "cell": lambda cell: re.fullmatch("8[0-9a-f]{14}", cell) is not None,
+    "format": lambda cell: said(cell) in AUCTIONS or said(cell) in FIXED,
 }
 """What a cell must look like, where the title of its column alone does not say enough."""
-
-
-def _without_reorder_level(
-    found: dict[str, Column], titles: Sequence[Title], names: Mapping[str, str]
-) -> None:
-    """Forget a minimum beside a column about ordering again: it is the shop's own, no buyer's."""
-    if "minimum" not in names and any(title.is_reorder for title in titles):
-        found.pop("minimum", None)
 
 
 def _by_content(

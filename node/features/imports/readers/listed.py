@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.geo.cells import cell_text, parse_place
+from passby.geo.cells import cell_at, cell_text, parse_place, resolution_of
 from passby.node.features.imports.readers.draft import UNSAID_CATEGORY, BadRow, GoneRow, LotDraft
 from passby.node.features.imports.readers.rows import UnreadRow
 from passby.node.market.listing import lot_json
@@ -36,10 +36,11 @@ def lot_of(draft: LotDraft, cell_of: Callable[[str], int] = parse_place) -> dict
         "exported": draft.exported,
         "cell": None,
     }
-    if draft.at is not None:
+    cell = None if draft.place is None else cell_of(draft.place)
+    if draft.at is not None and (cell is None or cell_at(*draft.at, resolution_of(cell)) != cell):
         lot |= {"lat": draft.at.lat, "lon": draft.at.lon}
-    elif draft.place is not None:
-        lot["cell"] = cell_text(cell_of(draft.place))
+    elif cell is not None:
+        lot["cell"] = cell_text(cell)
     return {key: value for key, value in lot.items() if value not in (None, [])}
 
 

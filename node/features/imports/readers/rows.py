@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from fractions import Fraction
 from typing import Any, Final
 
@@ -18,9 +18,9 @@ from passby.node.features.imports.readers.bare_prices import (
 )
 from passby.node.features.imports.readers.draft import (
     DEFAULTS,
-    TEXT_MAX,
     BadRow,
     GoneRow,
+    LatLon,
     LotDraft,
     Reading,
     SideName,
@@ -34,10 +34,18 @@ from passby.node.features.imports.readers.draft import (
     photos_in,
     place_of,
     span_s_of,
+    text_of,
 )
 from passby.node.features.imports.readers.grid import GridRow, unquoted
 from passby.node.features.imports.readers.habits import TableHabits, plain_date, typed_number
-from passby.node.features.imports.readers.layout import Layout, condition_in, is_gone, side_in
+from passby.node.features.imports.readers.layout import (
+    Layout,
+    condition_in,
+    is_gone,
+    is_there,
+    said,
+    side_in,
+)
 from passby.node.features.imports.readers.remarks import (
     left_in,
     priced_taken,
@@ -54,13 +62,14 @@ from passby.node.features.imports.readers.table_cells import (
     is_pair,
     pack_in,
 )
-from passby.node.features.imports.readers.titles import TOTALS, Title
+from passby.node.features.imports.readers.titles import AUCTIONS, TOTALS, Title
 from passby.node.formats.amounts import TypedAmount
 from passby.node.formats.markup import WORD_MAX, clean
 from passby.node.formats.money_words import CURRENCIES, WHOLE
 from passby.node.formats.numbers import shown
 from passby.node.formats.sentence_loans import is_work
 from passby.node.formats.spreadsheet import plain_text
+from passby.node.formats.times import from_ms
 from passby.node.formats.word_tables import folded
 from passby.node.formats.word_tables import folded_words as words
 from passby.protocol.errors import UsageError
@@ -119,6 +128,7 @@ class RowReader:
         self._costs = Fraction(0)
         self._rest = DEFAULTS | dict(constants)
         self._days = habits.days
+        self._today = from_ms(reading.now_ms, reading.tz).date().isoformat()
         self._prices = habits.prices
         self._words = CellParsers(reading, habits)
         self._titles = {field: column.title for field, column in layout.columns.items()}
@@ -160,7 +170,7 @@ class RowReader:
             left = next(filter(None, (left, *map(left_in, self._remarks(row)))), None)
             own["text"] = " ".join(filter(None, (own.get("text"), self._deposit(row))))
             return known_as(
-                exported_id(row.cells), found or self._summed(self._draft(row.line, own, left))
+                exported_id(row.cells), found or self._summed(self._draft(row, own, left))
             )
         except UsageError as error:
             return UnreadRow.of(row.line, error.message, error.hint, lots=self._meant(own))
@@ -169,15 +179,14 @@ class RowReader:
         """Return what the cells of a row say; an apostrophe before a formula is none of it."""
         found = {}
         for field, column in self._layout.columns.items():
-            text = row.cells[column.place].strip() if column.place < len(row.cells) else ""
-            text = unquoted(text)
+            text = unquoted(row.cell(column.place))
             if text[:1] == "'":
                 text = plain_text(text)
             if field in _DATES:
                 text = plain_date(text, is_day=field in self._days)
             elif field not in _TEXTS:
                 text = typed_number(text)
-            found[field] = text
+            found[field] = "" if field == "amount" and is_there(text) else text
         return found
 
     def _cell(self, own: Mapping[str, str], field: str) -> str:
@@ -209,7 +218,7 @@ class RowReader:
     def _is_off(self, row: GridRow) -> bool:
         """Tell whether a column says that a thing is sold, hidden or reserved."""
         for place, asks_if_gone in self._states:
-            state = row.cells[place].strip() if place < len(row.cells) else ""
+            state = row.cell(place)
             if state and (is_gone(state) or _NOTHING.fullmatch(state) is not None) != asks_if_gone:
                 return True
             if state == "2" and place in self._numbered:
@@ -219,7 +228,7 @@ class RowReader:
     def _deposit(self, row: GridRow) -> str:
         """Return what is paid for a thing and given back, as the file says it: "Deposit: 50 €"."""
         column = self._layout.deposit
-        told = row.cells[column.place].strip() if column and column.place < len(row.cells) else ""
+        told = row.cell(column.place) if column else ""
         return f"{column.title.text}: {told}" if column and told.strip("0,. -–—€$£") else ""
 
     def _remarks(self, row: GridRow) -> Iterator[str]:
@@ -296,24 +305,26 @@ class RowReader:
         lots = [{**named, "side": side, "unit": unit.value} for side in sides for unit in Unit]
         return [*lots, *({**named, "side": side, "gtin": gtin} for side in sides if gtin)]
 
-    def _draft(self, line: int, own: Mapping[str, str], left: int | None) -> LotDraft:
+    def _draft(self, row: GridRow, own: Mapping[str, str], left: int | None) -> LotDraft:
         """Return the lot of a row, of which only `left` are there if a remark says so."""
 
         def cell(field: str) -> str:
             return self._cell(own, field)
 
+        if said(cell("format")) in AUCTIONS:
+            raise UsageError("it is in an auction, and its price only a bid", "offer it by hand")
         parse = self._words
         with naming("amount"):
             amount, size = self._parts(own)
+        if amount.unit is Unit.PIECE and is_there(cell("weighed")):
+            raise UsageError("it is sold by weight, and has no unit", "write how much: 2 kg")
         if left and amount.unit is Unit.PIECE and (left < amount.value or not own.get("amount")):
             amount = TypedAmount(left, Unit.PIECE)
         with naming("price"):
             price = parse.price(*self._price(own, amount), amount)
-        point, place = place_of(cell("at")) if cell("at") else (None, None)
-        if cell("lat") or cell("lon"):
-            point, place = latlon_of(cell("lat"), cell("lon")), None
+        point, place = _place(cell)
         return draft_lot(
-            line,
+            row.line,
             self._side(own),
             amount,
             **{"until_ms": parse.until(""), **parse.fields(cell, amount)},
@@ -323,7 +334,7 @@ class RowReader:
             gtin=self._gtin(own),
             brand=clean(cell("brand"), WORD_MAX) or None,
             condition=self._condition(cell("condition")),
-            text=clean(cell("text") or size, TEXT_MAX) or None,
+            text=text_of(cell("text") or size, is_own=exported_id(row.cells) is not None),
             lent_s=self._lent_s(own, amount),
             at=point,
             place=place,
@@ -363,7 +374,8 @@ class RowReader:
     def _price(self, own: Mapping[str, str], amount: TypedAmount) -> tuple[str, str]:
         """Return a price with what its title says of it, and the currency of its row."""
         # Shops write 0 for a sale price that there is not.
-        field = "sale_price" if own.get("sale_price", "").strip("0., ") else "price"
+        is_reduced = own.get("sale_price", "").strip("0., ") and self._is_sale_on(own)
+        field = "sale_price" if is_reduced else "price"
         written, currency = self._cell(own, field), self._cell(own, "currency")
         if not written:
             raise UsageError("there is none", 'give one, or write "free"')
@@ -386,6 +398,12 @@ class RowReader:
         if rent is not None or (is_said and amount.unit in _COUNTED):
             return f"{text} each", currency
         return text + (f" per {unit}" if is_said else self._for_what(own, title, amount)), currency
+
+    def _is_sale_on(self, own: Mapping[str, str]) -> bool:
+        """Tell whether today is among the days of a sale price, as far as a shop names them."""
+        *firsts, last = _DAY.findall(own.get("sale_until", "")) or [self._today]
+        firsts += _DAY.findall(own.get("sale_from", ""))
+        return bool(max(firsts, default="") <= self._today <= last)
 
     def _for_what(self, own: Mapping[str, str], title: Title, amount: TypedAmount) -> str:
         """Return what a price is for, as its title says, or else the unit of the amount."""
@@ -437,6 +455,15 @@ class RowReader:
         return None if column and not column.is_own else condition_of(text)
 
 
+def _place(cell: Callable[[str], str]) -> tuple[LatLon | None, str | None]:
+    """Return the degrees and the named place of a row; its cell stands in for spoilt degrees."""
+    if not cell("lat") and not cell("lon"):
+        return place_of(cell("at")) if cell("at") else (None, cell("cell") or None)
+    if cell("cell") and any(map(_SPOILT.fullmatch, (cell("lat"), cell("lon")))):
+        return None, cell("cell")
+    return latlon_of(cell("lat"), cell("lon")), cell("cell") or None
+
+
 def _total_row(line: int, name: str) -> BadRow:
     return UnreadRow.of(
         line,
@@ -451,5 +478,8 @@ _TEXTS: Final = frozenset({"name", "text", "brand", "category", "gtin", "who", "
 _DATES: Final = frozenset({"until", "best_before"})
 _FAILED: Final = re.compile(r"#(?:N/A|NV|[A-ZÄÖÜ0/]+[!?])")
 """What a spreadsheet shows in the place of a result, in any of its languages."""
+_DAY: Final = re.compile("[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_SPOILT: Final = re.compile(r"-?(?:[0-9]{4,}|[0-9]{1,3}(?:\.[0-9]{3})+)")
+"""Degrees in which a spreadsheet has taken the point for one between thousands: 5.237.512."""
 _UNTITLED: Final = Title("")
 _SIDES: Final = ("offer", "request")

@@ -41,7 +41,6 @@ from typing import Any, Final
 import msgspec
 
 from passby.node.features.imports.readers.draft import (
-    TEXT_MAX,
     UNSAID_CATEGORY,
     BadRow,
     GoneRow,
@@ -59,6 +58,7 @@ from passby.node.features.imports.readers.draft import (
     name_of,
     naming,
     open_text,
+    text_of,
     until_of,
     way_of,
 )
@@ -199,14 +199,15 @@ def _row(
             what = shown(" ".join(map(text_in, many(found.item.get("@type")))))
             named = shown(text_in(found.item.get("name")))
             raise UsageError(f'its @type is "{what}", and "{named}" has no offers', _WHAT_IS_A_LOT)
-        return known_as(
-            exported_id([text_in(found.terms.get("@id"))]),
-            _draft(line, number, found, reading, parse),
-        )
+        return known_as(_exported(found.terms), _draft(line, number, found, reading, parse))
     except UsageError as error:
         name = text_in(found.item.get("name"))
         named = f'"{shown(name)}": ' if name and found.terms else ""
         return BadRow(line, f"entry {number}: {named}{error.message}", error.hint)
+
+
+def _exported(terms: Mapping[str, Any]) -> str | None:
+    return exported_id([text_in(terms.get("@id"))])
 
 
 def _draft(
@@ -266,7 +267,9 @@ def _draft(
         gtin=gtin,
         brand=brand,
         condition=condition_of(condition) if condition else None,
-        text=clean(text_in(_first(thing, item, "description")), TEXT_MAX) or None,
+        text=text_of(
+            text_in(_first(thing, item, "description")), is_own=_exported(thing) is not None
+        ),
         lent_s=terms.lent_s if terms else said_lent_s(extra.get("lend", ""), reading),
         at=point,
         place=(clean(extra.get("place", ""), NAME_MAX) or None) if point is None else None,

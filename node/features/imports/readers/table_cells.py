@@ -225,7 +225,7 @@ class MistypedCode(UsageError):  # noqa: N818 - it costs the code, and not the r
 def code_in(text: str, column: Column | None) -> str | None:
     """Return the product code in a cell; None for a number that only one shop uses."""
     if SHORTENED.fullmatch(text):
-        raise UsageError(
+        raise MistypedCode(
             say('a spreadsheet has shortened the product code to "{text}"', text=shown(text)),
             "format its column as text, and enter the code again",
         )
@@ -242,11 +242,9 @@ def code_in(text: str, column: Column | None) -> str | None:
 
 
 def is_mistyped(text: str, column: Column) -> bool:
-    """Tell whether a cell holds a product code with a wrong digit."""
+    """Tell whether a cell holds a product code with a wrong digit, or a shortened one."""
     try:
         code_in(text.lstrip("'"), column)
     except MistypedCode:
         return True
-    except UsageError:
-        return False
     return False

@@ -42,6 +42,10 @@ PRICES: Final = _words("PRICES")
 RENTS: Final = _words("RENTS")
 TIMES: Final = _words("TIMES")
 DEPOSITS: Final = _words("DEPOSITS")
+DISCOUNTS: Final = _words("DISCOUNTS")
+CONTENTS: Final = _words("CONTENTS")
+AUCTIONS: Final = _words("AUCTIONS")
+FIXED: Final = _words("FIXED")
 COUNTS: Final = _words("COUNTS")
 NAMES: Final = _words("NAMES")
 OTHERS: Final = _words("OTHERS")
@@ -314,6 +318,8 @@ def _is_least(words: list[str]) -> bool:
 
 def _loosely(words: list[str]) -> list[tuple[str, int]]:
     """Return the field of a title that only contains a word for it, or a word that ends so."""
+    if any(word in SETTINGS for word in words) and not _has(words, PRICES):
+        return []
     if any(word in MONEYS for word in words):
         return [("currency", _LOOSE)]
     if any(word in CODES for word in words):

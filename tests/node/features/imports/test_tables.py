@@ -235,9 +235,7 @@ def test_product_codes_are_those_that_every_shop_knows() -> None:
     assert [lot.payload.gtin for lot in lots("own-numbers.csv")] == [None, "8710400000006"]
     assert [lot.payload.gtin for lot in lots("short-code.csv")] == ["0042100005264"]
     assert [lot.payload.gtin for lot in lots("books.csv")] == ["9783522177504", None]
-    shortened, _ = read("shortened-code.csv")
-    assert isinstance(shortened, BadRow)
-    assert "shortened" in shortened.reason
+    assert lots("shortened-code.csv")[0].payload.gtin is None
 
 
 def test_text_comes_without_what_web_pages_put_into_it() -> None:

@@ -1,0 +1,96 @@
+"""What a file would publish, shown before it does: neighbours keep their copies."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import show
+from passby.node.cli.command import Session, clean
+from passby.node.cli.lot_lines import named, price_of
+from passby.node.features.imports.readers import TableLots
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.language import say
+
+FIRST_SHOWN: Final = 5
+"""Rows that are shown of a file: enough to see that a column is the wrong one."""
+_TEXT_SHOWN: Final = 70
+
+
+def lot_line(lot: dict[str, Any]) -> str:
+    """Return a lot of a file as neighbours would read it: "Green kite, 3 pc, 7.00 EUR each"."""
+    line = f"{named(lot)}, {show.amount(lot['amount'], lot['unit'])}, {price_of(lot)}"
+    return say("wanted: {what}", what=line) if lot["side"] == "request" else line
+
+
+def agree_to_file(
+    session: Session,
+    file: Path,
+    table: TableLots | None,
+    lots: Sequence[dict[str, Any]],
+    unread: int,
+) -> None:
+    """Return once the person has seen the first lots of a file, and has said yes.
+
+    Raises:
+        RefusedError: it does not look like goods, and nobody can be asked or nothing be shown.
+    """
+    doubt = table.doubt if table else ""
+    if doubt and not (session.can_ask and lots):
+        line = session.line(f"import {shlex.quote(str(file))} --dry-run")
+        hint = say("See what it would offer: {line}\nIf that is right, use --yes.", line=line)
+        raise RefusedError(_held_back(file, doubt), hint)
+    if lots:
+        read = [say("Read as {understood}.", understood=clean(table.understood))] if table else []
+        _confirm([*_first_lines(file, lots, unread), *read], doubt)
+
+
+def agree_to_folder(session: Session, folder: Path) -> None:
+    """Return once the person has said yes to what the new files of a folder would publish."""
+    from passby.node.features.imports.watched_folder import read_rows, stock_files_in
+    from passby.node.home.places import OwnPlaces
+
+    config, cell_of = session.home.config(), OwnPlaces.of(session.home).cell_of
+    lines: list[str] = []
+    for file in stock_files_in(str(folder.absolute())) or ():
+        try:
+            found = read_rows(file, config, show.now_ms(), cell_of)
+        except UsageError as error:
+            session.note(clean(f"{file.name}: {say(error.message)}"))
+            continue
+        asked = {"source": str(file), "keys": [key for key, _ in found.rows]}
+        if session.is_running and session.post("/v1/imports", asked).get("known"):
+            continue
+        if found.doubt:
+            session.note(_held_back(file, found.doubt))
+        elif found.rows:
+            lines += _first_lines(file, [lot for _, lot in found.rows], len(found.bad))
+    if lines:
+        _confirm(lines, "")
+
+
+def _held_back(file: Path, doubt: str) -> str:
+    return say("Nothing of {file} is published. {doubt}", file=clean(file.name), doubt=say(doubt))
+
+
+def _confirm(lines: Sequence[str], doubt: str) -> None:
+    click.echo("\n".join([*lines, say(doubt)] if doubt else lines))
+    click.confirm(say("Neighbours keep copies of what you publish. Publish it?"), abort=True)
+
+
+def _first_lines(file: Path, lots: Sequence[dict[str, Any]], unread: int) -> list[str]:
+    """Return the first lots of a file with their texts, and how many more there are."""
+    lines = [say("Your neighbours would see this of {file}:", file=clean(file.name))]
+    for lot in lots[:FIRST_SHOWN]:
+        lines.append(f"  {lot_line(lot)}")
+        if text := " ".join(lot.get("text", "").split()):
+            lines.append(f"    {clean(text[:_TEXT_SHOWN])}{'…' * (len(text) > _TEXT_SHOWN)}")
+    if len(lots) > FIRST_SHOWN:
+        lines.append(say("  ... and {more:,} more.", more=len(lots) - FIRST_SHOWN))
+    if unread:
+        lines.append(say("Rows that cannot be read, and are left out: {count:,}", count=unread))
+    return lines

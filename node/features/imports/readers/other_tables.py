@@ -1,0 +1,93 @@
+"""Tables that are no lists of goods, though they may have names and numbers: a bank statement.
+
+What is published stays in neighbours' copies. So each column that speaks for another kind of table
+counts, by its title or by its cells, and each title that only goods have counts against that.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from passby.node.features.imports.readers.grid import GridRow
+from passby.node.features.imports.readers.layout import columns_of
+from passby.node.features.imports.readers.titles import Heading, Title
+from passby.node.formats.word_tables import folded, phrases, tables
+from passby.protocol.language import say
+
+_SIGNS: Final = {
+    kind: [
+        f"{'|' * one.startswith('=')} {' '.join(folded(one))} {'|' * one.startswith('=')}"
+        for one in phrases(text)
+    ]
+    for kind, text in tables(__file__).items()
+}
+_CELLS: Final = {
+    "payments": re.compile(r"[A-Z]{2}[0-9]{2}(?: ?[0-9A-Z]){11,30}"),
+    "contacts": re.compile(r"[^@\s]+@[^@\s]+|\+[0-9][0-9 ()/-]{8,}"),
+    "days": re.compile(
+        r"(?:[0-9]{1,4}[-/. ]\w{1,9}[-/. ][0-9]{2,4}\.?|20[0-9]{2}[01][0-9][0-3][0-9])(?:[T ].*)?"
+    ),
+}
+"""An account; an address for mail or a phone; a date."""
+_MINUS: Final = re.compile(r"[-\u2212]\s?[$€£]?[0-9][0-9.,]*[.,][0-9]{2}|-[1-9][0-9]{3,}")
+"""Money that was spent; a stock of -2 is none."""
+_ENOUGH: Final = 2
+"""Columns that must speak for a kind: a list of goods may have one for the seller's phone."""
+_ANY_NAME: Final = frozenset({"name", "naam", "nom", "nombre", "title", "titel", "libelle"})
+"""Titles under which people, payments and appointments stand as well as things."""
+
+
+def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
+    """Return what a table looks like if that is no list of goods, as a sentence; else "".
+
+    Args:
+        heading: its titles.
+        rows: the first ones below them.
+    """
+    cells = columns_of(rows, len(heading.titles))
+    filled = [(title, below) for title, below in zip(heading.titles, cells, strict=True) if below]
+    points = {kind: sum(_speaks_for(kind, *column) for column in filled) for kind in _SIGNS}
+    points["payments"] += any(_is_spent(below) for _, below in filled)
+    of_goods = {field for title, _ in filled for field in _of_goods(title)}
+    dates = [title for title, below in filled if _is_most(_CELLS["days"], below)]
+    # In whatever language, or without titles: banks begin with the day.
+    is_journal = bool(dates) and _is_most(_CELLS["days"], filled[0][1]) and not dates[0].fields
+    is_unknown = not of_goods and not (points["appointments"] or points["readings"])
+    points["payments"] += is_journal and is_unknown
+    for kind in ("payments", "appointments", "readings"):
+        points[kind] += is_journal or any(_speaks_for("days", title, ()) for title in dates)
+    said = {
+        "payments": say("This looks like payments, as in a bank statement, and not like goods."),
+        "orders": say("This looks like orders that were made, and not like goods that are there."),
+        "passwords": say("This looks like passwords, and not like goods."),
+        "contacts": say("This looks like people and their addresses, and not like goods."),
+        "appointments": say("This looks like appointments, and not like goods."),
+        "readings": say("This looks like readings of a meter or a sensor, and not like goods."),
+    }
+    kind = max(said, key=points.__getitem__)
+    return said[kind] if points[kind] >= _ENOUGH + len(of_goods) else ""
+
+
+def _speaks_for(kind: str, title: Title, cells: Sequence[str]) -> bool:
+    words = f"| {' '.join(folded(title.text))} |"
+    if any(sign in words for sign in _SIGNS[kind]):
+        return True
+    return kind in _CELLS and _is_most(_CELLS[kind], cells)
+
+
+def _is_most(form: re.Pattern[str], cells: Sequence[str]) -> bool:
+    return sum(form.fullmatch(cell) is not None for cell in cells) * 2 > len(cells)
+
+
+def _is_spent(cells: Sequence[str]) -> bool:
+    return sum(_MINUS.fullmatch(cell) is not None for cell in cells) * 4 > len(cells)
+
+
+def _of_goods(title: Title) -> list[str]:
+    """Return the fields that a title surely names, and that other tables do not call so."""
+    if " ".join(folded(title.text)) in _ANY_NAME or _speaks_for("payments", title, ()):
+        return []
+    sure = (field for field, rank in title.fields if not title.is_loose(rank))
+    return [field for field in sure if field in {"name", "price", "gtin", "condition", "brand"}]

@@ -1,0 +1,205 @@
+"""Nothing is published unseen, and what passby writes itself comes back as it was."""
+
+from __future__ import annotations
+
+import csv
+import io
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from PIL import Image
+from tests.node.cli.neighbours import Capture, Neighbour
+
+from passby.node.cli import run
+from passby.node.cli.command import Session
+from passby.node.cli.files import taken_photos
+
+BANK = "Datum;Naam;Rekening;Af Bij;Bedrag (EUR)\n20261201;Employer;NL00BANK0123456789;Bij;2500,00\n"
+OFFERS = (
+    ("Drill", "--lend", "2 days", "--price", "3EUR", "--at", "52.0912,5.1214", "--cell-res", "6"),
+    ("Eggs", "--amount", "12", "--swap", "1 l of food/milk", "--per-person", "4", "--per-day", "2"),
+    ("007", "--price", "4EUR", "--trusted-until", "3 days", "--text", 'Two\nlines; "quoted", too'),
+    ("Oil", "--amount", "1500ml", "--price", "4.50EUR", "--per", "l", "--step", "250ml"),
+)
+APART = {"id", "entry", "author", "author_name", "at_ms", "until_ms", "listed", "pictures"}
+
+
+def home(factory: pytest.TempPathFactory, name: str) -> Iterator[Neighbour]:
+    one = Neighbour(factory.mktemp("h") / "h", name, "52.375,4.884")
+    code, _, said = one.up()
+    assert code == 0, said
+    try:
+        yield one
+    finally:
+        one.down()
+
+
+@pytest.fixture(scope="module")
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
+    yield from home(tmp_path_factory, "Anna")
+
+
+@pytest.fixture(scope="module")
+def fresh(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Neighbour]:
+    yield from home(tmp_path_factory, "Anna")
+
+
+def own(one: Neighbour, capsys: Capture) -> dict[str, dict[str, Any]]:
+    lots = [
+        lot
+        for side in ("offer", "request")
+        for lot in Session(one.path, as_json=True).get(
+            "/v1/book", side=side, own=1, radius_m=100_000
+        )["lots"]
+    ]
+    capsys.readouterr()
+    found = {lot["name"]: lot for lot in lots}
+    assert len(found) == len(lots)
+    return found
+
+
+def asked(one: Neighbour, capsys: Capture, answer: str, *words: str) -> str:
+    """Return what a person sees who answers so."""
+    capsys.readouterr()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Session, "can_ask", True)
+        patch.setattr("sys.stdin", io.StringIO(answer))
+        run([*words, "--home", str(one.path)])
+    return "".join(capsys.readouterr())
+
+
+def test_a_new_file_is_shown_and_waits_for_a_yes_and_a_known_one_does_not(
+    fresh: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    file = tmp_path / "export.csv"
+    file.write_text("name,amount,price,lend,text\nKite,3,7 EUR,,Green\nSaw,1,2 EUR,1 day,\n")
+    for words in (("import", str(file)), ("watch", str(tmp_path))):
+        shown = asked(fresh, capsys, "\n", *words)
+        assert "Kite, 3 pc, 7.00 EUR each\n    Green\n  Saw, to borrow for" in shown
+    assert not own(fresh, capsys)
+    assert fresh.says(capsys, "watch")["folder"] is None
+    assert "2 added" in asked(fresh, capsys, "y\n", "import", str(file))
+    file.write_text(file.read_text().replace("Kite,3", "Kite,2"))
+    assert "Publish it?" not in asked(fresh, capsys, "", "import", str(file))
+    assert own(fresh, capsys)["Kite"]["remaining"] == 2
+
+    file.write_text(BANK)  # the name of a file says nothing
+    assert "bank statement" in fresh.refuses(capsys, 4, "import", str(file))
+    assert "bank statement" in fresh.refuses(capsys, 4, "import", str(file), "--again")
+    assert "bank statement" in fresh.says(capsys, "import", str(file), "--dry-run")["doubt"]
+    assert "bank statement" in asked(fresh, capsys, "n\n", "import", str(file))
+    assert "Employer" not in own(fresh, capsys)
+    assert fresh.says(capsys, "import", str(file), "--yes")["new"] == 1
+    assert fresh.says(capsys, "import", str(file))["same"] == 1
+    for _ in range(3):
+        asked(fresh, capsys, "", "import", "--undo", "--yes")
+    assert not own(fresh, capsys)
+
+
+def saved_in_germany(table: str) -> str:
+    """Return a table as a spreadsheet saves it that takes a point for one between thousands."""
+    rows = list(csv.reader(io.StringIO(table)))
+    north, east = rows[0].index("lat"), rows[0].index("lon")
+    for row in rows[1:]:
+        row[north] = f"{int(row[north].replace('.', '')):,}".replace(",", ".")
+        row[east] = row[east].replace(".", ",")
+    out = io.StringIO()
+    csv.writer(out, delimiter=";").writerows(rows)
+    return out.getvalue()
+
+
+def saved_in_one_column(table: str) -> str:
+    """Return a table as a spreadsheet saves it that has parted its lines at semicolons."""
+    rows = [line.split(";") for line in table.splitlines()]
+    out, width = io.StringIO(), max(map(len, rows))
+    csv.writer(out, delimiter=";").writerows(row + [""] * (width - len(row)) for row in rows)
+    return out.getvalue()
+
+
+def test_every_table_that_passby_writes_comes_back_as_it_was(
+    anna: Neighbour, fresh: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    Image.new("RGB", (60, 40), "red").save(tmp_path / "saw.png")
+    for words in (*OFFERS, ("Saw", "--price", "9EUR", "--photo", str(tmp_path / "saw.png"))):
+        anna.says(capsys, "offer", *words)
+    anna.says(capsys, "offer", "Roof bars", "--price", "30EUR")
+    anna.says(capsys, "want", "Ladder", "--price", "20EUR")
+    anna.says(capsys, "want", "Tent", "--price", "20EUR")
+    for name in ("Roof bars", "Tent"):
+        anna.says(capsys, "close", own(anna, capsys)[name]["id"])
+    anna.says(capsys, "change", own(anna, capsys)["Saw"]["id"], "--price", "8EUR")
+    before = own(anna, capsys)
+    table = anna.shows(capsys, "export", "--csv")
+    anna.says(capsys, "export", "everything", str(tmp_path / "copy"))
+    tables = tmp_path / "copy" / "tables"
+    written = {
+        "plain.csv": table,
+        "german.csv": saved_in_germany(table),
+        "column.csv": saved_in_one_column(table),
+        "lots.jsonld": anna.shows(capsys, "export"),
+    }
+    for name, text in written.items():
+        (tmp_path / name).write_text(text, encoding="utf-8")
+    for file in (*map(tmp_path.joinpath, written), tables / "offers.csv"):
+        done = anna.says(capsys, "import", str(file), "--dry-run")
+        assert (done["same"], done["taken"], done["ended"]) == (5, 5, 0), (file, done)
+
+    for name in ("offers", "requests"):
+        fresh.says(capsys, "import", str(tables / f"{name}.csv"))
+    after = own(fresh, capsys)
+    assert after.keys() == {"Drill", "Eggs", "007", "Oil", "Saw", "Ladder"}
+    assert len(after["Saw"]["pictures"]) == 1
+    for name, lot in after.items():
+        if lot["trusted_until_ms"]:  # a table has whole seconds
+            before[name]["trusted_until_ms"] -= before[name]["trusted_until_ms"] % 1000
+        assert {key for key in lot if lot[key] != before[name][key]} <= APART, name
+    assert "wishes" in fresh.refuses(capsys, 2, "import", str(tables / "wishes.csv"))
+
+    (tmp_path / "plain.csv").write_text(table.replace("4.00 EUR", "5.00 EUR"), encoding="utf-8")
+    assert anna.says(capsys, "import", str(tmp_path / "plain.csv"))["changed"] == 1
+    assert own(anna, capsys)["007"]["trusted_until_ms"] == after["007"]["trusted_until_ms"]
+
+
+def test_what_somebody_has_comes_back_with_its_place_and_is_not_offered(
+    anna: Neighbour, fresh: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    file = tmp_path / "things.csv"
+    Image.new("RGB", (60, 40), "white").save(tmp_path / "flour.png")
+    (photo,) = taken_photos(Session(anna.path, as_json=True), [tmp_path / "flour.png"])
+    file.write_text(
+        f"name,amount,place,paid,note,photo\nFlour,1500 g,Cellar/Shelf,2.50 EUR,dry,{photo}"
+    )
+    anna.says(capsys, "thing", "import", str(file))
+    anna.says(capsys, "export", "everything", str(tmp_path / "copy"))
+    table = str(tmp_path / "copy" / "tables" / "belongings.csv")
+    assert "no list of offers" in fresh.refuses(capsys, 4, "import", table)
+    (thing,) = fresh.says(capsys, "thing", "import", table)["examples"]
+    notes = thing["notes"]
+    assert (thing["amount"], notes["paid_minor"], notes["text"]) == (1500, 250, "dry")
+    assert notes["place"] == ["Cellar", "Shelf"]
+    client = Session(fresh.path, as_json=True).client
+    assert client.content(f"/v1/pictures/{notes['pictures'][0]}").startswith(b"\xff\xd8")
+
+
+def test_workouts_in_a_file_each_add_up_to_a_habit(
+    anna: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    def learnt(*words: object) -> list[int]:
+        found = anna.says(capsys, "commute", *map(str, words))["commutes"]
+        return [one["trips"] for one in found]
+
+    for day in range(1, 6):
+        points = "".join(
+            f'<trkpt lat="52.3{at}" lon="4.88"><time>2026-06-0{day}T07:0{at}:00Z</time></trkpt>'
+            for at in range(4)
+        )
+        (tmp_path / f"{day}.gpx").write_text(f"<gpx><trk><trkseg>{points}</trkseg></trk></gpx>")
+    (tmp_path / "notes.txt").write_text("no track")
+    assert learnt("--learn", tmp_path / "1.gpx", tmp_path / "2.gpx") == []
+    assert learnt("--learn", tmp_path / "3.gpx") == [3]
+    assert learnt("--learn", tmp_path) == [5]
+    assert learnt("--forget", "--learn", tmp_path / "3.gpx") == []
+    assert learnt("--forget") == []
+    assert learnt("--learn", tmp_path / "1.gpx", tmp_path / "2.gpx") == []
