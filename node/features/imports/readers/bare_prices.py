@@ -77,7 +77,13 @@ def without_unit(text: str, unit: str) -> str:
         return text
     found = re.search(rf"(?<=[\W\d]){_JOINING}{re.escape(unit)}\.?\s*$", text, re.IGNORECASE)
     rest = text[: found.start()].rstrip() if found else ""
-    return rest if any(map(str.isdecimal, rest)) else text
+    return rest if any(map(str.isdecimal, rest)) and not _FOR_MANY.search(rest) else text
+
+
+_FOR_MANY: Final = re.compile(
+    r"[0-9].*(?:/|\b(?:per|pro|je|par|por|for|für|voor|pour))\s*[0-9][0-9.,]*$", re.IGNORECASE
+)
+"""A price that says for how many units it is: "3.00 per 100" is nothing without its "g"."""
 
 
 def is_bare(text: str) -> bool:

@@ -127,9 +127,8 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
         return heading.points if heading else 0
 
     grid = find_table(path, known, reading.rows_max)
-    top = next(grid.rows(), None)
-    grid, private = as_lots(grid, top.cells if isinstance(top, GridRow) else ())
-    sample = [row for row in islice(grid.rows(), _SAMPLE_ROWS) if isinstance(row, GridRow)]
+    grid, private = as_lots(grid, _sample(grid))
+    sample = _sample(grid)
     heading = find_heading(sample, mapped)
     found = heading
     if heading is None:
@@ -175,6 +174,10 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
         count,
         doubt,
     )
+
+
+def _sample(grid: TableSource) -> list[GridRow]:
+    return [row for row in islice(grid.rows(), _SAMPLE_ROWS) if isinstance(row, GridRow)]
 
 
 def _listed(

@@ -389,7 +389,7 @@ _MARK: Final = re.compile(r"urn:passby:([0-9a-f]{64})")
 
 def exported_id(cells: Iterable[str]) -> str | None:
     """Return the id of the offer that one of `cells` names, if any."""
-    found = (_MARK.fullmatch(cell.strip()) for cell in cells if cell.startswith("urn:"))
+    found = (_MARK.fullmatch(cell.strip()) for cell in cells if "urn:" in cell)
     return next((mark[1] for mark in found if mark), None)
 
 

@@ -126,5 +126,5 @@ def typed_number(text: str) -> str:
 
 SHORTENED: Final = re.compile(r"[0-9](?:[.,][0-9]+)?E[+-]?[0-9]{1,2}", re.IGNORECASE)
 """A long number as spreadsheets show it."""
-_WIDE: Final = {0xFF0C: ",", 0xFF0E: ".", **{0xFF10 + digit: str(digit) for digit in range(10)}}
-"""Full-width digits and marks, which Chinese and Japanese keyboards type."""
+_WIDE: Final = {0xFEE0 + plain: plain for plain in range(0x21, 0x7F)}
+"""Full-width digits, letters and marks, which Chinese and Japanese keyboards type."""

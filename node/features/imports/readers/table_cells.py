@@ -37,6 +37,8 @@ IMPORT_PAY_MAX: Final = 8
 # Things that come in packs, pairs and containers of a size: "4 x 500 g", "Bottle 0.75 l".
 
 _COUNTED: Final = frozenset({"H87", "DZN", "PR", "IE", ""})
+_LEAST: Final = frozenset({"GRM", "MLT"})
+"""Units of which nobody has thousandths."""
 _PACK: Final = re.compile(
     r"([0-9]+)\s*(?:[x×*]|([^\W\d_]+)\.?)\s*(?:(?:of|à|a|von|van|de|zu|met|mit|with|je|per|x)\s+)?"
     r"\(?([0-9][0-9.,]*\s*[^\W\d_]+[³3]?)(?:\s+(?:each|je|elk|chacune?))?\)?",
@@ -86,6 +88,11 @@ class CellParsers:
                 number = parse_number(text, mark)
             except UsageError:
                 return parse_amount(text, reading.measure, mark)
+            if number.denominator != 1 and unit_code(unit) in _LEAST and _GROUPED.search(text):
+                raise UsageError(
+                    say('"{text}" may be thousands, or have decimals', text=shown(text)),
+                    "write it without a mark between thousands",
+                )
             container = container_in(unit)
             if container is not None:
                 return parse_amount(f"{text} {container}", reading.measure, mark)

@@ -132,6 +132,21 @@ def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_p
             ["Kaffee: 8 for 4720"],
         ),
         ("Title;Published;Price\nCap;WAHR;5,00\nHat;FALSCH;5,00\n", ["Cap: 1 for 500", "gone"]),
+        (
+            "name;amount;unit;price\nOil;1.500;g;1.50\n",
+            ['amount: "1.500" may be thousands, or have decimals'],
+        ),
+        (
+            (
+                "My copy\nid,thing,day,kind,left,amount,price,state\n"
+                "1,Jam,,,2,6,3,open\n2,Saw,,,1,1,3,closed\n"
+            ),
+            ["Jam: 2 for 600"],
+        ),
+        (
+            "name,amount,unit,price\nMust,500,g,3 EUR per 100 g\nOil,500,ml,2 €/250ml\n",
+            ["Must: 500 for 1500", "Oil: 500 for 400"],
+        ),
         ("Prodotto;Quantità;Prezzo\nMiele;2;5,50\n", ["Miele: 2 for 1100"]),
         ("For sale, cheap, today;;\nname;amount;price\nCap;2;5\n", ["Cap: 2 for 1000"]),
     ],
