@@ -167,7 +167,7 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
             (
                 *_understood(grid, heading, layout, habits),
                 *_guessed(layout, cells, habits, reading),
-                *_passed_over(layout, mistyped),
+                *_passed_over(layout, mistyped, cells.get("discount", ())),
             )
         ),
         layout.unused,
@@ -241,6 +241,7 @@ def _compared(
     It stops at the first row beyond `most`, so that a huge table is refused soon.
     """
     places = [(field, layout.columns[field].place) for field in COMPARED if field in layout.columns]
+    places += [("discount", layout.discount.place)] if layout.discount else []
     found: dict[str, set[str]] = {field: set() for field, _ in places}
     codes = layout.columns.get("gtin")
     mistyped: list[str] = []
@@ -338,7 +339,7 @@ def _dollars(dollar: str | None, money: Iterable[str], reading: Reading) -> list
     return [say('"$" is {currency}', currency=dollar)]
 
 
-def _passed_over(layout: Layout, mistyped: Sequence[str]) -> list[str]:
+def _passed_over(layout: Layout, mistyped: Sequence[str], discounts: Iterable[str]) -> list[str]:
     """Return which columns and which product codes no lot has."""
     told = []
     if mistyped:
@@ -348,7 +349,7 @@ def _passed_over(layout: Layout, mistyped: Sequence[str]) -> list[str]:
             if SHORTENED.fullmatch(mistyped[0])
             else say("bar codes with a wrong digit, left out: {codes}", codes=codes)
         )
-    if layout.discount:
+    if layout.discount and any(one.strip("0.,% ") for one in discounts):
         told.append(
             say("the discount in {column} is not taken off", column=_called(layout.discount))
         )

@@ -59,7 +59,7 @@ class Layout(NamedTuple):
         varying: places of columns in which the variants of an article differ, such as its size.
         variants: those of them that are part of its name, even where it has one variant only.
         deposit: the column with what is paid and given back.
-        discount: one that makes some things cheaper than their price says.
+        discount: one that may make things cheaper than their price says.
         unused: titles of the other columns that hold anything.
         width: how many columns there are.
     """
@@ -142,7 +142,7 @@ def layout_of(
     free = [Column(place, title) for place, title in enumerate(heading.titles) if place not in used]
     deposit = next((one for one in free if not DEPOSITS.isdisjoint(folded(one.title.text))), None)
     cheaper = (one for one in free if not DISCOUNTS.isdisjoint(folded(one.title.text)))
-    discount = next((one for one in cheaper if any(map(_SOME.fullmatch, cells[one.place]))), None)
+    discount = next((one for one in cheaper if any(map(_has_digits, cells[one.place]))), None)
     used |= {deposit.place} if deposit else set()
     unused = [
         title.text or say("column {number}", number=place + 1)
@@ -160,7 +160,6 @@ def layout_of(
 
 _UNFILLED: Final = 999
 """The rank of an empty column: behind all that are understood as a whole."""
-_SOME: Final = re.compile(r"(?=.*[1-9])[0-9.,]+\s*%?")
 
 
 def _is_of_content(

@@ -95,7 +95,7 @@ def test_who_is_told_how_to_give_a_price_hears_first_that_these_are_people(tmp_p
         ),
         (
             (
-                "Active (0/1);Name *;Price tax included;On sale (0/1);Quantity;Unit price\n"
+                "Active (0/1);Name *;Price tax excluded;On sale (0/1);Quantity;Unit price\n"
                 "1;Cap;5.00;0;2;\n0;Hat;5.00;1;2;\n"
             ),
             ["Cap: 2 for 1000", "gone"],
