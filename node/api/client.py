@@ -188,6 +188,10 @@ class Client:
             ),
         )
 
+    def content(self, path: str) -> bytes:
+        """Return an answer that is no JSON, such as a photo; raise as `call` does."""
+        return b"".join(self._exchange("GET", path, None, None, ANSWER_WITHIN_S))
+
     def lines(self, path: str, query: dict[str, Any] | None = None) -> Iterator[str]:
         """Yield the lines of an answer as they come, for NDJSON and event streams.
 

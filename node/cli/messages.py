@@ -206,7 +206,7 @@ def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
             show.who(one["other_name"], one["other"]),
             clean(one["name"] or "-"),
             show.moment(one["last"]["at_ms"]),
-            clean(_text(one["last"])),
+            clean(" ".join(_text(one["last"]).split())),
         )
         for one in threads
     ]
@@ -239,7 +239,8 @@ def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
     for said in talk:
         author = show.who(said.get("author_name"), said["author"])
         state = _DELIVERY.get(said["state"], "")
-        text = clean(_text(said))
+        # Set in, so that no line of it looks like one that somebody else has written.
+        text = "\n      | ".join(map(clean, _text(said).splitlines()))
         lines.append(f"  {show.moment(said['at_ms'])}  {author}{state}: {text}")
     return lines
 
