@@ -104,17 +104,16 @@ class OwnHomeApi(RunningPart):
     def change(self, key: _Word, value: Annotated[str, Meta(max_length=4000)]) -> Json:
         """Change a setting to a value as one types it; "none" takes it away.
 
-        It holds from the next start on; where to come is told anew at once.
+        Language, look, phones, notices, where to come and how to pay hold at once; others from the
+        next start on.
         """
         typed = unicodedata.normalize("NFC", value.strip())
         if key == "cell":
             typed = home_cell(OwnPlaces.of(self._home).find(typed).cell)
         text = read_settings(self._home.config_path)
         self._home.write_config(with_value(text, key, typed))
-        now = typed_value(getattr(self._home.config(), key))
-        if key == "place":
-            self._node.contact_details.come_to(now)
-            self._node.desk.look()
+        self._running.heed_settings()
+        now = typed_value(getattr(self._running.settings, key))
         return {"key": key, "value": now, "meaning": KEYS[key]}
 
     @route("GET /v1/devices")
@@ -180,6 +179,7 @@ class OwnHomeApi(RunningPart):
         """Return a copy of the home, which only the 24 words open."""
         data = await self._running.daily_backup.copy()
         self._running.copied.write(self._node.clock())
+        self._node.events.tell({"kind": "backup"})
         return Response(data, media_type="application/octet-stream")
 
 
@@ -328,5 +328,5 @@ class LostDeviceApi(NodePart):
 
 def _why_not(trade: Trade) -> str:
     if trade.state is TradeState.PROPOSED:
-        return "It was not answered yet: they can ask again for the offer as it stands now."
-    return "It has several lots, or its lot is over."
+        return say("It was not answered yet: they can ask again for the offer as it stands now.")
+    return say("It has several lots, or its lot is over.")

@@ -13,6 +13,7 @@ from passby.node.home.files import PrivateFile
 from passby.node.home.folder import Home
 from passby.node.home.passes import Passes
 from passby.node.home.runs import DaemonRuns
+from passby.node.language.catalogue import Spoken
 from passby.node.messages.backup_keeper import BackupStore
 from passby.node.messages.daily_backup import DailyBackup
 from passby.node.network.interface import RelayUse
@@ -73,6 +74,19 @@ class RunningNode:
     def __post_init__(self) -> None:
         self.copied = PrivateFile(Home(self.home).copied_path, int, 0)
         """When the person last took a copy of the home away, Unix milliseconds."""
+        self.settings = self.config()
+        """The settings as the node last heard of them, for who asks often."""
+        self.spoken = Spoken(self.settings.language)
+        """The language of the home, whichever that is by then."""
+        self.on_settings: list[Callable[[Config], None]] = []
+        """Called with the settings after each change."""
+
+    def heed_settings(self) -> None:
+        """Go on by the settings as they are now, as far as they are `AT_ONCE`."""
+        self.settings = self.config()
+        self.spoken.become(self.settings.language)
+        for heed in self.on_settings:
+            heed(self.settings)
 
     def config(self) -> Config:
         """Return the settings, as they are now."""

@@ -56,7 +56,8 @@ def place_list(session: Session) -> None:
     session.out(
         {"places": [_record(one) for one in held]},
         lambda: show.table(
-            ["name", say("in or near")], [[clean(one.name), _town(one)] for one in held]
+            ["name", "in or near"],
+            [[say("home") if one.name == "home" else clean(one.name), _town(one)] for one in held],
         ),
     )
 
@@ -217,9 +218,6 @@ def _found(session: Session, purpose: str, words: Sequence[str]) -> dict[str, An
 config_command = CommandGroup("config", help="Read and change your settings, the file config.toml.")
 config_command.examples = ("passby config set currency GBP",)
 
-_READ_EACH_TIME = ("notify", "hints", "pool")
-"""Beginnings of settings that a running node reads whenever it needs them."""
-
 
 @config_command.add("get", "passby config get", "passby config get listen")
 @click.argument("key", required=False)
@@ -251,10 +249,13 @@ def config_set(session: Session, *, key: str, value: str) -> None:
 
     Separate several values with commas; `none` removes the setting.
     """
-    from passby.node.home.config import typed_value
+    from passby.node.home.config import AT_ONCE, typed_value
 
     home = session.home
     change(session, key, value)
+    if key in AT_ONCE and home.daemon_pid() is not None:
+        with suppress(LocalError):  # it starts or stops just now, and reads the file then
+            session.post("/v1/settings", {"key": key, "value": value})
     session.out(
         {key: getattr(home.config(), key)},
         lambda: [
@@ -265,7 +266,7 @@ def config_set(session: Session, *, key: str, value: str) -> None:
             )
         ],
     )
-    if home.daemon_pid() is not None and not key.startswith(_READ_EACH_TIME):
+    if home.daemon_pid() is not None and key not in AT_ONCE:
         restart = say("{stop}, then {start}", stop=session.line("down"), start=session.line("up"))
         session.note(say("  Your node uses it from its next start on: {restart}", restart=restart))
 

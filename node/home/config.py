@@ -77,6 +77,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True):
     wide: bool = False
     trip_hours: Annotated[int, Meta(ge=0, le=10_000)] = 0
     language: Annotated[str, Meta(pattern=r"^[a-z]{2,3}(-[A-Za-z0-9]{2,8})*\Z")] = "en"
+    page_language: Annotated[str, Meta(pattern=r"^(browser|home)\Z")] = "browser"
+    theme: Annotated[str, Meta(pattern=r"^(device|light|dark)\Z")] = "device"
     retention_days: Annotated[int, Meta(ge=0, le=36_500)] = 365
     place: Annotated[str, Meta(min_length=1, max_length=500)] | None = None
     pay_to: Annotated[str, Meta(pattern=r"^[A-Z]{2}[0-9]{2}[A-Z0-9 ]{10,40}\Z")] | None = None
@@ -112,7 +114,18 @@ with open(f"{__file__.removesuffix('.py')}.txt", encoding="utf-8") as _file:  # 
     _SETTINGS: Final = [line.rstrip().split(" | ") for line in _file]
 KEYS: Final = {key: meaning for key, meaning, _ in _SETTINGS}
 """Every key with its meaning."""
-_ALLOWED: Final = {key: allowed for key, _, allowed in _SETTINGS}
+AT_ONCE: Final = frozenset(
+    {
+        *("language", "page_language", "theme", "place", "pay_to", "page_home", "hints", "pool"),
+        *("notify", "notify_command", "notify_quiet"),
+    }
+)
+"""The keys that a running node heeds without beginning anew."""
+
+
+def _allowed(key: str) -> str:
+    """Return in words what a key may be."""
+    return next(say(allowed) for name, _, allowed in _SETTINGS if name == key)
 
 
 def load(path: Path, *, strict: bool = False) -> Config:
@@ -183,18 +196,18 @@ def _convert(found: dict[str, Any], where: str) -> Config:
         if key in KEYS and key not in found:
             raise ConfigError(
                 say("{where}: {key} is missing.", where=where, key=key),
-                say("Add {key}: {allowed}.", key=key, allowed=_ALLOWED[key]),
+                say("Add {key}: {allowed}.", key=key, allowed=_allowed(key)),
             ) from None
         raise ConfigError(
-            say("{where}: {value} does not fit", where=where, value=key or "a value")
+            say("{where}: {value} does not fit", where=where, value=key or say("a value"))
             + (f" ({found[key]!r})." if key in found else f": {error}."),
-            (say("`{key}` is {allowed}.", key=key, allowed=_ALLOWED[key]) if key in KEYS else ""),
+            (say("`{key}` is {allowed}.", key=key, allowed=_allowed(key)) if key in KEYS else ""),
         ) from None
     name = unicodedata.normalize("NFC", config.name)
     if not name.strip():
         raise ConfigError(
             say("{where}: the name is empty.", where=where),
-            say("`name` is {name}.", name=_ALLOWED["name"]),
+            say("`name` is {name}.", name=_allowed("name")),
         )
     if not _is_home_cell(config.cell):
         raise ConfigError(
@@ -231,7 +244,7 @@ def _is_home_cell(text: str) -> bool:
 
 def nearest(key: str) -> str:
     """Return a hint with the known key closest to `key`, or with all keys."""
-    return _meant(key) or f"Known keys: {', '.join(KEYS)}."
+    return _meant(key) or say("Known keys: {keys}.", keys=", ".join(KEYS))
 
 
 def _meant(key: str) -> str:
@@ -239,7 +252,7 @@ def _meant(key: str) -> str:
     import difflib
 
     close = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
-    return f"Did you mean {close[0]!r}?" if close else ""
+    return say("Did you mean {key!r}?", key=close[0]) if close else ""
 
 
 def render(config: Config) -> str:
@@ -279,10 +292,11 @@ def with_value(text: str, key: str, typed: str) -> str:
         # These bytes are no text, and cannot be written in TOML.
         raise UsageError(
             say("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            say("It is {allowed}.", allowed=_ALLOWED[key]),
+            say("It is {allowed}.", allowed=_allowed(key)),
         )
     config = parse(text, strict=False)
-    value = _typed(key, typed)
+    # Banks print an IBAN in groups, and some with spaces at which no line breaks.
+    value = _typed(key, " ".join(typed.upper().split()) if key == "pay_to" else typed)
     if key in ("bootstrap", "relay") and isinstance(value, list):
         for address in value:
             if "/p2p/" not in address and not address.startswith("passby://"):
@@ -295,7 +309,7 @@ def with_value(text: str, key: str, typed: str) -> str:
     except ConfigError:
         raise UsageError(
             say("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            say("It is {allowed}.", allowed=_ALLOWED[key]),
+            say("It is {allowed}.", allowed=_allowed(key)),
         ) from None
     line = f"# {key} =" if value is None else f"{key} = {_toml(value)}"
     pattern = re.compile(rf"^[ \t]*(?:#[ \t]*)?{key}[ \t]*=.*$", re.MULTILINE)

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import os
 from pathlib import Path
-from string import Formatter
-from typing import TYPE_CHECKING, Final
+from string import Formatter, ascii_letters
+from typing import TYPE_CHECKING, Final, cast
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
     from passby.protocol.language import Catalogue
 
@@ -36,6 +36,8 @@ def catalogue(tag: str) -> Catalogue | None:
     parts = tag.replace("_", "-").split("-")
     if parts[0] == "qps":
         return PseudoTexts()
+    if tag == MARKED:
+        return MarkedTexts(Spoken("de"))
     if parts[0].lower() == ENGLISH or not parts[0].isalpha():
         return None
     # A command that speaks English starts without it.
@@ -43,9 +45,49 @@ def catalogue(tag: str) -> Catalogue | None:
 
     names = ["_".join([parts[0].lower(), *parts[1:]]), parts[0].lower()]
     try:
-        return gettext.translation(DOMAIN, LOCALE, languages=names)
+        texts = gettext.translation(DOMAIN, LOCALE, languages=names)
     except OSError:
         return None
+    texts.add_fallback(cast("gettext.NullTranslations", _FormForOne(texts)))
+    return texts
+
+
+class _FormForOne:
+    """Finds a label that is counted elsewhere, "cell": a catalogue has it once, with its plural."""
+
+    def __init__(self, texts: Catalogue) -> None:
+        self._texts = texts
+
+    def gettext(self, message: str) -> str:
+        return self._texts.ngettext(message, message, 1)
+
+    def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
+        return msgid1 if n == 1 else msgid2
+
+
+class Spoken:
+    """The texts of a language, for whoever keeps them for long: it can become another one."""
+
+    def __init__(self, tag: str) -> None:
+        self.become(tag)
+
+    def become(self, tag: str) -> None:
+        """Speak this language from now on."""
+        self._texts = catalogue(tag)
+
+    def info(self) -> dict[str, str]:
+        """Return what it says of itself."""
+        return self._texts.info() if self._texts else {"language": ENGLISH}
+
+    def gettext(self, message: str) -> str:
+        """Return a text in the language."""
+        return self._texts.gettext(message) if self._texts else message
+
+    def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
+        """Return the form for that number."""
+        if self._texts:
+            return self._texts.ngettext(msgid1, msgid2, n)
+        return msgid1 if n == 1 else msgid2
 
 
 # A language that nobody speaks, 40 % longer than English and written from the right.
@@ -65,17 +107,56 @@ class PseudoTexts:
 
     def gettext(self, message: str) -> str:
         """Return a text, longer."""
-        try:
-            parts = list(Formatter().parse(message))
-        except ValueError:  # braces that hold no value
-            return message
-        said = ""
-        for text, name, form, how in parts:
-            said += "".join(2 * letter if letter in _VOWELS else letter for letter in text)
-            if name is not None:
-                said += "{" + name + (f"!{how}" if how else "") + (f":{form}" if form else "") + "}"
-        return said
+        return _rewritten(message, lambda letter: 2 * letter if letter in _VOWELS else letter)
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
         """Return the form for that number, longer."""
         return self.gettext(msgid1 if n == 1 else msgid2)
+
+
+# German in letters of full width, so that a test sees at a glance what no catalogue has said.
+
+MARKED: Final = "de-marked"
+_TO_FULL_WIDTH: Final = ord("\N{FULLWIDTH LATIN SMALL LETTER A}") - ord("a")
+
+
+class MarkedTexts:
+    """Marks each text that `texts` has; one that it lacks, and all values, keep their letters."""
+
+    def __init__(self, texts: Catalogue) -> None:
+        self._texts = texts
+
+    def info(self) -> dict[str, str]:
+        """Return what it says of itself."""
+        return {"language": MARKED}
+
+    def gettext(self, message: str) -> str:
+        """Return a text, marked."""
+        return _marked(self._texts.gettext(message), message)
+
+    def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
+        """Return the form for that number, marked."""
+        return _marked(self._texts.ngettext(msgid1, msgid2, n), msgid1, msgid2)
+
+
+def _marked(said: str, *asked: str) -> str:
+    # A text that the catalogue lacks comes back itself; one that is the same in German does not.
+    if any(said is one for one in asked):
+        return said
+    return _rewritten(
+        said, lambda one: chr(ord(one) + _TO_FULL_WIDTH) if one in ascii_letters else one
+    )
+
+
+def _rewritten(template: str, write: Callable[[str], str]) -> str:
+    """Return a template with each letter written otherwise, but for what stands in braces."""
+    try:
+        parts = list(Formatter().parse(template))
+    except ValueError:  # braces that hold no value
+        return template
+    said = ""
+    for text, name, form, how in parts:
+        said += "".join(map(write, text))
+        if name is not None:
+            said += "{" + name + (f"!{how}" if how else "") + (f":{form}" if form else "") + "}"
+    return said

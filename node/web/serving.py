@@ -8,14 +8,16 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
+import trio
 from jinja2 import BaseLoader, Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup, escape
 from starlette.requests import Request
-from starlette.responses import Response
+from starlette.responses import FileResponse, Response
 from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from passby.node.feature import files
+from passby.node.home.backup import BACKUP_MAX
 from passby.node.web.limits import FORM_MAX
 from passby.node.web.security import HEADERS
 from passby.protocol.errors import LocalError, UsageError
@@ -26,6 +28,8 @@ PHOTO_FORM_MAX: Final = 64 * 2**20
 """A form with photos as a browser without script sends them: four of a good phone."""
 FORM_FIELDS_MAX: Final = 100
 """Fields of a form; the longest of ours has 20."""
+RESTORE: Final = "/node/restore"
+"""Where a form brings a backup, which is larger than any other."""
 
 # Templates: what every one of them can say, and how it becomes a page.
 # All values are escaped, whoever wrote them. Sentences stand in the templates as in the code,
@@ -95,6 +99,8 @@ class SentForm(NamedTuple):
 
     fields: dict[str, str]
     refused: LocalError | None = None
+    copy: bytes = b""
+    """The file of the form that brings a backup back."""
 
 
 async def read_form(
@@ -113,6 +119,8 @@ async def read_form(
     """
     size = request.headers.get("content-length", "")
     kind = request.headers.get("content-type", "")
+    if request.url.path == RESTORE:
+        return await _with_copy(request, size)
     has_photos = hand_in is not None and kind.startswith("multipart/form-data")
     if not size.isdigit() or int(size) > (PHOTO_FORM_MAX if has_photos else FORM_MAX):
         hint = say("Send fewer photos.") if has_photos else say("Say it in fewer words.")
@@ -141,6 +149,15 @@ async def read_form(
         return SentForm(fields, refused)
 
 
+async def _with_copy(request: Request, size: str) -> SentForm:
+    if not size.isdigit() or int(size) > BACKUP_MAX + FORM_MAX:
+        raise UsageError(say("This file is no copy of a home."), say("It is too large for one."))
+    async with request.form(max_files=1, max_fields=FORM_FIELDS_MAX) as form:
+        fields = {key: value for key, value in form.items() if isinstance(value, str)}
+        file = form.get("copy", "")
+        return SentForm(fields, None, b"" if isinstance(file, str) else await file.read())
+
+
 class _Files(StaticFiles):
     """Files of which a browser asks for most once. The look and the script change with passby."""
 
@@ -152,8 +169,26 @@ class _Files(StaticFiles):
     async def get_response(self, path: str, scope: Scope) -> Response:
         """Return a file, and say for how long it can be kept."""
         response = await super().get_response(path, scope)
+        theme = scope["query_string"].decode("latin-1")
+        if path == "style.css" and theme in _IS_DARK and isinstance(response, FileResponse):
+            text = in_theme(await trio.Path(response.path).read_text("utf-8"), theme)
+            response = Response(text, 200, {"ETag": response.headers["ETag"]}, "text/css")
         response.headers["Cache-Control"] = FOR_EVER if "/" in path else "no-cache"
         return response
+
+
+_IS_DARK: Final = {"light": "not all", "dark": "all"}
+"""For each theme, the media query that stands for the question to the device."""
+
+
+def in_theme(style: str, theme: str) -> str:
+    """Return a style sheet that is "light" or "dark", however the device is set.
+
+    So the colours stand in it once. Drawings follow the `color-scheme` of the page that shows them
+    (Media Queries 5, "prefers-color-scheme").
+    """
+    asked = style.replace("(prefers-color-scheme: dark)", _IS_DARK[theme])
+    return asked.replace("color-scheme: light dark", f"color-scheme: {theme}")
 
 
 STATIC: Final = _Files(directory=FOLDER / "static")

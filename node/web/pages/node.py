@@ -14,8 +14,9 @@ from passby.node.formats.word_tables import lines_of, tables
 from passby.node.home.create import WORDS
 from passby.node.trust.invite_link import seal_link, shown_seal
 from passby.node.web import qr_code, words
+from passby.node.web.pages import restore
 from passby.node.web.visit import Path, Visit
-from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.language import say
 
 DOCTOR_WITHIN_S: Final = 1.0
@@ -62,7 +63,7 @@ async def code(visit: Visit) -> Response:
     return Response(text, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
-_ASKED: Final = ("name", "place", "pay_to", "notify_quiet", "language")
+_ASKED: Final = ("language", "page_language", "theme", "pay_to", "notify_quiet", "place", "name")
 """The settings of the page, which are taken as they are typed."""
 _LANGUAGES: Final = {"en": "English", "de": "Deutsch"}
 """Those that passby speaks, as each calls itself."""
@@ -95,25 +96,34 @@ async def node(visit: Visit) -> Response:
         copy=words.ago(copied_ms, visit.now_ms, visit.zone) if copied_ms else "",
         has_words=visit.node.own_home.words()["kept"],
         keepers=[one["name"] or say("a neighbour") for one in kept],
-        settings=await _settings(visit),
+        settings=_settings(visit),
+        done=visit.query.get("done", ""),
         rows=await visit.beside("node"),
         languages=list(_LANGUAGES.items()),
     )
 
 
 async def change(visit: Visit) -> Response:
-    """Change settings, and begin anew with them."""
-    held = await _settings(visit)
-    typed = {key: visit.form.get(key, held[key]).strip() for key in _ASKED}
+    """Change the settings that a form has. Only for another name or town the node begins anew."""
+    held = _settings(visit)
+    typed = {key: visit.form[key].strip() for key in _ASKED if key in visit.form}
+    if "language" in typed:
+        typed["page_language"] = "home"
     if moved := visit.form.get("cell", "").strip():
         typed["cell"] = moved
-    changed = {key: value for key, value in typed.items() if value != held.get(key)}
-    for key, value in changed.items():
+    for key, value in typed.items():
         try:
-            await visit.ask(visit.node.own_home.change, key=key, value=value or "none")
+            if value != held[key]:
+                await visit.ask(visit.node.own_home.change, key=key, value=value)
         except LocalError as error:
-            raise UsageError(_will_not_do(key, value), error.hint, error.exit_code) from None
-    return await _again(visit, "/node") if changed else visit.go("/node")
+            if error.exit_code != Exit.USAGE:  # the disk, or a mistake in the file
+                raise
+            hint = say("Compare it with your bank card.") if key == "pay_to" else error.hint
+            raise UsageError(_will_not_do(key, value), hint) from None
+    part = "money" if "pay_to" in typed else "you" if "name" in typed else "settings"
+    path = f"/node?done={part}#{part}"
+    is_renamed = part == "you" and visit.node.settings.name != visit.node.health.identity()["name"]
+    return await _again(visit, path) if moved or is_renamed else visit.go(path)
 
 
 def _will_not_do(key: str, typed: str) -> str:
@@ -124,6 +134,8 @@ def _will_not_do(key: str, typed: str) -> str:
         "pay_to": say("Where does money go?"),
         "notify_quiet": say("When shall it be quiet?"),
         "language": say("Which language does it speak?"),
+        "page_language": say("Which language does it speak?"),
+        "theme": say("Light or dark?"),
         "cell": say("Moving house?"),
     }
     return say("{question} “{typed}” will not do.", question=questions[key], typed=typed)
@@ -136,11 +148,12 @@ async def step(visit: Visit) -> Response:
             return await _again(visit, "/node")
         case "clock":
             await visit.ask(visit.node.health.accept_clock)
-        case "phones":
+        case "phones" if not visit.is_hosted:
             is_on = visit.form.get("on") == "yes"
             value = _PHONES_AT if is_on else "off"
             await visit.ask(visit.node.own_home.change, key="page_home", value=value)
-            return await _again(visit, "/node/phone" if is_on else "/node")
+            if is_on:
+                return visit.go("/node/phone")
         case "take-back":
             await visit.ask(visit.node.own_home.take_back, visit.form.get("pass", ""))
         case _:
@@ -223,6 +236,7 @@ async def _phone(visit: Visit, link: str | None) -> Response:
     passes = visit.node.own_home.passes()
     return await visit.page(
         "phone",
+        is_open=visit.node.settings.page_home != "off",
         can_call=passes["home_link"] is not None,
         is_secure=(passes["home_link"] or "").startswith("https:"),
         link=link,
@@ -230,7 +244,7 @@ async def _phone(visit: Visit, link: str | None) -> Response:
     )
 
 
-async def _settings(visit: Visit) -> dict[str, str]:
+def _settings(visit: Visit) -> dict[str, str]:
     rows = visit.node.own_home.settings()["settings"]
     return {row["key"]: row["value"] for row in rows}
 
@@ -243,6 +257,7 @@ PATHS: Final[list[Path]] = [
     ("GET", "/node/copy", copy),
     ("GET", "/node/words", root_words),
     ("POST", "/node/words", on_paper),
+    *restore.PATHS,
     ("POST", "/node/{step}", step),
     ("GET", "/node/leave", leave),
     ("GET", "/node/seal.svg", code),

@@ -1,0 +1,93 @@
+"""A home that is in use makes way for one from a backup; nothing of it is thrown away.
+
+    HOME/restoring/half/     the new home while it is made; whatever is left of it means nothing
+                   new/      it is whole: the node's next start takes it
+                   old/      what the home held
+                   coming/   all has left the home, and the new one moves in
+         replaced-DATE/      `old` at the end: a home that `--home` opens
+
+The folder itself stays where it is, since it may be mounted, and holds the lock. A crash at any
+point is safe: each start goes on where the last one stopped, before it reads anything else.
+"""
+
+from __future__ import annotations
+
+import shutil
+import time
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+
+from passby.node.home.backup import Backup
+from passby.node.home.files import sync_folder, unwritable
+from passby.node.home.folder import Home
+from passby.protocol.keys import Certificate, SigningKey
+
+_WORK: Final = "restoring"
+_ASIDE: Final = "replaced-"
+_OF_THE_MACHINE: Final = (
+    *("listen", "mdns", "ports", "notify", "page", "page_home", "page_link", "guests"),
+    *("certificate", "certificate_key"),
+)
+"""Settings that stay as they are: the browser that has asked for all this must find its pages."""
+
+
+def prepare(home: Home, backup: Backup, root: SigningKey, now_ms: int, unwritten: str) -> Home:
+    """Make the home that takes the place of `home` at its next start; return it.
+
+    The arguments are those of `Backup.restore`, and so are the errors.
+    """
+    here = home.config()
+    kept = {key: getattr(here, key) for key in _OF_THE_MACHINE}
+    backup = replace(backup, config=msgspec.structs.replace(backup.config, **kept))
+    if Certificate.parse(home.certificate).root == backup.root:
+        # What the person has signed here since the backup still counts.
+        now = Backup.of(home, (), now_ms)
+        backup = replace(backup, chains=(*now.chains, *backup.chains))
+    work = home.path / _WORK
+    try:
+        shutil.rmtree(work, ignore_errors=True)
+        work.mkdir(mode=0o700)
+        backup.restore(work / "half", root, now_ms, unwritten)
+        return Home((work / "half").rename(work / "new"))
+    except OSError as error:
+        raise unwritable(work, error) from error
+
+
+def take_prepared(home: Home) -> None:
+    """Put a home that `prepare` has made in the place of this one, which is locked and at rest."""
+    work = home.path / _WORK
+    new, old, coming = (work / name for name in ("new", "old", "coming"))
+    try:
+        if new.is_dir():
+            _move_out(home, Home(old))
+            new.rename(coming)
+            sync_folder(work)
+        if coming.is_dir():
+            for path in sorted(coming.rglob("*")):
+                there = home.path / path.relative_to(coming)
+                if path.is_dir():
+                    there.mkdir(mode=0o700, exist_ok=True)
+                else:
+                    path.replace(there)
+            if old.is_dir():
+                old.rename(home.path / time.strftime(f"{_ASIDE}%Y-%m-%d-%H%M%S"))
+            sync_folder(home.path / "keys")
+            sync_folder(home.path)
+        shutil.rmtree(work, ignore_errors=True)
+    except OSError as error:
+        raise unwritable(home.path, error) from error
+
+
+def _move_out(home: Home, old: Home) -> None:
+    keys = home.path / "keys"
+    for folder in (old.path, old.path / "keys"):
+        folder.mkdir(mode=0o700, exist_ok=True)
+    stays = {keys, old.path.parent, home.lock_path, home.log_path, home.runs_path}
+    for path in (*home.path.iterdir(), *keys.iterdir()):
+        there = old.path / path.relative_to(home.path)
+        if path in (home.config_path, *home.key_paths):  # without them no node could start
+            shutil.copy2(path, there)
+        elif path not in stays and not path.name.startswith(_ASIDE):
+            path.rename(there)

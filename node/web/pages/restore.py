@@ -1,0 +1,130 @@
+"""Bring a copy back; then block the computer that it is of, and go on with what that has left."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import trio
+from starlette.responses import Response
+
+from passby.node.clock import machine_clock
+from passby.node.home.folder import Home
+from passby.node.home.passes import Passes
+from passby.node.home.restore import prepare
+from passby.node.web.brought_copy import opened, typed_words
+from passby.node.web.security import keep_pass
+from passby.node.web.serving import RESTORE
+from passby.node.web.visit import Path, Visit
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.keys import SigningKey, root_from_words
+from passby.protocol.language import say
+from passby.protocol.statements import Seal
+
+NEWEST_AWAITED_S: Final = 8
+"""For so long a page waits to hear from a neighbour what a lost device did last."""
+_LOOK_EVERY_S: Final = 0.1
+_RESTORING: Final = trio.Lock()
+
+
+async def ask_for_copy(visit: Visit) -> Response:
+    """Ask for a copy and its words, and say what becomes of this home."""
+    _refuse_for_guests(visit)
+    return _not_kept(await visit.page("restore", has_words=bool(_kept_words(visit))))
+
+
+async def restore(visit: Visit) -> Response:
+    """Have the node begin anew as the home of a copy, and let this browser in there."""
+    _refuse_for_guests(visit)
+    brought = await opened(visit.copy, visit.form, _kept_words(visit))
+    async with _RESTORING:
+        new = await trio.to_thread.run_sync(
+            prepare,
+            *(Home(visit.node.home), brought.backup, brought.root, visit.now_ms, brought.unwritten),
+        )
+        given = Passes(new.passes_path, machine_clock).give(
+            name=visit.holder.name, user=visit.holder.user
+        )
+        response = await visit.page("restored", back=brought.told(visit.now_ms))
+        is_secure = visit.request.scope["scheme"] == "https"
+        keep_pass(response, new.ledger_key().public, given, is_secure=is_secure)
+        visit.node.start_again()
+    return _not_kept(response)
+
+
+def _refuse_for_guests(visit: Visit) -> None:
+    if visit.is_hosted:
+        raise UsageError(say("There is no such page here."))
+    if visit.node.settings.guests != "off":
+        raise RefusedError(
+            say("Guests live on this node, so no copy can take its place."),
+            say("Bring it back on another computer."),
+        )
+
+
+async def lost(visit: Visit) -> Response:
+    """Show what another device of this person has left, and ask whether it is lost.
+
+    Who has just restored a copy brings the words along, in the form alone.
+    """
+    device = visit.part("device")
+    with trio.move_on_after(NEWEST_AWAITED_S if visit.refused is None else 0):
+        while _may_hear_more(visit, device):  # noqa: ASYNC110 - many parts have a say in it
+            await trio.sleep(_LOOK_EVERY_S)
+    left = visit.node.losses.left(device)
+    words = "" if visit.refused is not None else visit.form.get("words", "")
+    asks = not (words or left["sealed"] or _kept_words(visit))
+    return _not_kept(await visit.page("lost", left=left, words=words, asks_for_words=asks))
+
+
+def _may_hear_more(visit: Visit, device: str) -> bool:
+    left = visit.node.losses.left(device)
+    knows_anybody = visit.node.settings.bootstrap or visit.node.health.status()["peers"]
+    return bool(knows_anybody) and not (left["newest"] or left["sealed"])
+
+
+async def take_over(visit: Visit) -> Response:
+    """Block a lost device as it was shown, and list again what it had on offer."""
+    left = visit.node.losses.left(visit.part("device"))
+    if not left["sealed"]:
+        root = _own_root(visit)
+        if visit.form.get("entries") != str(left["entries"]):
+            raise RefusedError(
+                say("That computer has done more than this page showed."),
+                say("Look at it again: is it really lost?"),
+            )
+        last = visit.node.entries.log(author=left["device"], limit=1)["entries"]
+        if not last:
+            raise RefusedError("That device has written nothing.", "There is nothing to take over.")
+        seq, entry = last[0]["seq"], bytes.fromhex(last[0]["id"])
+        seal = Seal.issue(root, bytes.fromhex(left["device"]), seq, entry, visit.now_ms)
+        await visit.ask(visit.node.entries.state, statement=seal.raw.hex())
+    done = await visit.ask(visit.node.losses.take_over, left["device"])
+    return await visit.page("taken_over", done=done)
+
+
+def _own_root(visit: Visit) -> SigningKey:
+    root = root_from_words(typed_words(visit.form.get("words", "").strip() or _kept_words(visit)))
+    if root.public.hex() != visit.node.health.identity()["root"]:
+        raise UsageError("These words are of another person than this device.")
+    return root
+
+
+def _kept_words(visit: Visit) -> str:
+    """Return the 24 words if they are not on paper yet, and so are here; else ""."""
+    own = visit.node.own_home
+    return " ".join(own.show_words()["words"]) if own.words()["kept"] else ""
+
+
+def _not_kept(response: Response) -> Response:
+    """Have no browser keep a page in which the 24 words may stand."""
+    response.headers["Cache-Control"] = "no-store"
+    return response
+
+
+PATHS: Final[list[Path]] = [
+    ("GET", RESTORE, ask_for_copy),
+    ("POST", RESTORE, restore),
+    ("GET", "/node/lost/{device}", lost),
+    ("POST", "/node/lost/{device}", lost),
+    ("POST", "/node/lost/{device}/take-over", take_over),
+]

@@ -1,0 +1,104 @@
+"""A home makes way for one from a backup, wherever the power fails meanwhile."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from passby.node.home.backup import Backup
+from passby.node.home.config import Config
+from passby.node.home.create import create_home
+from passby.node.home.folder import Home
+from passby.node.home.restore import prepare, take_prepared
+from passby.node.web.brought_copy import typed_words
+from passby.protocol.errors import DamagedError, UsageError
+from passby.protocol.keys import Certificate, SigningKey, root_from_words
+
+CELL: Final = "881969c9b7fffff"
+WORDS: Final = "abandon " * 23 + "art"
+
+
+class PowerCutError(BaseException):
+    """Nothing is tidied up after it."""
+
+
+@pytest.fixture
+def anna(tmp_path: Path) -> tuple[Backup, SigningKey]:
+    config = Config(name="Anna", cell=CELL, language="de", page="127.0.0.1:1")
+    home, words = create_home(tmp_path / "anna", config, now_ms=0)
+    home.places_path.write_text("[]")
+    return Backup.of(home, (), 0), root_from_words(words)
+
+
+def in_use(folder: Path) -> Home:
+    home, _ = create_home(folder, Config(name="Bo", cell=CELL, page="127.0.0.1:2"), now_ms=0)
+    home.wishes_path.write_text("Bo's")
+    home.renew_witness_seed()
+    return home
+
+
+def test_both_homes_are_whole_wherever_it_was_cut_short(
+    tmp_path: Path, anna: tuple[Backup, SigningKey], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    left = [0]
+
+    def until_the_cut(move: Any) -> Any:
+        def moved(*paths: Path) -> Any:
+            left[0] -= 1
+            if left[0] == 0:
+                raise PowerCutError
+            return move(*paths)
+
+        return moved
+
+    for name in ("rename", "replace"):
+        monkeypatch.setattr(Path, name, until_the_cut(getattr(Path, name)))
+    for moves in count(1):
+        home = in_use(tmp_path / str(moves))
+        before = home.ledger_seed
+        key = prepare(home, *anna, 0, "").ledger_key().public
+        left[0] = moves
+        with suppress(PowerCutError):
+            take_prepared(home)
+        was_cut, left[0] = left[0] == 0, 0
+        take_prepared(Home.open(home.path))
+        now = home.config()
+        assert (now.name, now.language, now.page) == ("Anna", "de", "127.0.0.1:2")
+        assert home.ledger_key().public == key == Certificate.parse(home.certificate).device
+        assert home.places_path.exists()
+        assert (home.wishes_path.exists(), home.witness_seed) == (False, None)
+        (aside,) = map(Home.open, home.path.glob("replaced-*"))
+        assert (aside.config().name, aside.ledger_seed) == ("Bo", before)
+        assert aside.wishes_path.read_text() == "Bo's"
+        assert not (home.path / "restoring").exists()
+        if not was_cut:
+            break
+    assert moves > 10
+
+
+def test_a_damaged_backup_leaves_nothing_behind(
+    tmp_path: Path, anna: tuple[Backup, SigningKey]
+) -> None:
+    backup, root = anna
+    damaged, home = replace(backup, chains=(b"no entries",)), in_use(tmp_path / "bo")
+    with pytest.raises(DamagedError):
+        prepare(home, damaged, root, 0, "")
+    take_prepared(home)
+    assert home.config().name == "Bo"
+    with pytest.raises(DamagedError):
+        damaged.restore(tmp_path / "new", root, 0)
+    assert backup.restore(tmp_path / "new", root, 0)[0].config().name == "Anna"
+
+
+def test_words_are_read_as_people_copy_them() -> None:
+    numbered = (f"{at}. {word.title()}," for at, word in enumerate(WORDS.split(), 1))
+    assert typed_words("\r\n".join(numbered)) == WORDS
+    with pytest.raises(UsageError, match="These are 23 words"):
+        typed_words(WORDS.removesuffix("art"))
+    with pytest.raises(UsageError, match="Word 24 cannot be “arts”"):
+        typed_words(WORDS + "s")
