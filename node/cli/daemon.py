@@ -237,7 +237,7 @@ def down_command(session: Session) -> None:
             raise
         raise LocalError(
             say("The node of {path} runs, but does not answer.", path=home.path),
-            "Wait a minute."
+            say("Wait a minute.")
             + (say(" If it still does not answer, end it: kill {pid}", pid=pid) if pid else ""),
         ) from None
     deadline = time.monotonic() + DOWN_WITHIN_S
@@ -282,12 +282,12 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
             fg="yellow",
         )
     prices = ", ".join(
-        show.count(status[key], one, many)
-        for key, one, many in (
-            ("bids", "price to answer", "prices to answer"),
-            ("quotes", "price to take", "prices to take"),
+        said
+        for number, said in (
+            (status["bids"], show.count(status["bids"], "price to answer", "prices to answer")),
+            (status["quotes"], show.count(status["quotes"], "price to take", "prices to take")),
         )
-        if status[key]
+        if number
     )
     if prices:
         prices = click.style(f"{prices}: {session.line('quotes')}", fg="yellow")

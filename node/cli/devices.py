@@ -423,7 +423,7 @@ def branch_to_keep(
         if (branch[0].id.hex().startswith(prefix) if prefix else branch[0].id == held_id)
     ]
     if len(chosen) != 1:
-        ids = " and ".join(branch[0].id.hex()[:12] for branch in branches)
+        ids = say(" and ").join(branch[0].id.hex()[:12] for branch in branches)
         raise UsageError(
             say("The branches begin with {ids}.", ids=ids), "Say which one you keep: --keep ID"
         )

@@ -69,12 +69,15 @@ def doctor_command(session: Session, *, mend: bool, accept_clock: bool) -> int:
 
 def _lines(session: Session, checks: list[CheckResult]) -> list[str]:
     lines = []
-    wide = max(len(check["name"]) for check in checks)
-    for check in checks:
-        mark = click.style("ok  ", fg="green") if check["ok"] else click.style("bad ", fg="red")
-        lines.append(f"{mark} {clean(check['name']):<{wide}}  {clean(check['detail'])}")
+    names = [clean(say(check["name"])) for check in checks]
+    wide, marks = max(map(show.width, names)), {True: say("ok"), False: say("bad")}
+    before = max(4, *map(len, marks.values()))
+    for name, check in zip(names, checks, strict=True):
+        mark = click.style(marks[check["ok"]].ljust(before), fg="green" if check["ok"] else "red")
+        lines.append(f"{mark} {name:<{wide}}  {clean(say(check['detail']))}")
         if not check["ok"] and check.get("mend"):
-            lines.append(f"     {'':<{wide}}  fix: {clean(session.addressed(check['mend']))}")
+            fix = say("fix: {what}", what=clean(session.addressed(say(check["mend"]))))
+            lines.append(f"{'':<{before + 1 + wide}}  {fix}")
     return lines
 
 
@@ -103,7 +106,7 @@ def _repair(session: Session) -> int:
             if (loss := _loss(home)) is not None:
                 lines = [
                     say("There is nothing to repair here, but {text}.", text=loss.text),
-                    SENT_BACK,
+                    say(SENT_BACK),
                 ]
             session.out(answer, lambda: lines)
             return Exit.DONE
@@ -123,7 +126,7 @@ def _repair(session: Session) -> int:
         answer,
         lambda: [
             say("Repaired: {entries} of {chains} could be read.", entries=entries, chains=chains),
-            SENT_BACK,
+            say(SENT_BACK),
             say("The damaged file is kept as {kept}.", kept=mended.kept),
         ],
     )

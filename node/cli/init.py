@@ -213,7 +213,7 @@ def home_cell_at(session: Session, place: str) -> str:
             if not session.can_ask:
                 raise
             click.echo(f"{error.message} {error.hint}")
-            place = click.prompt("Town, postcode or degrees")
+            place = click.prompt(say("Town, postcode or degrees"))
             continue
         if found.note:
             session.note(found.note)
@@ -229,7 +229,8 @@ def _where(cell: str) -> str:
     town = nearest_place((latitude, longitude))
     if town is not None:
         return say("in or near {town} ({country})", town=town.name, country=town.country)
-    north, east = "north" if latitude >= 0 else "south", "east" if longitude >= 0 else "west"
+    north = say("north" if latitude >= 0 else "south")
+    east = say("east" if longitude >= 0 else "west")
     return say(
         "at {latitude:.1f}° {north_or_south} and {longitude:.1f}° {east_or_west}",
         latitude=abs(latitude),

@@ -346,8 +346,8 @@ def witness_list(session: Session) -> None:
             for one in answer["witnesses"]
         ]
         if witnesses:
-            head = [say("witness in your policy"), "peer", "key"]
-            found += ["", *show.table(head, witnesses, squeeze=2)]
+            table = show.table(["witness in your policy", "peer", "key"], witnesses, squeeze=2)
+            found += ["", *table]
         return found
 
     session.out(answer, lines)

@@ -56,7 +56,7 @@ def listed_by(lot: dict[str, Any]) -> str:
     """Return whose lot it is: yours, that of another device of yours, or a person's name."""
     if lot.get("other_device"):
         return say("your other device {author}", author=show.short(lot["author"]))
-    return "you" if lot["own"] else show.who(lot.get("author_name"), lot["author"])
+    return say("you") if lot["own"] else show.who(lot.get("author_name"), lot["author"])
 
 
 def is_single(lot: dict[str, Any]) -> bool:
@@ -68,11 +68,11 @@ def is_single(lot: dict[str, Any]) -> bool:
 def price_of(lot: dict[str, Any]) -> str:
     """Return what a lot costs, in money or in goods."""
     money = show.price(lot["price"], lot["unit"], is_single=is_single(lot))
-    goods = " or ".join(
+    goods = say(" or ").join(
         say(
             "{amount} of {category}",
             amount=show.amount(one["amount"], one["unit"]),
-            category=clean(one["category"]),
+            category=show.category(one["category"]),
         )
         for one in lot.get("swap") or ()
     )
@@ -119,8 +119,10 @@ def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
     offer, request = match["offer"], match["request"]
     amount = show.amount(match["amount"], offer["unit"])
     title = click.style(named(offer), bold=True)
-    giver = "you" if offer["own"] else show.who(offer.get("author_name"), offer["author"])
-    asker = "you" if request["own"] else show.who(request.get("author_name"), request["author"])
+    giver, asker = (
+        say("you") if lot["own"] else show.who(lot.get("author_name"), lot["author"])
+        for lot in (offer, request)
+    )
     paid = show.money(match["total_minor"], match["currency"])
     away = show.distance(match["distance_m"])
     lines = [
@@ -140,7 +142,7 @@ def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
         lines.append(f"    {'; '.join(why)}")
     suggested = match.get("suggested")
     if suggested is not None and suggested != match["amount"]:
-        share = show.amount(suggested, offer["unit"]) if suggested else "nothing"
+        share = show.amount(suggested, offer["unit"]) if suggested else say("nothing")
         lines.append(say("    others want it too; your share of it would be {share}", share=share))
     lines += [
         say("    fits your {thing}", thing=clean(thing)) for thing in offer.get("fits_yours") or ()

@@ -250,14 +250,14 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
     line = session.line(f"matches {identity}") if has_matches else taking(session, lot)
     pairs = [
         ("id", identity),
-        ("wanted" if wanted else "left", left(lot)),
+        (say("wanted" if wanted else "left"), left(lot)),
         ("price", price_of(lot)),
         ("fits your", clean(", ".join(lot["fits_yours"]))),
         *_said(lot),
         ("its history", session.line(f"thing history {identity}") if lot.get("thing") else ""),
         (say("what fits") if has_matches else say("take it"), line),
     ]
-    side = say("wanted by") if wanted else "from"
+    side = say("wanted by") if wanted else say("from")
     return [
         say(
             "{title}, {side} {who}, {distance} away",

@@ -16,7 +16,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.letters import folded
 
-_DELIVERY = {
+_DELIVERY: Final = {
     "waiting": " (on its way)",
     "held": " (in the other's mailbox)",
     "unsaid": " (being taken back)",
@@ -238,7 +238,7 @@ def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
     lines = []
     for said in talk:
         author = show.who(said.get("author_name"), said["author"])
-        state = _DELIVERY.get(said["state"], "")
+        state = say(_DELIVERY.get(said["state"], ""))
         # Set in, so that no line of it looks like one that somebody else has written.
         text = "\n      | ".join(map(clean, _text(said).splitlines()))
         lines.append(f"  {show.moment(said['at_ms'])}  {author}{state}: {text}")

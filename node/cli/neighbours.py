@@ -30,7 +30,8 @@ def peers_command(session: Session) -> None:
             [
                 clean(peer.get("name") or "-"),
                 clean(peer["peer_id"]),
-                _CALLER.get(peer["direction"], "") + (", kept" if peer["anchor"] else ""),
+                say("you" if peer["direction"] == "out" else "them")
+                + (say(", kept") if peer["anchor"] else ""),
                 show.span((show.now_ms() - peer["since_ms"]) / 1000),
                 "-" if peer["rtt_ms"] is None else say("{rtt_ms:.0f} ms", rtt_ms=peer["rtt_ms"]),
                 _ledger_state(peer),
@@ -38,7 +39,7 @@ def peers_command(session: Session) -> None:
             ]
             for peer in answer["peers"]
         ]
-        head = ["name", "peer", say("called by"), ">for", say(">answers in"), "ledger", ">score"]
+        head = ["name", "peer", "called by", ">for", ">answers in", "ledger", ">score"]
         none = say(
             "No neighbour is connected now. To bring one in: {command}",
             command=session.line("invite"),
@@ -50,10 +51,6 @@ def peers_command(session: Session) -> None:
         ]
 
     session.out(answer, lines)
-
-
-_CALLER = {"in": "them", "out": "you"}
-"""Who made a connection."""
 
 
 def _missed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
@@ -94,7 +91,7 @@ def _ledger_state(peer: dict[str, Any]) -> str:
     behind = peer.get("chains_behind") or 0
     if behind:
         return say("{count} behind", count=show.count(behind, "chain"))
-    return say("in step") if peer.get("synced") else "starting"
+    return say("in step") if peer.get("synced") else say("starting")
 
 
 @command(
@@ -219,10 +216,10 @@ def _vouch_lines(session: Session, answer: dict[str, Any]) -> list[str]:
         [
             clean(found["name"] or "-"),
             show.short(found["author"]),
-            "all" if found["entries_taken"] is None else f"{found['entries_taken']:,}",
+            say("all") if found["entries_taken"] is None else f"{found['entries_taken']:,}",
             whose,
         ]
-        for whose, part in (("you", "given"), ("others", "by_others"))
+        for whose, part in ((say("you"), "given"), (say("others"), "by_others"))
         for found in answer[part]
     ]
     strangers = answer["strangers"]
@@ -263,8 +260,8 @@ def follow_command(session: Session, *, author: tuple[str, ...], listed: bool) -
         return
     answer = session.post("/v1/followed", {"author": which_person(session, author)})
     who = show.who(answer["name"], answer["author"])
-    already = "" if answer["changed"] else " already"
-    session.out(answer, lambda: [say("You follow {who}{already}.", who=who, already=already)])
+    said = say("You follow {who}." if answer["changed"] else "You follow {who} already.", who=who)
+    session.out(answer, lambda: [said])
 
 
 @command("unfollow", "passby unfollow Ben")
@@ -284,7 +281,7 @@ def _followed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
             clean(found["name"] or "-"),
             show.short(found["author"]),
             f"{found['entries']:,}",
-            "behind" if found["behind"] else say("in step") if found["entries"] else "awaited",
+            say("behind" if found["behind"] else "in step" if found["entries"] else "awaited"),
             show.span((show.now_ms() - found["since_ms"]) / 1000),
         ]
         for found in answer["followed"]

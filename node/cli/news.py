@@ -105,7 +105,7 @@ def notify_test(session: Session) -> int:
     """Be told something now, to see that it works. The exit code is 1 if it does not."""
     told = session.post("/v1/notify/test")["told"]
     lines = [
-        f"{one['way']}: {clean(one['fault']) if one['fault'] else 'told'}" for one in told
+        f"{one['way']}: {clean(one['fault']) if one['fault'] else say('told')}" for one in told
     ] or [say("You are told nowhere: `passby notify on` changes that.")]
     session.out({"told": told}, lambda: lines)
     return Exit.DONE if told and not any(one["fault"] for one in told) else Exit.FAILED

@@ -151,7 +151,7 @@ def take_over_from(session: Session, device: str, words_file: Path | None, *, ye
             raise UsageError("This blocks the lost device for good.", "If you are sure, add --yes.")
         for line in _left_lines(left):
             click.echo(line)
-        if not click.confirm("Is this right, and the device lost? It is blocked for good"):
+        if not click.confirm(say("Is this right, and the device lost? It is blocked for good")):
             return
     if not left["sealed"]:
         _seal(session, bytes.fromhex(key), words_file)
@@ -213,7 +213,7 @@ def _lot_words(lot: dict[str, Any]) -> str:
     name = clean(lot["name"] or "?")
     if lot["side"] == "request":
         return say("wanted: {name}", name=name)
-    paused = ", paused" if lot["paused"] else ""
+    paused = say(", paused") if lot["paused"] else ""
     free = show.amount(lot["amount"], lot["unit"]) if lot["amount"] else say("all of it promised")
     return f"{name}, {free}{paused}"
 
@@ -267,7 +267,7 @@ def _read(session: Session, words_file: Path | None) -> str:
             raise UsageError(
                 "The 24 words are missing.", "Give a file that holds them: --words-file FILE"
             )
-        typed: str = click.prompt("Your 24 words", hide_input=True)
+        typed: str = click.prompt(say("Your 24 words"), hide_input=True)
         return typed
     try:
         if str(words_file) == "-":

@@ -12,7 +12,7 @@ import click
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.cli.command import clean
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say, say_number
+from passby.protocol.language import say, say_number, spoken_tag
 
 PREFIX_MIN: Final = 6
 """Characters of an id that a person must type at least."""
@@ -37,14 +37,15 @@ def short(identity: str) -> str:
 
 def who(name: str | None, key: str | None) -> str:
     """Return a person's name, or the beginning of their key."""
-    return clean(name) if name else short(key) if key else "somebody"
+    return clean(name) if name else short(key) if key else say("somebody")
 
 
 def amount(value: int, unit: str | None) -> str:
     """Return an amount with its unit: "473 ml", "1.5 l"; without a known unit, the number."""
     if not unit:
         return str(value)
-    from passby.node.formats.amounts import TypedAmount, show_amount
+    from passby.node.formats.amounts import TypedAmount
+    from passby.node.formats.in_language import show_amount
     from passby.protocol.units import Unit
 
     try:
@@ -55,7 +56,7 @@ def amount(value: int, unit: str | None) -> str:
 
 def money(minor: int, currency: str) -> str:
     """Return money with its currency: "4.00 EUR", "free"."""
-    from passby.node.formats.prices import show_money
+    from passby.node.formats.in_language import show_money
 
     return clean(show_money(minor, currency))  # a peer's currency may be any three characters
 
@@ -83,9 +84,21 @@ def price(terms: dict[str, Any], unit: str, *, is_single: bool = False) -> str:
     per = amount(terms["per_amount"], unit)
     return (
         say("{paid} each", paid=paid)
-        if per == "1 pc"
+        if per == amount(1, "H87")
         else say("{paid} per {per}", paid=paid, per=per.removeprefix("1 "))
     ) + then
+
+
+def category(path: str | None) -> str:
+    """Return a category: as it is typed, "tools/ladder"; in another language by its name there."""
+    if not path or spoken_tag() == "en":
+        return clean(path or "")
+    from passby.geo.words.meaning import called
+
+    if path == "other":
+        return say("other things")
+    listed = path if "/" in path else f"{path}/"
+    return clean(called(listed, spoken_tag().partition("-")[0]) or path)
 
 
 def distance(metres: int | None) -> str:
@@ -101,18 +114,17 @@ def distance(metres: int | None) -> str:
 def span(seconds: float) -> str:
     """Return a span of time in its largest unit: "3 min", "5 weeks"."""
     whole = max(0, round(seconds))
-    for size, word in (
-        (7 * DAY_S, "week"),
-        (DAY_S, "day"),
-        (HOUR_S, "h"),
-        (MINUTE_S, "min"),
-        (1, "s"),
-    ):
-        count = round(whole / size)
-        if count >= 2 or (whole >= size and word != "week"):
-            plural = "s" if count != 1 and word in {"week", "day"} else ""
-            return f"{count} {word}{plural}"
-    return "0 s"
+    if (weeks := round(whole / (7 * DAY_S))) >= 2:
+        return say_number(weeks, "{number} week", "{number} weeks")
+    for size, sign in ((DAY_S, ""), (HOUR_S, "h"), (MINUTE_S, "min")):
+        if whole >= size:
+            count = round(whole / size)
+            return f"{count} {sign}" if sign else _days(count)
+    return f"{whole} s"
+
+
+def _days(count: int) -> str:
+    return say_number(count, "{number} day", "{number} days")
 
 
 def every(seconds: int) -> str:
@@ -122,7 +134,7 @@ def every(seconds: int) -> str:
     if months := months_in(seconds):
         return say_number(months, "{number} month", "{number} months")
     days, rest = divmod(seconds, DAY_S)
-    return span(seconds) if rest or days % 7 == 0 or days < 14 else f"{days} days"
+    return span(seconds) if rest or days % 7 == 0 or days < 14 else _days(days)
 
 
 def moment(at_ms: int) -> str:
@@ -194,7 +206,9 @@ def until(at_ms: int | None) -> str:
     left_s = at_ms / 1000 - time.time()
     if DAY_S <= left_s < 7 * DAY_S:
         return hour(at_ms)  # tomorrow evening is not "in 2 days"
-    return say("in {span}", span=span(left_s)) if left_s > 0 else "over"
+    if span(left_s) == _days(days := round(left_s / DAY_S)):  # German bends this word here
+        return say_number(days, "in {number} day", "in {number} days")
+    return say("in {span}", span=span(left_s)) if left_s > 0 else say("over")
 
 
 def width(text: str) -> int:

@@ -24,7 +24,8 @@ from passby.node.cli.trade_state import (
     state_words,
     step_line,
 )
-from passby.protocol.language import say
+from passby.node.language.catalogue import ENGLISH
+from passby.protocol.language import say, spoken_tag
 
 _QUEUED: Final = "your node accepts it as soon as enough is free"
 
@@ -63,7 +64,7 @@ def _is_optional(step: dict[str, Any]) -> bool:
 def _who_does_what(trade: dict[str, Any], step: dict[str, Any]) -> str:
     is_own = step["party"] == trade.get("other_device")
     who = _other_device(trade) if is_own else show.who(step.get("name"), step["party"])
-    return f"{who} {clean(step['words'])}"
+    return say("{who} {to_do}", who=who, to_do=clean(step["words"]))
 
 
 def _other_device(trade: dict[str, Any]) -> str:
@@ -103,7 +104,7 @@ def _is_given(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
 
 def _next_step(session: Session, trade: dict[str, Any]) -> str:
     if trade.get("queued"):
-        return say("queued: {queued}", queued=_QUEUED)
+        return say("queued: {queued}", queued=say(_QUEUED))
     if (asked_ms := day_to_agree(trade)) is not None:
         line = session.line(agreeing(trade, asked_ms))
         until = day(asked_ms)
@@ -114,7 +115,9 @@ def _next_step(session: Session, trade: dict[str, Any]) -> str:
     if late := reminder(session, trade):
         return late
     if own := _awaited(trade):
-        awaited = click.style("you: " + step_line(session, own[0]), fg="yellow") + until
+        awaited = (
+            click.style(say("you: {line}", line=step_line(session, own[0])), fg="yellow") + until
+        )
         if "--queue" in own[0]["command"]:
             awaited += say(" (not free yet: so it waits in line)")
     elif others := trade["waiting_for"]:
@@ -138,7 +141,8 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
         *show.facts(
             [
                 *_goods_facts(trade),
-                ("state", clean(trade["state"])),  # what programs and the ledger call it
+                # What programs and the ledger call it, which is English.
+                ("state", clean(trade["state"]) if spoken_tag() == ENGLISH else ""),
                 *(("called off", mark) for mark in called_off(trade)),
                 *mark_facts(session, trade),
                 *_step_facts(session, trade),
@@ -177,7 +181,7 @@ def _title(trade: dict[str, Any]) -> str:
     legs, other = seen(trade)
     more = f" +{len(legs) - 1}" if legs[1:] else ""
     told = {
-        "what": clean(legs[0]["name"] or "something") + more,
+        "what": clean(legs[0]["name"] or say("something")) + more,
         "who": show.who(*other),
         "state": click.style(state_words(trade), bold=True),
     }
@@ -196,7 +200,7 @@ def _title(trade: dict[str, Any]) -> str:
 
 def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
     giver = show.who(leg.get("lister_name"), leg["lister"])
-    part = say("carried by") if leg.get("carries") else "from"
+    part = say("carried by") if leg.get("carries") else say("from")
     amount = show.amount(leg["amount"], leg["unit"])
     price = (
         say("in a swap")
@@ -205,7 +209,7 @@ def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
     )
     lent = say(", lent for {span}", span=show.span(leg["lent_s"])) if leg["lent_s"] else ""
     done = _done(leg)
-    name = clean((leg["name"] or "something") + show.way(leg.get("way")))
+    name = clean((leg["name"] or say("something")) + show.way(leg.get("way")))
     return f"  {name}: {amount} {price}, {part} {giver}{lent}" + (
         f"; {', '.join(done)}" if done else ""
     )
@@ -217,7 +221,7 @@ def _done(leg: dict[str, Any]) -> list[str]:
         words
         for key, words in (
             ("reserved", say("set aside")),
-            ("committed", "promised"),
+            ("committed", say("promised")),
             ("handed_over", say("handed over")),
             ("returned", say("given back")),
         )
@@ -231,12 +235,12 @@ def _done(leg: dict[str, Any]) -> list[str]:
         done.append(
             say("{amount} received", amount=show.amount(got, leg["goods_unit"]))
             if differs
-            else "received"
+            else say("received")
         )
     if leg["paid"] and (leg["total_minor"] or paid):
         differs = paid is not None and leg["currency"] and paid != leg["total_minor"]
         done.append(
-            say("{money} paid", money=show.money(paid, leg["currency"])) if differs else "paid"
+            say("{money} paid", money=show.money(paid, leg["currency"])) if differs else say("paid")
         )
     return done
 
@@ -246,7 +250,7 @@ def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
     if not any(leg["handed_over"] or leg["received"] for leg in trade["legs"]):
         return _fulfilled(trade)
     holders = {held["number"]: clean(held["words"]) for held in trade.get("custody", [])}
-    names = {leg["number"]: clean(leg["name"] or "something") for leg in trade["legs"]}
+    names = {leg["number"]: clean(leg["name"] or say("something")) for leg in trade["legs"]}
     are_apart = len(set(holders.values())) > 1
     facts = [
         ("the goods", f"{names[number]}: {words}" if are_apart else words)
@@ -285,7 +289,7 @@ def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]
     # Several lots of one lister need the same steps.
     facts = list(dict.fromkeys(facts))
     if trade.get("queued"):
-        facts.append(("queued", _QUEUED))
+        facts.append(("queued", say(_QUEUED)))
     if (witnesses := trade.get("witnesses")) is not None:
         facts.append(("witnesses", _witnesses(witnesses)))
     return facts

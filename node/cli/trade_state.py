@@ -57,8 +57,10 @@ def called_off(trade: dict[str, Any]) -> list[str]:
 
 def how_early(mark: dict[str, Any]) -> str:
     """Return how long before its last moment a hand-over was called off."""
-    side = "before" if mark["before_ms"] >= 0 else "after"
-    return say("{span} {side} it was due", span=show.span(abs(mark["before_ms"]) / 1000), side=side)
+    return say(
+        "{span} before it was due" if mark["before_ms"] >= 0 else "{span} after it was due",
+        span=show.span(abs(mark["before_ms"]) / 1000),
+    )
 
 
 # --- another day -----------------------------------------------------------------------------
@@ -163,7 +165,13 @@ def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]
 
 
 def _purpose(mark: dict[str, Any]) -> str:
-    return {"late": "to remind", "less_came": "to agree"}.get(mark["kind"], "once more")
+    return say(
+        "to remind"
+        if mark["kind"] == "late"
+        else "to agree"
+        if mark["kind"] == "less_came"
+        else "once more"
+    )
 
 
 def lateness(trade: dict[str, Any]) -> str:
@@ -207,7 +215,7 @@ def counted_marks(answer: dict[str, Any]) -> list[str]:
     """Return how often something did not go as agreed in somebody's trades."""
     lines = []
     for mark in answer.get("marks", []):
-        one, several, right = _COUNTED[mark["kind"]]
+        one, several, right = map(say, _COUNTED[mark["kind"]])
         put_right = f" ({mark['put_right']} {right})" if mark["put_right"] else ""
         lines.append(f"  {mark['count']} {one if mark['count'] == 1 else several}{put_right}")
     return [say("Not as agreed, which is no fault and lowers no trust:"), *lines] if lines else []

@@ -37,7 +37,7 @@ def trade_list(session: Session, *, finished: bool) -> None:
                     command=session.line("trade list --all"),
                 )
             ]
-        head = ["id", "state", "what", say(">how much"), ">pays", "with", "next"]
+        head = ["id", "state", "what", ">how much", ">pays", "with", "next"]
         return show.table(head, [trade_row(session, one) for one in answer["trades"]], squeeze=2)
 
     session.out(answer, lines)
@@ -226,10 +226,10 @@ def evidence_lines(trade: dict[str, Any]) -> list[str]:
 def _amounts(leg: dict[str, Any]) -> str:
     agreed = _amount(leg["amount"], leg["unit"])
     steps = ("handed over", "handed_amount"), ("received", "received_amount")
-    came = [f"{words} {_amount(leg[key], leg['goods_unit'])}" for words, key in steps]
+    came = [f"{say(words)} {_amount(leg[key], leg['goods_unit'])}" for words, key in steps]
     amounts = ", ".join([say("agreed {agreed}", agreed=agreed), *came])
-    return f"  {clean(leg['name'] or 'something')}: {amounts}" + (
-        " (disputed)" if leg["disputed"] else ""
+    return f"  {clean(leg['name'] or say('something'))}: {amounts}" + (
+        say(" (disputed)") if leg["disputed"] else ""
     )
 
 
@@ -304,7 +304,7 @@ def _reputation_lines(answer: dict[str, Any]) -> list[str]:
     )
     rows = [
         [
-            "you" if partner["you"] else show.who(partner["name"], partner["author"]),
+            say("you") if partner["you"] else show.who(partner["name"], partner["author"]),
             str(partner["trades"]),
             show.moment(partner["first_ms"]),
             show.moment(partner["last_ms"]),
@@ -336,7 +336,7 @@ def _given_lines(answer: dict[str, Any]) -> list[str]:
     given = [
         say(
             "{category} in {count}",
-            category=clean(one["category"]),
+            category=show.category(one["category"]),
             count=show.count(one["trades"], "trade"),
         )
         + ("" if one["stars"] is None else say(" ({stars:.1f} of 5)", stars=one["stars"]))
@@ -378,7 +378,7 @@ def _stars_lines(answer: dict[str, Any]) -> list[str]:
         return [say("Nobody you trust has rated them{more}.", more=more)] if ratings else []
     lines = [say("People you trust give {stars:.1f} of 5{more}:", stars=answer["stars"], more=more)]
     for rated in counted:
-        by = "you" if rated["you"] else show.who(rated["name"], rated["author"])
+        by = say("you") if rated["you"] else show.who(rated["name"], rated["author"])
         lines.append(
             say(
                 "  {stars} of 5 by {by}, trade {trade}",

@@ -1,0 +1,24 @@
+"""Amounts and money in the language that is spoken, for people alone.
+
+Files and rules keep what `amounts.py` and `prices.py` write, which is the same in every home.
+"""
+
+from __future__ import annotations
+
+from passby.node.formats import amounts, prices
+from passby.protocol.language import say, say_number
+
+
+def show_amount(amount: amounts.TypedAmount) -> str:
+    """Return "473 ml", "3 pc", "2 seats"; in German "3 Stück", which is read back as the same."""
+    plain, value = amounts.show_amount(amount), amount.value
+    if plain == f"{value} pc":
+        return say("{value} pc", value=value)
+    if plain in {f"{value} seat", f"{value} seats"}:
+        return say_number(value, "{value} seat", "{value} seats", value=value)
+    return plain
+
+
+def show_money(minor: int, currency: str) -> str:
+    """Return "4.00 EUR"; "free" for 0."""
+    return prices.show_money(minor, currency) if minor else say("free")
