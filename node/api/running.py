@@ -13,7 +13,7 @@ from passby.node.home.files import PrivateFile
 from passby.node.home.folder import Home
 from passby.node.home.passes import Passes
 from passby.node.home.runs import DaemonRuns
-from passby.node.language.catalogue import Spoken
+from passby.node.language.catalogue import HomeLanguage
 from passby.node.messages.backup_keeper import BackupStore
 from passby.node.messages.daily_backup import DailyBackup
 from passby.node.network.interface import RelayUse
@@ -76,7 +76,7 @@ class RunningNode:
         """When the person last took a copy of the home away, Unix milliseconds."""
         self.settings = self.config()
         """The settings as the node last heard of them, for who asks often."""
-        self.spoken = Spoken(self.settings.language)
+        self.spoken = HomeLanguage(self.settings.language)
         """The language of the home, whichever that is by then."""
         self.on_settings: list[Callable[[Config], None]] = []
         """Called with the settings after each change."""

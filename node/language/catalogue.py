@@ -37,7 +37,7 @@ def catalogue(tag: str) -> Catalogue | None:
     if parts[0] == "qps":
         return PseudoTexts()
     if tag == MARKED:
-        return MarkedTexts(Spoken("de"))
+        return MarkedTexts(HomeLanguage("de"))
     if parts[0].lower() == ENGLISH or not parts[0].isalpha():
         return None
     # A command that speaks English starts without it.
@@ -65,7 +65,7 @@ class _FormForOne:
         return msgid1 if n == 1 else msgid2
 
 
-class Spoken:
+class HomeLanguage:
     """The texts of a language, for whoever keeps them for long: it can become another one."""
 
     def __init__(self, tag: str) -> None:

@@ -4,48 +4,25 @@ from __future__ import annotations
 
 import os
 import re
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Error, Page, expect
 from tests.browser.street import PATIENCE_MS, browsing
-from tests.node.web.browsers import CELL
 from tests.node.web.every_state import listed, lot
 from tests.node.web.test_begin import passby
+from tests.node.web.with_words import Person, living
 from tests.shell import run_passby
 
-from passby.node.home.create import create_home
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.street import Household, wait_for
 
 PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}}
 LIGHT, DARK = "rgb(251, 250, 247)", "rgb(22, 24, 27)"
 HERE: Final = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
-
-
-class Person(NamedTuple):
-    """Somebody's node, and the paper with their 24 words."""
-
-    node: Household
-    words: str
-
-
-@contextmanager
-def living(folder: Path, name: str, *module: str) -> Iterator[Person]:
-    now_ms = time.time_ns() // 1_000_000
-    node = Household(folder / f"{name}-0", name, CELL, *free_ports(1), now_ms)
-    node.home, words = create_home(folder / name, node.home.config(), now_ms=now_ms)
-    node.client = type(node.client)(node.home, "passby up")
-    node.start(*module)
-    try:
-        node.wait_until_up()
-        yield Person(node, words)
-    finally:
-        node.stop()
 
 
 @contextmanager

@@ -44,7 +44,9 @@ async def restore(visit: Visit) -> Response:
         given = Passes(new.passes_path, machine_clock).give(
             name=visit.holder.name, user=visit.holder.user
         )
-        response = await visit.page("restored", back=brought.told(visit.now_ms))
+        back = brought.told(visit.now_ms)
+        is_same = back["device"] == visit.node.health.identity()["author"]
+        response = await visit.page("restored", back=back, is_same=is_same)
         is_secure = visit.request.scope["scheme"] == "https"
         keep_pass(response, new.ledger_key().public, given, is_secure=is_secure)
         visit.node.start_again()

@@ -17,7 +17,7 @@ from passby.node.formats.amounts import TypedAmount, parse_amount
 from passby.node.formats.in_language import show_amount
 from passby.node.home.config import Config
 from passby.node.home.create import create_home
-from passby.node.language.catalogue import MARKED, Spoken, catalogue
+from passby.node.language.catalogue import MARKED, HomeLanguage, catalogue
 from passby.protocol.language import say, say_number, speaking
 from passby.protocol.units import Unit
 
@@ -88,7 +88,7 @@ def test_no_german_text_is_english_copied() -> None:
 def test_a_span_is_said_in_the_language_of_the_home_as_that_changes(
     seconds: int, english: str, german: str
 ) -> None:
-    spoken = Spoken("en")
+    spoken = HomeLanguage("en")
     with speaking(spoken):
         assert show.span(seconds) == english
         spoken.become("de")

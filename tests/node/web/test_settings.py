@@ -1,0 +1,116 @@
+"""Settings count while the node goes on; and what it holds can be taken along while it is down."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from tests.node.web.asking import ask, entered
+from tests.node.web.every_state import listed, lot, neighbours
+from tests.node.web.with_words import living
+from tests.shell import run_passby
+
+from passby.node.lab.demo.street import Household, wait_for
+
+
+@pytest.fixture(scope="module")
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Household]:
+    with neighbours(tmp_path_factory.mktemp("s"), "Anna") as (home,):
+        yield home
+        assert "the node starts again" not in home.home.log_path.read_text()
+
+
+@pytest.fixture
+def owner(anna: Household) -> tuple[str, str]:
+    return entered(anna.post("/v1/page")["link"])
+
+
+def test_a_chosen_language_wins_over_the_browsers(owner: tuple[str, str]) -> None:
+    origin, cookie = owner
+    for form, browser, spoken in (
+        ({"language": "de"}, "en", "de"),
+        ({"language": "en"}, "de", "en"),
+        ({"page_language": "browser"}, "de", "de"),
+    ):
+        assert ask(origin, "/node", form, Cookie=cookie).status == 303
+        page = ask(origin, "/", Cookie=cookie, Accept_Language=browser).page
+        assert f'<html lang="{spoken}"' in page
+
+
+def test_a_theme_that_is_typed_asks_the_device_nothing(
+    anna: Household, owner: tuple[str, str]
+) -> None:
+    origin, cookie = owner
+    done = run_passby("--home", str(anna.home.path), "config", "set", "theme", "dark")
+    assert (done.stdout, done.stderr) == ("theme is dark now.\n", "")
+    assert "/static/style.css?dark" in ask(origin, "/", Cookie=cookie).page
+    assert "prefers-color-scheme" in ask(origin, "/static/style.css").page
+    for theme in ("light", "dark"):
+        style = ask(origin, f"/static/style.css?{theme}").page
+        assert f"color-scheme: {theme};" in style
+        assert "prefers-color-scheme" not in style
+        assert "light dark" not in style
+
+
+def test_a_blank_name_is_refused(anna: Household, owner: tuple[str, str]) -> None:
+    assert ask(owner[0], "/node", {"name": " "}, Cookie=owner[1]).status == 422
+    assert anna.home.config().name == "Anna"
+
+
+def test_the_port_for_phones_closes_and_opens_at_once(anna: Household) -> None:
+    def is_closed(origin: str) -> bool:
+        try:
+            ask(origin, "/")
+        except ConnectionError as error:
+            return isinstance(error, ConnectionRefusedError)
+        return False
+
+    for _ in range(2):
+        origin, cookie = entered(anna.post("/v1/page", {"scope": "door"})["link"])
+        assert ask(origin, "/", Cookie=cookie).status == 200
+        anna.post("/v1/settings", {"key": "page_home", "value": "off"})
+        assert anna.get("/v1/passes")["home_link"] is None
+        wait_for("a closed port", lambda origin=origin: is_closed(origin))
+        anna.post("/v1/settings", {"key": "page_home", "value": "127.0.0.1:0"})
+
+
+def test_export_needs_no_running_node(anna: Household, tmp_path: Path) -> None:
+    listed(anna, lot("Leiter"))
+    home = ("--home", str(anna.home.path))
+    running = run_passby(*home, "export", "--csv").stdout
+    counts = run_passby(*home, "export", "everything", str(tmp_path / "up"), "--json").stdout
+    anna.stop()
+    down = run_passby(*home, "export", "--csv")
+    assert (down.stdout, down.stderr) == (running, "")
+    assert "Leiter" in running
+    whole = run_passby(*home, "export", "everything", str(tmp_path / "down"), "--json")
+    assert json.loads(whole.stdout)["counts"] == json.loads(counts)["counts"]
+    assert anna.home.daemon_pid() is None
+    assert not anna.home.socket_path.exists()
+
+
+def test_a_new_home_becomes_the_lost_one_whose_copy_a_neighbour_keeps(tmp_path: Path) -> None:
+    with living(tmp_path, "Eva") as (eva, words), neighbours(tmp_path, "Anna", "Dora") as homes:
+        keeper, new = homes
+        keeper.post("/v1/mailbox/serve")
+        eva.post("/v1/join", {"address": keeper.get("/v1/invite")["link"]})
+        wait_for("the copy", lambda: eva.get("/v1/status")["backup"]["kept"])
+        lost = f"/node/lost/{eva.get('/v1/id')['author']}"
+        eva.kill()
+        origin, cookie = entered(new.post("/v1/page")["link"])
+        assert ask(origin, "/node/restore", Cookie=cookie).status == 200
+        form = {"keeper": f"Here it is: {keeper.get('/v1/invite')['link']}", "words": words}
+        back = ask(origin, "/node/restore", form, Cookie=cookie)
+        assert "Welcome back, Eva" in back.page
+        page = ask(origin, lost, Cookie=back.cookie).page
+        (entries,) = re.findall(r'name="entries" value="(\d+)"', page)
+        for typed, seen, told in (
+            ("abandon " * 23 + "art", entries, "of another person"),
+            (words, "0", "has done more than this page showed"),
+            (words, entries, "The old computer is blocked."),
+        ):
+            sent = {"words": typed, "entries": seen}
+            assert told in ask(origin, f"{lost}/take-over", sent, Cookie=back.cookie).page

@@ -1,0 +1,37 @@
+"""A node whose person has the paper with the 24 words at hand."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.node.web.browsers import CELL
+
+from passby.node.api.client import Client
+from passby.node.home.create import create_home
+from passby.node.lab.demo.street import Household, free_ports
+
+
+class Person(NamedTuple):
+    """Somebody's node, and the paper with their 24 words."""
+
+    node: Household
+    words: str
+
+
+@contextmanager
+def living(folder: Path, name: str, *module: str) -> Iterator[Person]:
+    """Have such a node until the end; `module` runs it, as for `Household.start`."""
+    now_ms = time.time_ns() // 1_000_000
+    node = Household(folder / f"{name}-0", name, CELL, *free_ports(1), now_ms)
+    node.home, words = create_home(folder / name, node.home.config(), now_ms=now_ms)
+    node.client = Client(node.home, "passby up")
+    node.start(*module)
+    try:
+        node.wait_until_up()
+        yield Person(node, words)
+    finally:
+        node.stop()
