@@ -12,6 +12,7 @@ from enum import StrEnum
 from typing import Final, NamedTuple, assert_never
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.protocol.language import say, say_number
 
 
 class ScorePart(StrEnum):
@@ -128,39 +129,43 @@ def _told(part: ScorePart, features: Features) -> tuple[int, str]:
         case ScorePart.EXPIRY:
             left_s = features.left_s
             if left_s is None:
-                return 0, "does not spoil"
-            return left_s, f"best before {_span(left_s)} from now"
+                return 0, say("does not spoil")
+            return left_s, say("best before {span} from now", span=_span(left_s))
         case ScorePart.TRUST:
             trust = features.trust
             if trust == 0:
-                return 0, "nobody you trust has traded with them"
-            return trust, f"trusted {trust * 100 // TRUST_SCALE} %"
+                return 0, say("nobody you trust has traded with them")
+            return trust, say("trusted {percent} %", percent=trust * 100 // TRUST_SCALE)
         case ScorePart.FRESHNESS:
-            return features.age_s, f"listed {_span(features.age_s)} ago"
+            return features.age_s, say("listed {span} ago", span=_span(features.age_s))
         case _:
             assert_never(part)
 
 
 def _told_surplus(features: Features) -> str:
     if features.total_minor == 0:
-        return "free of charge"
+        return say("free of charge")
     if features.limit_minor >= ANY_PRICE_MINOR:
-        return "no limit was named"
+        return say("no limit was named")
     percent = 100 * (features.limit_minor - features.total_minor) // features.limit_minor
-    return f"{percent} % below the limit" if percent else "just within the limit"
+    return say(
+        "{percent} % below the limit" if percent else "just within the limit", percent=percent
+    )
 
 
 def _told_distance(distance_m: int) -> str:
     if distance_m == 0:
-        return "in the same cell"
+        return say("in the same cell")
     if distance_m < 1000:
-        return f"{distance_m} m away"
-    return f"{distance_m // 1000}.{distance_m % 1000 // 100} km away"
+        return say("{distance} away", distance=f"{distance_m} m")
+    return say("{distance} away", distance=f"{distance_m // 1000}.{distance_m % 1000 // 100} km")
 
 
 def _span(seconds: int) -> str:
-    for unit, size in (("day", _DAY_S), ("hour", 3600), ("minute", 60)):
-        if seconds >= size:
-            count = seconds // size
-            return f"{count} {unit}" if count == 1 else f"{count} {unit}s"
-    return "less than a minute"
+    if seconds >= _DAY_S:
+        return say_number(seconds // _DAY_S, "{number} day", "{number} days")
+    if seconds >= 3600:
+        return say_number(seconds // 3600, "{number} hour", "{number} hours")
+    if seconds >= 60:
+        return say_number(seconds // 60, "{number} minute", "{number} minutes")
+    return say("less than a minute")

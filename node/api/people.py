@@ -22,7 +22,7 @@ from passby.protocol.limits import SEQ_MAX
 from passby.protocol.turns import Mark, MarkKind
 from passby.protocol.types import PLACED_TYPES
 
-_NOTES = {
+_NOTES: dict[InviteAnswer | None, str] = {
     InviteAnswer.WELCOME: "You trust each other now, and all can read that you know each other.",
     InviteAnswer.OVER: "The invite is too old: ask for a new one.",
     InviteAnswer.SPENT: "Somebody else has used this invite: ask for one of your own.",
@@ -61,7 +61,11 @@ class PeopleApi(NodePart):
             raise self._reach.failed(Invite.parse(address)) from error
         # Whoever has joined somebody finds them connected, by name.
         await self._node.peer_identities.prove(peer)
-        return {"peer_id": peer, "vouched": answer is InviteAnswer.WELCOME, "note": _NOTES[answer]}
+        return {
+            "peer_id": peer,
+            "vouched": answer is InviteAnswer.WELCOME,
+            "note": say(_NOTES[answer]),
+        }
 
     @route("GET /v1/invite")
     async def new_invite(self, *, open: bool = False) -> Json:

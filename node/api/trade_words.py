@@ -10,9 +10,9 @@ from __future__ import annotations
 from typing import Final, NamedTuple
 
 from passby.ledger.views import cell_until, said_in
-from passby.node.formats.amounts import TypedAmount, show_amount
+from passby.node.formats.amounts import TypedAmount
+from passby.node.formats.in_language import show_amount, show_money
 from passby.node.formats.json_value import Json
-from passby.node.formats.prices import show_money
 from passby.node.formats.times import show_span
 from passby.node.participant import Participant
 from passby.node.storage.held_trades import owed_minor, priced_in, terms_in
@@ -76,8 +76,8 @@ def answer_to_less(node: Participant, trade: Trade, step: Step) -> tuple[str, st
         return None
     if _is_owed(node, trade, step.number):
         # One receipt says both, so nobody has to agree by itself.
-        return "to say how much money came for it", _accepting(node, trade, step.number)
-    words = "to agree that it came" if leg.handover is None else "to agree that less came"
+        return say("to say how much money came for it"), _accepting(node, trade, step.number)
+    words = say("to agree that it came" if leg.handover is None else "to agree that less came")
     return words, _accepting(node, trade, step.number)
 
 
@@ -104,8 +104,8 @@ def _words(node: Participant, trade: Trade, mark: Mark) -> str:
             return say("{who} was to bring {what} back {late} ago", who=who, what=what, late=late)
         case MarkKind.NOBODY_CAME:
             if mark.is_put_right:
-                return "nobody came; the two have met since"
-            return "nobody came, or only one did: nothing was handed over"
+                return say("nobody came; the two have met since")
+            return say("nobody came, or only one did: nothing was handed over")
         case MarkKind.LESS_CAME:
             giver, receiver = map(node.names.shown, mark.parties)
             said, came = (
@@ -124,7 +124,7 @@ def _words(node: Participant, trade: Trade, mark: Mark) -> str:
 
 def _name(node: Participant, trade: Trade, number: int) -> str:
     said = said_in(node.chains.reader.record(trade.legs[number - 1].lot))
-    return f"“{said.name}”" if said else "it"
+    return f"“{said.name}”" if said else say("it")
 
 
 def _amount(node: Participant, trade: Trade, number: int, much: int) -> str:
@@ -141,7 +141,7 @@ def _command(node: Participant, trade: Trade, mark: Mark, me: bytes) -> str | No
     identity = trade.id.hex()[:_ID_SHOWN]
     match mark.kind:
         case MarkKind.LATE if trade.legs[mark.number - 1].lister == me:
-            return f'passby say {identity} "Can you bring it back?"'
+            return f'passby say {identity} "{say("Can you bring it back?")}"'
         case MarkKind.LATE if me in mark.parties:
             return f"passby return {identity}"
         case MarkKind.NOBODY_CAME if me in mark.parties:
@@ -218,21 +218,21 @@ class TradeWords:
         """
         trade = self._trade
         if step.type not in (EntryType.HANDOVER, EntryType.RECEIPT):
-            return _STEPS[step.type].to_do
+            return say(_STEPS[step.type].to_do)
         leg = trade.legs[step.number - 1]
         giver, receiver = self._party(leg.number), self._party(leg.to)
         if step.back:
             return say("to give it back to {giver}", giver=giver) + (
-                ", if nobody takes it" if step.by_ms is None else ""
+                say(", if nobody takes it") if step.by_ms is None else ""
             )
         if step.type == EntryType.HANDOVER:
             is_last = leg.to == TAKER or leg.lister == trade.taker
             return say("to hand over to {receiver}", receiver=receiver) + (
-                "" if is_last else ", who carries it on"
+                "" if is_last else say(", who carries it on")
             )
         if step.party != leg.lister:
             givers = {up.lister for up in trade.legs if up.to == leg.to}
-            return "to say that it arrived" + (
+            return say("to say that it arrived") + (
                 say(" from {giver}", giver=giver) if len(givers) > 1 else ""
             )
         # The goods may come by way of others; who takes them pays all, but for its own.
@@ -259,11 +259,11 @@ class TradeWords:
         """Return who has the goods, and as what; `is_on_offer` if their giver offers them again."""
         trade, leg = self._trade, self._trade.legs[custody.number - 1]
         if custody.holder == TAKER or (leg.lister == trade.taker and custody.holder == leg.to):
-            part = "who takes it"
+            part = say("who takes it")
         else:
-            part = "who gives it" if custody.holder == custody.number else "who carries it"
-        back = "back " if custody.is_back else ""
-        again = ", on offer again" if is_on_offer else ""
+            part = say("who gives it" if custody.holder == custody.number else "who carries it")
+        back = say("back ") if custody.is_back else ""
+        again = say(", on offer again") if is_on_offer else ""
         return say(
             "{back}with {party}, {part}{again}",
             back=back,
@@ -279,19 +279,19 @@ class TradeWords:
     def _done(self, entry: Entry) -> str:
         kind = entry.body.type
         if kind in (EntryType.CANCEL, EntryType.RELEASE) and says_call_off(entry):
-            return "calls it off"
+            return say("calls it off")
         if kind == EntryType.RECEIPT:
             return self._received(entry)
         if kind == EntryType.HANDOVER and not entry.body.stock:
-            return "gives the goods back"
+            return say("gives the goods back")
         if kind == EntryType.CANCEL and entry.author != self._trade.taker:
-            return "says no"
-        return _DONE.get(kind, "says something about this trade")
+            return say("says no")
+        return say(_DONE.get(kind) or "says something about this trade")
 
     def _received(self, receipt: Entry) -> str:
         """Return what a receipt says, with how much where that is not what was agreed."""
         is_goods = receipt.body.facts[0] == Receipted.GOODS
-        what = "the goods" if is_goods else "the money"
+        what = say("the goods" if is_goods else "the money")
         leg = self._leg_of(receipt)
         priced = priced_in(self._terms, leg) if leg else None
         if leg is None or priced is None:
@@ -300,7 +300,7 @@ class TradeWords:
         goods, unit = self.goods(leg)
         agreed = goods if is_goods else priced.total_minor
         if got == agreed:
-            return say("has {what}", what=what) if got or is_goods else "is owed nothing"
+            return say("has {what}", what=what) if got or is_goods else say("is owed nothing")
         if not got:
             return say("has got none of {what}", what=what)
         if not is_goods:
@@ -341,7 +341,7 @@ class TradeWords:
 
     def _party(self, number: int) -> str:
         key = self._trade.party(number)
-        return self._names.shown(key) if key else "somebody whose offer is not here yet"
+        return self._names.shown(key) if key else say("somebody whose offer is not here yet")
 
 
 def amount_in(entry: Entry | None) -> int | None:

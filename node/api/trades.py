@@ -432,7 +432,7 @@ class TradesApi(NodePart):
                 say("Say which you want: `passby later {id} WHEN`", id=trade.id.hex()[:8]),
             )
         day = show_until(until_ms, local_zone())
-        what = "it come back" if node.another_day.is_lent_out(trade) else "we meet"
+        what = say("it come back" if node.another_day.is_lent_out(trade) else "we meet")
         text = (
             say("Yes, by {day}.", day=day)
             if until_ms in asked

@@ -34,9 +34,9 @@ from passby.node.api.which_words import (
     told_apart,
 )
 from passby.node.feature import route
-from passby.node.formats.amounts import TypedAmount, show_amount
+from passby.node.formats.amounts import TypedAmount
+from passby.node.formats.in_language import show_amount, show_money
 from passby.node.formats.json_value import Json
-from passby.node.formats.prices import show_money
 from passby.node.formats.times import local_zone, show_moment, show_until
 from passby.node.market.offer_entries import put_by
 from passby.node.participant import Participant

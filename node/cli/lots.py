@@ -383,7 +383,7 @@ def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> li
         *result.get("notes", ()),
         *show.facts(
             [
-                ("category", clean(result.get("category") or "")),
+                ("category", show.category(result.get("category"))),
                 ("at least", show.amount(lot["minimum"], unit) if "minimum" in lot else ""),
                 ("in steps of", show.amount(lot["step"], unit) if "step" in lot else ""),
                 (

@@ -219,7 +219,7 @@ def _total_lines(session: Session, found: dict[str, Any], *, each: bool) -> list
         ]
     money = {kind: _sum(sums[kind]) for kind in _MONEY}
     if sums["saved"]:
-        money["saved"] = money["saved"] or "nothing"
+        money["saved"] = money["saved"] or say("nothing")
     things = [(words, _things(sums["counts"][kind])) for kind, words in _THINGS.items()]
     lines = [f"{span}:", *show.facts([*money.items(), *things])]
     if sums["saved"]:
@@ -239,7 +239,7 @@ def _total_lines(session: Session, found: dict[str, Any], *, each: bool) -> list
         )
         lines.append(f"  {said}")
     people = [(show.who(one["author_name"], one["author"]), one) for one in found["people"]]
-    kinds = [(clean(one["category"] or say("other things")), one) for one in found["kinds"]]
+    kinds = [(show.category(one["category"]) or say("other things"), one) for one in found["kinds"]]
     lines += ["", *_table("with", people), "", *_table("what", kinds)]
     if each:
         rows = [_deal_row(deal) for deal in found["deals"]]
@@ -277,7 +277,7 @@ def _deal_row(deal: dict[str, Any]) -> list[str]:
     what = say("{amount} of {thing}", amount=amount, thing=clean(deal["name"] or "something"))
     return [
         show.day(deal["at_ms"]),
-        _THINGS.get(deal["kind"], deal["kind"]),
+        say(_THINGS.get(deal["kind"], deal["kind"])),
         what,
         show.money(deal["minor"], deal["currency"]) if deal["minor"] else "",
         show.who(deal["author_name"], deal["author"]),
@@ -305,7 +305,7 @@ def _owed_lines(session: Session, found: dict[str, Any]) -> list[str]:
                 else say("you owe {name}", name=who),
                 show.money(debt["minor"], debt["currency"]),
                 clean(debt["name"] or "something"),
-                "now" if debt["due"] else say("at the hand-over"),
+                say("now") if debt["due"] else say("at the hand-over"),
                 session.line(clean(debt["command"]).removeprefix("passby ")),
             ]
         )

@@ -444,6 +444,7 @@ def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
         if meant := _option_meant(error):
             hint = say("Did you mean {meant}? {hint}", meant=meant, hint=hint)
     if "unexpected extra argument" in message:
+        message = " (".join(map(say, message.split(" (", 1)))
         hint = say('Put words that belong together in quotes: "two words". {hint}', hint=hint)
     # What click calls a number that has limits.
     return LocalError(message.replace("a valid integer range", "a whole number"), hint, code)

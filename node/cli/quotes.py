@@ -96,7 +96,7 @@ def quote_command(
     if window is not None:
         given["window"] = span_option(window)
     answer = session.post("/v1/quotes", {k: v for k, v in given.items() if v is not None})
-    session.out(answer, lambda: [price_line(answer), _ARRIVES])
+    session.out(answer, lambda: [price_line(answer), say(_ARRIVES)])
 
 
 def _asked_anew(session: Session, about: str, to: str | None) -> str:
@@ -180,7 +180,7 @@ def offer_price(
         "text": text,
     }
     answer = session.post("/v1/bids", {k: v for k, v in body.items() if v is not None})
-    session.out(answer, lambda: [price_line(answer), _ARRIVES])
+    session.out(answer, lambda: [price_line(answer), say(_ARRIVES)])
 
 
 def take_bid(session: Session, words: Sequence[str]) -> bool:

@@ -182,7 +182,7 @@ def choice_lines(session: Session, found: Iterable[tuple[str, list[str]]]) -> li
 
 
 def _said(one: dict[str, Any]) -> str:
-    who = f"{'for' if one['gives'] else 'from'} {one['who']}" if one["who"] else ""
+    who = f"{say('for' if one['gives'] else 'from')} {one['who']}" if one["who"] else ""
     return clean(", ".join(part for part in (one["name"], who, one["detail"]) if part))
 
 

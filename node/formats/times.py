@@ -21,7 +21,7 @@ from passby.node.formats.limits import TYPED_MAX
 from passby.node.formats.numbers import shown
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.language import say, say_number
 
 if TYPE_CHECKING:
     from passby.protocol.payloads import Window
@@ -165,19 +165,22 @@ def show_until(until_ms: int, tz: tzinfo, now_ms: int | None = None) -> str:
     shown_until = moment.strftime("%Y-%m-%d" if last else "%Y-%m-%d %H:%M")
     if now_ms is None:
         return shown_until
-    left = "over" if until_ms <= now_ms else f"in {show_span(until_ms - now_ms)}"
+    left = say("over" if until_ms <= now_ms else "in {time}", time=show_span(until_ms - now_ms))
     return f"{shown_until} ({left})"
 
 
 def show_span(span_ms: int) -> str:
     """Return a length of time as people say it, rounded down: "5 weeks", "under a minute"."""
     minutes = span_ms // 60_000
-    for size, name, least in ((10_080, "week", 2), (1440, "day", 2), (60, "hour", 2)):
-        if minutes >= least * size:
-            return f"{minutes // size} {name}s"
+    if minutes >= 2 * 10_080:
+        return say_number(minutes // 10_080, "{number} week", "{number} weeks")
+    if minutes >= 2 * 1440:
+        return say_number(minutes // 1440, "{number} day", "{number} days")
+    if minutes >= 2 * 60:
+        return say_number(minutes // 60, "{number} hour", "{number} hours")
     if minutes < 1:
-        return "under a minute"
-    return "1 minute" if minutes == 1 else f"{minutes} minutes"
+        return say("under a minute")
+    return say_number(minutes, "{number} minute", "{number} minutes")
 
 
 def show_window(window: Window, tz: tzinfo) -> str:

@@ -11,8 +11,8 @@ from typing import Final
 
 from passby.geo.lots import Side
 from passby.ledger.views import said_in
-from passby.node.formats.amounts import TypedAmount, show_amount
-from passby.node.formats.prices import show_money
+from passby.node.formats.amounts import TypedAmount
+from passby.node.formats.in_language import show_amount, show_money
 from passby.node.formats.times import local_zone, show_moment
 from passby.node.market.offer_entries import first_id, newest_id, paused_by
 from passby.node.notices.notice_book import Kind, Notice, notice_id, shortened

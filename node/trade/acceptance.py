@@ -19,7 +19,8 @@ from functools import partial
 from typing import Final
 
 from passby.ledger.standing import certificate_in
-from passby.node.formats.amounts import TypedAmount, show_amount
+from passby.node.formats.amounts import TypedAmount
+from passby.node.formats.in_language import show_amount
 from passby.node.market.find_lots import is_swapped_only
 from passby.node.storage.chains import Chains
 from passby.node.storage.held_trades import fold_of, offer_of, terms_in

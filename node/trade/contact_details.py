@@ -35,8 +35,12 @@ class ContactDetails:
     ) -> None:
         self._talk = talk
         self._chains = chains
-        self._payment = payment
+        self.pay_to(payment)
         self.come_to(place)
+
+    def pay_to(self, payment: Payment | None) -> None:
+        """Send another way to pay from now on; None sends none."""
+        self._payment = payment
 
     def come_to(self, place: str | None) -> None:
         """Send another place from now on; None sends none."""

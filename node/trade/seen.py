@@ -18,8 +18,8 @@ from msgspec import UNSET, Meta, UnsetType
 
 from passby.geo.cells import cell_text, distance_m, parse_cell
 from passby.geo.places.near import place_near
-from passby.node.formats.amounts import TypedAmount, show_amount
-from passby.node.formats.prices import show_money
+from passby.node.formats.amounts import TypedAmount
+from passby.node.formats.in_language import show_amount, show_money
 from passby.node.formats.times import local_zone, show_span, show_until, show_window
 from passby.node.market.listing import AtMs, ListingWindow, WholeAmount
 from passby.node.trade.proposal import ProposalPart

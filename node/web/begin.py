@@ -11,9 +11,11 @@ import os
 import secrets
 import socket
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, cast
 
+import msgspec
 import trio
 from hypercorn.config import Config
 from hypercorn.trio import serve
@@ -28,7 +30,8 @@ from passby.geo.places.names import country_name, search_places, told_apart
 from passby.geo.places.near import Place, Point
 from passby.node.clock import machine_clock
 from passby.node.formats.times import local_zone, zone_name
-from passby.node.home.config import first_config
+from passby.node.home.config import PAGE, first_config
+from passby.node.home.config import Config as Settings
 from passby.node.home.create import create_home
 from passby.node.home.folder import SEED_BYTES, Home
 from passby.node.home.opening_page import remove_opening_page
@@ -37,11 +40,19 @@ from passby.node.home.places import OwnPlaces, around_zone, home_cell
 from passby.node.language.catalogue import catalogue
 from passby.node.trust.invite_link import Invite
 from passby.node.web import houses
+from passby.node.web.brought_copy import opened
 from passby.node.web.caller import user_of
 from passby.node.web.limits import PLACES_SHOWN
 from passby.node.web.security import hosts_of, is_foreign, keep_pass, only_looks
 from passby.node.web.server import listen
-from passby.node.web.serving import STATIC, WithHeaders, make_environment, read_form
+from passby.node.web.serving import (
+    RESTORE,
+    STATIC,
+    SentForm,
+    WithHeaders,
+    make_environment,
+    read_form,
+)
 from passby.node.web.visit import shown_error, status_of
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.keys import root_words
@@ -87,7 +98,9 @@ class Begin:
         """The link of a neighbour, whom the new node joins."""
         self._note = ""
         """How the place was understood, where that needs saying."""
-        self._made = trio.Event()
+        self._made, self._goes_on = trio.Event(), trio.Event()
+        self._back: dict[str, str] = {}
+        """What is told of the copy that the home was made of, if it was."""
 
     def app(self) -> ASGIApp:
         return WithHeaders(
@@ -103,7 +116,8 @@ class Begin:
     async def made(self) -> None:
         """Return once there is a home, and the browser has been told."""
         await self._made.wait()
-        await trio.sleep(_LEAVE_AFTER_S)
+        with trio.move_on_after(_LEAVE_AFTER_S):
+            await self._goes_on.wait()
 
     async def _answer(self, request: Request) -> Response:
         if is_foreign(request.method, request.headers, hosts_of(request.scope["server"])):
@@ -113,12 +127,17 @@ class Begin:
             if self.home is not None:
                 if request.url.path == "/street.svg":
                     return _street_with(self.home)
+                if request.url.path.startswith("/node/lost/"):  # that is for the node to answer
+                    self._goes_on.set()
+                    return RedirectResponse(request.url.path, 307, {"Connection": "close"})
                 # Of two taps on the button, a browser heeds the answer to the second alone.
                 return self._moving_in(self.home, request)
             if "key" in request.path_params:
                 return self._enter(request)
             if not self._is_let_in(request):
                 return self._page("no_pass", 401)
+            if request.url.path == RESTORE:
+                return await self._restore(request)
             if request.method == "GET":
                 return self._questions({})
             return await self._move_in(request)
@@ -144,11 +163,32 @@ class Begin:
             form = (await read_form(request)).fields
             if self.home is not None:  # another tap came first, while this form was read
                 return self._moving_in(self.home, request)
-            home = self._make(form)
-            passes = Passes(home.passes_path, machine_clock)
-            self._first_pass = passes.give(user=user_of(request.scope))
+            return self._begin_with(self._make(form), request)
         except LocalError as error:
             return self._questions(form, error)
+
+    async def _restore(self, request: Request) -> Response:
+        """Ask for a copy and its words; or make the home of them."""
+        if request.method == "GET":
+            return self._page("begin_restore", typed={}, error=None)
+        sent = SentForm({})
+        try:
+            sent = await read_form(request)
+            brought = await opened(sent.copy, sent.fields)
+            if self.home is not None:
+                return self._moving_in(self.home, request)
+            settings = {**msgspec.to_builtins(brought.backup.config), "page": PAGE, **self._given}
+            backup = replace(brought.backup, config=msgspec.convert(settings, Settings))
+            home, _ = backup.restore(self._path, brought.root, machine_clock(), brought.unwritten)
+            self._back = brought.told(machine_clock())
+            return self._begin_with(home, request)
+        except LocalError as error:
+            said = shown_error(error)
+            return self._page("begin_restore", status_of(error), typed=sent.fields, error=said)
+
+    def _begin_with(self, home: Home, request: Request) -> Response:
+        passes = Passes(home.passes_path, machine_clock)
+        self._first_pass = passes.give(user=user_of(request.scope))
         self.home = home
         self._made.set()
         return self._moving_in(home, request)
@@ -157,6 +197,8 @@ class Begin:
         """Answer that the node starts; whoever was let in here gets the pass to its pages."""
         response = self._page("moving_in", path="/", note=self._note)
         if self._is_let_in(request):
+            if self._back and request.url.path == RESTORE:
+                response = self._page("restored", back=self._back)
             keep_pass(response, home.ledger_key().public, self._first_pass)
         return response
 

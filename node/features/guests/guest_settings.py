@@ -27,6 +27,8 @@ _CHOSEN: Final = (
         "log_level",
         "hints",
         "pool",
+        "page_language",
+        "theme",
     ),
 )
 _HELD: Final[dict[str, Any]] = {

@@ -282,6 +282,7 @@ def export_command(
     With --wanted, it writes your requests. `passby export everything` writes a copy of all that you
     have, also trades, messages and settings, to read in any browser without passby.
     """
+    session.answer_if_down()
     if what:
         if what[0] != "everything" or what[2:] or as_csv or as_schemaorg or everybody or wanted:
             raise UsageError(

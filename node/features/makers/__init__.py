@@ -31,14 +31,12 @@ class MakersAndOwners(NodeFeature):
     def __init__(self, node: Service) -> None:
         from passby.node.features.makers.contact import MakerContact, tell_of_makers
         from passby.node.features.things import Keeping
-        from passby.node.language.catalogue import catalogue
 
         self._node = node.participant
         keeping = node.feature(Keeping)
         self._things = keeping.things
         self._makers = MakerContact(self._node, self._things)
-        language = catalogue(node.config().language)
-        tell_of_makers(self._makers, node.notices, self._node.clock, language)
+        tell_of_makers(self._makers, node.notices, self._node.clock, node.spoken)
         node.tasks["the notices of makers"] = self._makers.run
         keeping.recalls = self._makers.concerned.recalls
         keeping.mints = self._makers.minting.entries

@@ -281,7 +281,7 @@ def _lines(report: Report) -> list[str]:
     from passby.node.features.reports import words
 
     lines = [
-        f"{clean(str(finding.severity))}: {clean(finding.text)}"
+        f"{say(finding.severity.value)}: {clean(finding.text)}"
         + (say(", by {author}", author=show.short(finding.author.hex())) if finding.author else "")
         + "".join(f" #{seq}" for seq in finding.seqs)
         + "".join(f" {show.short(entry.hex())}" for entry in finding.entries)
@@ -292,7 +292,7 @@ def _lines(report: Report) -> list[str]:
     ]
     if report.unlisted:
         lines.append(say("... and {unlisted:,} more.", unlisted=report.unlisted))
-    return [*lines, *words.counted(report), words.VERDICT[report.exit_code]]
+    return [*lines, *words.counted(report), say(words.VERDICT[report.exit_code])]
 
 
 # --- What `passby audit` looks at: a chain, a lot, a trade or an item, found by id or name -------

@@ -89,7 +89,7 @@ def write_everything(session: Session, target: Path | None) -> None:
             folder.replace(path)
     answer: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
     begin = say("Begin with index.html in {path}", path=path)
-    session.out(answer, lambda: [begin, LEFT_OUT])
+    session.out(answer, lambda: [begin, say(LEFT_OUT)])
 
 
 def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None:

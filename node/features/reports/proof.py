@@ -83,7 +83,7 @@ def _lines(answer: dict[str, Any]) -> list[str]:
     proofs = say(", {count} of a broken rule", count=show.count(answer["proofs"], "proof")) * bool(
         answer["proofs"]
     )
-    subject = f"{answer['about']} {show.short(answer['subject'])}"
+    subject = f"{say(answer['about'])} {show.short(answer['subject'])}"
     return [
         say(
             "{file}: {subject}, {entries}{proofs}, {bytes:,} bytes.",

@@ -6,6 +6,8 @@ from typing import Any, Final
 
 from passby.ledger.audit import AllScope, AuditScope, AuthorScope, ItemScope, LotScope, TradeScope
 from passby.ledger.audit_chain import Finding, Report
+from passby.node.cli.show import count
+from passby.protocol.language import say
 
 VERDICT: Final = {
     0: "Clean: nothing is altered, oversold or out of order.",
@@ -85,33 +87,41 @@ def scope_of(scope: AuditScope | None) -> tuple[str, bytes | None]:
 
 def counted(report: Report) -> list[str]:
     """Return sentences with the counts that are not 0."""
-    entries = _count(report.verified + report.unverified, "entry", "entries")
-    chains, trades = _count(report.chains, "chain"), _count(report.trades, "trade")
-    signed = _count(report.signatures, "signature")
-    lines = [f"{entries} in {chains}, {trades}; {report.verified:,} verified by {signed}."]
+    told = {
+        "entries": count(report.verified + report.unverified, "entry", "entries"),
+        "chains": count(report.chains, "chain"),
+        "trades": count(report.trades, "trade"),
+        "signed": count(report.signatures, "signature"),
+        "verified": report.verified,
+    }
+    lines = [say("{entries} in {chains}, {trades}; {verified:,} verified by {signed}.", **told)]
     if report.named:
-        lines.append(f"{_count(report.named, 'entry names', 'entries name')} what was asked for.")
+        named = count(report.named, "entry names", "entries name")
+        lines.append(say("{named} what was asked for.", named=named))
     if report.handovers:
+        held = count(report.handovers, "hand-over")
         lines.append(
-            f"{_count(report.handovers, 'hand-over')}, {report.secrets:,} with the receiver's"
-            " secret."
+            say("{held}, {so:,} with the receiver's secret.", held=held, so=report.secrets)
         )
     if report.checkpoints:
-        held = _count(report.checkpoints, "checkpoint")
-        lines.append(f"{held}, {report.cosigned:,} cosigned as the policy asks.")
+        held = count(report.checkpoints, "checkpoint")
+        lines.append(
+            say("{held}, {so:,} cosigned as the policy asks.", held=held, so=report.cosigned)
+        )
     if report.statements:
-        said, sealed = _count(report.statements, "root statement"), _count(report.seals, "chain")
-        lines.append(f"{said}: {sealed} sealed, {report.heals:,} healed.")
+        said, sealed = count(report.statements, "root statement"), count(report.seals, "chain")
+        told = {"said": said, "sealed": sealed, "heals": report.heals}
+        lines.append(say("{said}: {sealed} sealed, {heals:,} healed.", **told))
     apart = {
-        "trusted through witnesses": report.trusted,
-        "resting on their author's word alone": report.on_word,
-        "erased": report.erased,
-        "whose payload never came": report.unsent,
-        "missing": report.missing,
-        "unverified": report.unverified,
+        say("trusted through witnesses"): report.trusted,
+        say("resting on their author's word alone"): report.on_word,
+        say("erased"): report.erased,
+        say("whose payload never came"): report.unsent,
+        say("missing"): report.missing,
+        say("unverified"): report.unverified,
     }
     shown = ", ".join(f"{number:,} {what}" for what, number in apart.items() if number)
-    return [*lines, f"Counted apart: {shown}."] if shown else lines
+    return [*lines, say("Counted apart: {shown}.", shown=shown)] if shown else lines
 
 
 def sealed_and_healed(report: Report) -> list[tuple[bytes, str]]:
@@ -127,7 +137,3 @@ def sealed_and_healed(report: Report) -> list[tuple[bytes, str]]:
             kept = word.kept.hex()[:8] if word.kept else "a branch"
             said.append((word.author, f"healed at entry {word.healed_at}, where {kept} is kept"))
     return said
-
-
-def _count(number: int, one: str, many: str = "") -> str:
-    return f"{number:,} {one if number == 1 else many or one + 's'}"

@@ -261,7 +261,7 @@ def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
             "{title}{ends}, by {vehicle}, {window}, {detour}",
             title=title,
             ends=clean(ends),
-            vehicle=ride["vehicle"],
+            vehicle=say(ride["vehicle"]),
             window=show.window(ride),
             detour=detour,
         )
@@ -278,7 +278,7 @@ def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
             show.who(stop["lot"].get("author_name"), stop["lot"]["author"]),
             say("{minutes} min", minutes=-(-stop["detour_s"] // 60)),
             show.hour(stop["passing_ms"]),
-            "exact" if stop["exact"] else f"{stop['likelihood']:.0%}",
+            say("exact") if stop["exact"] else f"{stop['likelihood']:.0%}",
         ]
         for stop in ride["stops"]
     ]

@@ -143,8 +143,8 @@ def _seat(session: Session, vehicle: str, goal: str | None) -> str:
     except UnnamedPlaceError:
         pass
     except UsageError:
-        return say("Seat in a {vehicle} to {place}", vehicle=vehicle, place=goal)
-    return say("Seat in a {vehicle}", vehicle=vehicle)
+        return say("Seat in a {vehicle} to {place}", vehicle=say(vehicle), place=goal)
+    return say("Seat in a {vehicle}", vehicle=say(vehicle))
 
 
 def _lot(session: Session, side: str, price: str | None, **typed: str | None) -> dict[str, Any]:

@@ -122,10 +122,9 @@ class OfferWarnings(NodeFeature):
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.street.flags import TakenDown
-        from passby.node.language.catalogue import catalogue
 
         self._service, self._node = node, node.participant
-        self._language = catalogue(node.language())
+        self._language = node.spoken
         self._taken_down = TakenDown(node.home, self._node)
         node.tasks["what the host has taken down"] = self._taken_down.follow_host
         self._node.chains.on_records(self._see)

@@ -14,7 +14,6 @@ from passby.node.features.wishes.auto_buy import AutoBuy
 from passby.node.features.wishes.wishes import Garage, Wish, Wishes
 from passby.node.formats.json_value import Json
 from passby.node.home.folder import Home
-from passby.node.language.catalogue import catalogue
 from passby.node.market.offer_entries import first_id
 from passby.node.notices.notice_book import Notice, notice_id, shortened
 from passby.node.notices.things import thing_called
@@ -27,7 +26,7 @@ class WishParts:
 
     def __init__(self, service: Service) -> None:
         self._lots, self._notices = service.shown, service.notices
-        self._language = catalogue(service.language())
+        self._language = service.spoken
         self._node = node = service.participant
         home, tell = Home(service.home), node.events.tell
         self.garage = garage = Garage(home.garage_path)

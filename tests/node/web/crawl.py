@@ -111,7 +111,8 @@ class Visitor:
                 continue
             waiting += [one for one in dict.fromkeys(page.links) if self._is_new(one, page.address)]
             for form in page.forms:
-                if form.key not in self.tried:
+                # Whoever chooses another language would read that one.
+                if form.key not in self.tried and form.button[0] != "language":
                     self.tried.add(form.key)
                     if route("POST", form.action) in LATER:
                         last.append(form)
@@ -205,6 +206,8 @@ class Visitor:
                     new or old, dict.fromkeys({one.name for one in form.texts}, text)
                 )
                 new = same_on(Page(form.page, refused.page), form)
+        if form.action == "/node/restore":  # it would end this home
+            return
         for typed in list(self._well_filled(form)) or [{}]:
             # Whoever was refused sends the form that has come back.
             new = new or self._again(form)

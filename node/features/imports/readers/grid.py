@@ -107,7 +107,7 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
             yield from file
 
     parted = _SEPARATORS.get(separator, f'"{separator}"')
-    form = f"{encoding.name}, {parted} between columns"
+    form = say("{letters}, {parted} between columns", letters=encoding.name, parted=parted)
     return TableSource(rows, form, lines=lines, letters=encoding.name)
 
 
