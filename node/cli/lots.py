@@ -238,7 +238,7 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
 def close_if_sure(session: Session, lot: str) -> None:
     """Take something off the market for good, once the person has said so."""
     name = clean(session.get(f"/v1/lots/{lot}")["name"] or "?")
-    question = say("Is “{name}” gone, and no longer on offer for good?", name=name)
+    question = say("Take “{name}” off the market for good?", name=name)
     if not session.can_ask:
         raise UsageError(question, session.line(f"close {show.short(lot)}"))
     agree(question)

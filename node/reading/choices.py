@@ -88,7 +88,8 @@ def choices(said: Clause, around: Around, before: Subject | None = None) -> list
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
     names = {name: _names(said, name, around) for name in {one.name for one in around.subjects}}
     last = max((one for one in around.subjects if one.is_unanswered), key=_at, default=None)
-    found, best = [_alone(said, around)], max(names.values(), default=0)
+    best = max(names.values(), default=0)
+    found = [_alone(said, around, is_there=best >= NEARLY and _is_definite(said))]
     asked_for = {one.name for one in around.subjects if one.steps & _AWAITED}
     messages: list[StepChoice] = []
     for one in around.subjects:
@@ -131,12 +132,14 @@ def _is_same(one: StepChoice, other: StepChoice) -> bool:
     return bool(one.told.line) and one.told.line == other.told.line
 
 
-def _alone(said: Clause, around: Around) -> StepChoice:
+def _alone(said: Clause, around: Around, *, is_there: bool) -> StepChoice:
     """Return the choice that the words are about nothing that is there."""
     deeds = {deed: chance for deed, chance in said.deeds.items() if deed.split(":")[0] in _ALONE}
     deed, likeliest = max(deeds, key=deeds.__getitem__), max(said.deeds, key=said.deeds.__getitem__)
     chance = sum(one for one in deeds.values() if one > _FAINT)
     likely = chance * (UNNAMED if said.people else 1) * UNNAMED
+    if is_there and deed in ("request", "borrow", "status"):
+        likely *= UNNAMED / _MORE  # "the ladder" is the one that is on offer
     if likeliest not in _WORDS and said.deeds[likeliest] * _REFUSED > likely:
         # A step that is clearly said and cannot be taken: its command says why not.
         deed, chance = likeliest, said.deeds[likeliest]

@@ -66,6 +66,10 @@ class Clause(NamedTuple):
         text = f" {' '.join(self.bare)} "
         return any(f" {one} " in text for one in phrases)
 
+    def names(self, thing: str) -> bool:
+        """Tell whether the last word of a name stands in it."""
+        return plain(thing.rpartition(" ")[2]) in self.bare
+
     @property
     def is_denied(self) -> bool:
         """Whether it says no to something, wherever that stands."""

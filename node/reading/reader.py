@@ -11,6 +11,7 @@ import re
 from collections.abc import Collection
 from datetime import timedelta
 from functools import cache
+from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS, PARTS
@@ -122,7 +123,7 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
                 raise left_over(word.text) from None
         raise
     found = _CollectedValues(do, text, now, writing_of(text, known))
-    for one in tagged:
+    for one in _with_vessels(tagged, text):
         found.take(_known(one, text, known))
     values = found.values_together()
     do = found.do
@@ -223,6 +224,20 @@ def _deed(deeds: dict[str, float], text: str) -> tuple[str, str]:
     if then == "other":
         raise left_over(text)
     return do, then
+
+
+def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a vessel as the end of the name before it: "watering can for 7"."""
+    found = list(tagged)
+    for at, (one, idle) in enumerate(pairwise(tagged)):
+        vessel = _VESSEL.match(text, idle.start)
+        if (one.label, idle.label) == ("thing", "") and vessel and vessel[0] in CONTAINERS:
+            found[at] = found[at]._replace(end=vessel.end())
+            found[at + 1] = idle._replace(start=vessel.end())
+    return found
+
+
+_VESSEL: Final = re.compile(r"[a-z]+(?=$|[,.]| (?:for|to|is|at|from)\b)")
 
 
 def _known(one: Tagged, text: str, known: KnownHere) -> Tagged:

@@ -273,7 +273,10 @@ def _later(asked: _Asked) -> StepLine | None:
         return None
     day = wanted.replace("T", " ")
     is_theirs = any(_names_their_day(asked, one) for one in asked.said.labels.get("old", ()))
-    return asked.told(["later", asked.one.id, day, *asked.with_time], day, is_theirs=is_theirs)
+    is_bare = not asked.said.labels.get("why") and "," not in asked.said.text
+    # The step asks for the day in words of its own.
+    told = [] if is_bare and asked.said.is_question else asked.with_time
+    return asked.told(["later", asked.one.id, day, *told], day, is_theirs=is_theirs)
 
 
 def _take(asked: _Asked) -> StepLine | None:
@@ -361,8 +364,14 @@ def _paid(asked: _Asked) -> StepLine | None:
         return None
     if said.is_question or said.has(known.TO_COME) or said.bare[0] == "pay":
         return asked.told(["pay", one.id], say("how to pay"))
-    line = ["receive", "--money", one.id, f"--text={said.text}"]
+    told = say("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
+    line = ["receive", "--money", one.id, f"--text={told if said.people else said.text}"]
     return asked.told(line, say("you have paid"), is_theirs=asked.is_their_price)
+
+
+def _state(asked: _Asked) -> StepLine | None:
+    line = ["trade", "show", asked.one.id] if asked.one.kind == "trade" else ["quotes"]
+    return asked.told(line, say("how it stands")) if asked.said.things else None
 
 
 def _refund(asked: _Asked) -> StepLine:
@@ -409,6 +418,10 @@ _LINES: Final[dict[str, Callable[[_Asked], StepLine | None]]] = {
     "handover": _handed("handover", lambda: say("handed over")),
     "receive": _handed("receive", lambda: say("it has come")),
     "return": _handed("return", lambda: say("it is back")),
+    "code": lambda asked: asked.told(
+        ["trade", "show", asked.one.id], say("your four words for the door")
+    ),
+    "state": _state,
     "got_paid": _got_paid,
     "paid": _paid,
     "refund": _refund,

@@ -37,6 +37,8 @@ LIKELY_MIN: Final = 0.08
 """A step that is less likely than this is only offered."""
 SAID_MIN: Final = 0.5
 """How likely each part of a sentence must say a step, for it to be parted there."""
+_SAID_SURE: Final = 0.4
+"""How likely words must say a step for it to be meant, though nothing else fits."""
 CHOICES_MAX: Final = 4
 """Steps that a person looks over."""
 JOINTS_MAX: Final = 5
@@ -107,12 +109,20 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
     (part,), command = parts, found.line[0] if found.line else ""
     best, first = part.found[0], plain(part.words.split()[0])
     if _is_told(part.words):
-        return parts if not part.is_sure and part.said.people and best.step in _ANSWERING else []
+        is_step = not part.is_sure and best.step in _ANSWERING
+        is_named = (
+            part.is_sure
+            and best.told.is_words
+            and best.subject
+            and part.said.names(best.subject.name)
+        )
+        return parts if part.said.people and (is_step or is_named) else []
     if "--code" in best.told.line:
         return [] if first in commands else parts
     is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
-    if is_lot and part.is_sure and (best.step == "matches" or "--text" in best.told.line[2:3]):
-        return parts
+    is_noted = is_lot and "--text" in best.told.line[2:3]
+    if part.is_sure and (is_noted or best.step in ("matches", "state")):
+        return parts  # a phrase cannot know what there is of that name
     if (first in commands and first not in _NO_ORDER) or command not in OF_THE_READER | {""}:
         return []
     if found.is_sure and command and best.told.is_words and command in _LOOKING:
@@ -153,6 +163,8 @@ def _parted(text: str, around: Around, before: Subject | None, joints: int) -> l
         rest, subject = text[joint.end() :], one.found[0].subject
         whole, is_listed = _completed(first, rest, around)
         others = _parted(whole, around, subject, joints - number)
+        if len(first.people) > 1:
+            break  # a step is with one person: this part holds two
         if not others or not _is_step(others[0], around) or (is_listed and subject is None):
             continue
         is_comma = not re.search(r"[\w;.!?]", joint[0])
@@ -190,9 +202,11 @@ def _part(said: Clause, around: Around, before: Subject | None) -> Part:
         return told
     best, *others = choices(said, around, before)
     rivals = [one for one in others if one.likely * AHEAD > best.likely and one.told.line]
+    is_one = len(said.people) <= 1  # what is said of a second person must not get lost
     if best.subject is None and all(one.told.is_words and not said.people for one in rivals):
         return Part(said, [best], is_sure=True)
-    if not rivals and best.likely >= LIKELY_MIN and best.told.is_sure:
+    is_said = best.said >= _SAID_SURE or best.told.is_words or best.step in ("counter", "agree")
+    if not rivals and best.likely >= LIKELY_MIN and best.told.is_sure and is_said and is_one:
         return Part(said, [best], is_sure=True)
     found = [best, *rivals][:CHOICES_MAX]
     if not best.told.is_words:
@@ -290,6 +304,8 @@ def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
         )
     if any(_is_one(a, b) for a in first.found for b in second.found):
         return False
+    if first.said.people != second.said.people and first.said.people and second.said.people:
+        return True  # "yes to Bo, no to Cem"
     if not first.said.things and not first.said.people and not first.is_sure:
         return False  # "no way, …"
     return is_new or (one.subject.who == other.subject.who and other.step not in _ONE_STEP)
@@ -318,7 +334,7 @@ _ORDERS: Final = words("offer bid buy accept decline give sell lend rate cancel 
 
 def _with_code(parts: list[Part], text: str, code: list[str], around: Around) -> list[Part]:
     """Return the parts with the four words at the step that they are for."""
-    if not any(part.found[0].step in _AT_DOOR for part in parts):
+    if not any(part.is_sure and part.found[0].step in _AT_DOOR for part in parts):
         said = clause_of(text or code[0], around.home)
         assert said is not None
         only = said._replace(deeds=dict.fromkeys(said.deeds, 0.0) | dict.fromkeys(_AT_DOOR, 1.0))

@@ -97,7 +97,7 @@ def _is_of(thread: Json, one: Subject) -> bool:
 
 
 def _priced(kind: Literal["bid", "quote"], said: Json) -> Subject:
-    steps = {"say", "counter"} | (set() if said.get("refused") else {"take", "refuse"})
+    steps = {"say", "state", "counter"} | (set() if said.get("refused") else {"take", "refuse"})
     return Subject(
         kind,
         said["id"],
@@ -145,7 +145,7 @@ def _steps(trade: Json, legs: list[Json]) -> Iterator[str]:
     state, takes = trade["state"], trade["role"] == "taker"
     turns = {turn["command"].split()[1] for turn in trade["your_turn"] if turn["command"]}
     is_handed = any(leg["handed_over"] for leg in legs)
-    yield "say"
+    yield from ("say", "state")
     if state in _OVER:
         return
     if state == "PROPOSED":
@@ -153,7 +153,7 @@ def _steps(trade: Json, legs: list[Json]) -> Iterator[str]:
         return
     yield from turns & {"handover"}
     if state in _AGREED and not is_handed:
-        yield from ("cancel", "nobody_came")
+        yield from ("cancel", "nobody_came", *(["code"] if takes else []))
     is_lent = any(leg["back_by_ms"] and not leg["returned"] for leg in legs)
     if trade["can_ask_later"] and state != "RESERVED" and (is_lent or not is_handed):
         yield "later"

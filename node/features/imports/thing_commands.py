@@ -78,8 +78,8 @@ def thing_import(
         take_in_document(session, paths[0], document, is_dry=dry_run)
         return Exit.DONE
     name, data = _export(session, files, key_file, at_home=at_home)
-    if len(files) == 1 and path.suffix.lower() == ".csv" and path.is_file() and not dry_run:
-        data = _with_photos(session, path, data)
+    if len(paths) == 1 and paths[0].suffix.lower() == ".csv" and paths[0].is_file() and not dry_run:
+        data = _with_photos(session, paths[0], data)
     answer = session.client.call(
         "POST",
         "/v1/things/import",

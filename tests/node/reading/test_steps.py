@@ -29,7 +29,7 @@ def at(day: int, hour: int) -> int:
 
 def open_one(kind, name, who, steps, minor=0, amount=1, unit="H87", **more):
     """Return a subject whose ids say what it is."""
-    steps = frozenset(["say", *steps.split()])
+    steps = frozenset(["say", "state", *steps.split()])
     lot = f"own:{name}" if kind != "quote" else f"offer:{name}"
     return Subject(
         kind, f"{kind}:{name}", name, who, steps, who, lot, minor, "EUR", amount, unit, **more
@@ -48,7 +48,7 @@ THERE = [
     open_one("quote", "pram", "Dora", "take refuse counter", 3500, at_ms=4),
     open_one("trade", "ladder", "Emil", f"{AGREED} agree handover", day_ms=at(27, 11), at_ms=5),
     open_one("trade", "lamp", "Finn", f"{AGREED} handover got_paid", 1000, at_ms=6),
-    open_one("trade", "kettle", "Bo", f"{AGREED} paid", 600, at_ms=7),
+    open_one("trade", "kettle", "Bo", f"{AGREED} paid code", 600, at_ms=7),
     open_one("trade", "desk", "Gus", "got_paid rate", 2500, at_ms=8),
     open_one("trade", "mirror", "Dora", "receive paid dispute rate", 1500, at_ms=9),
     open_one("trade", "tent", "Cem", "return later", back_ms=at(24, 18), at_ms=10),
