@@ -201,6 +201,7 @@ class PeopleApi(NodePart):
         return {
             "given": [self._shown(author) for author in mine],
             "by_others": [self._shown(author) for author in others[:API_LIST_MAX]],
+            "blocked": sorted(one.hex() for one in self._node.blocking.authors)[:API_LIST_MAX],
             "strangers": {"authors": strangers, "bytes": size},
         }
 

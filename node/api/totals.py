@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
+from datetime import tzinfo
 from typing import Final, TypeVar
 
 import trio
@@ -12,11 +13,15 @@ import trio
 from passby.ledger.views import said_in
 from passby.node.api.asked import NodePart
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.trade_json import own_debts, shown_debt
 from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.formats.prices import show_money
+from passby.node.formats.times import from_ms as moment_at
+from passby.node.formats.times import local_zone
 from passby.node.storage.held_trades import parties_of, terms_in
-from passby.node.trade.deals import DealKind, Debt, TradeDeal, deals_in, debts_in, refunds_of
+from passby.node.trade.deals import DealKind, Debt, TradeDeal, deals_in, refunds_of
+from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.trade import Trade, TradeState
 
@@ -53,6 +58,8 @@ class TotalsApi(NodePart):
         by_person = totals_by(deals, lambda deal: node.chains.reader.person_of(deal.other))
         devices = {node.chains.reader.person_of(deal.other): deal.other for deal in deals}
         by_kind = totals_by(deals, self._kind_of)
+        zone = local_zone()
+        by_month = totals_by(deals, lambda deal: month_of(deal.at_ms, zone))
         return {
             "from_ms": from_ms,
             "until_ms": until_ms,
@@ -67,29 +74,19 @@ class TotalsApi(NodePart):
                 {"category": category, "sums": _shown(found)}
                 for category, found in list(by_kind.items())[:API_LIST_MAX]
             ],
+            "months": [
+                {"month": month, "sums": _shown(by_month[month])}
+                for month in sorted(by_month, reverse=True)[:API_LIST_MAX]
+            ],
             "deals": [self.shown_deal(deal) for deal in deals[:API_LIST_MAX]],
         }
 
     @route("GET /v1/owed")
     async def owed(self) -> Json:
         """Return what is agreed to be paid and not confirmed, by whom, and what settles it."""
-        node, debts = self._node, []
+        node = self._node
+        debts = [(one, debt) async for one in self.own_trades() for debt in own_debts(node, one)]
         own = node.circle.own
-        async for trade in self.own_trades():
-            put_off_ms = node.another_day.agreed_until_ms(trade) or 0
-            is_put_off = trade.state is TradeState.NO_SHOW and put_off_ms > node.clock()
-            terms = terms_in(node.chains, trade)
-            debts += [
-                (trade, debt)
-                for debt in debts_in(
-                    trade,
-                    terms,
-                    node.chains.reader.record,
-                    is_put_off=is_put_off,
-                    refunds=refunds_of(node.messenger, trade),
-                )
-                if (debt.debtor in own) != (debt.creditor in own)
-            ]
         sums: dict[str, Counter[str]] = {"to_you": Counter(), "by_you": Counter()}
         for _, debt in debts:
             if debt.is_due:
@@ -125,11 +122,7 @@ class TotalsApi(NodePart):
             "trade": trade.id.hex(),
             "at_ms": trade.propose.at_ms,
             "name": self._name_of(debt.lot),
-            "to_you": is_mine,
-            **self._named(debt.debtor if is_mine else debt.creditor),
-            "minor": debt.minor,
-            "currency": debt.currency,
-            "due": debt.is_due,
+            **shown_debt(self._node, debt),
             "command": command,
         }
 
@@ -139,6 +132,11 @@ class TotalsApi(NodePart):
         terms = terms_in(node.chains, trade)
         refunds = refunds_of(node.messenger, trade)
         return deals_in(trade, terms, node.circle.own, node.chains.reader.record, refunds)
+
+    def deals_of(self, trade: str) -> list[Json]:
+        """Return what one trade has brought the person, by its whole id in hex."""
+        found = self.deals_in(self._node.desk.trade(bytes.fromhex(trade)))
+        return [self.shown_deal(deal) for deal in found]
 
     def shown_deal(self, deal: TradeDeal) -> Json:
         """Return one thing that a trade has brought, with the names in it."""
@@ -167,6 +165,14 @@ class TotalsApi(NodePart):
 
     def _named(self, author: bytes) -> Json:
         return {"author": author.hex(), "author_name": self._node.names.of(author)}
+
+
+def month_of(at_ms: int, zone: tzinfo) -> str:
+    """Return "2026-12"; a neighbour's date beyond all calendars counts to the last month."""
+    try:
+        return f"{moment_at(at_ms, zone):%Y-%m}"
+    except UsageError:
+        return "9999-12"
 
 
 def _shown(found: Totals) -> Json:

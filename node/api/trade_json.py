@@ -22,10 +22,11 @@ from passby.node.formats.json_value import Json
 from passby.node.participant import Participant
 from passby.node.storage.held_trades import lent_s, priced_in, receipts_for, terms_in
 from passby.node.trade.bad_news import warnings_of
-from passby.node.trade.deals import kept_money, refunds_of
+from passby.node.trade.deals import Debt, debts_in, kept_money, refunds_of, said_paid_ms
 from passby.node.trust.reputation import is_fulfilled
 from passby.protocol.entry import Entry
 from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.language import say
 from passby.protocol.payloads import LotTerms, Offer
 from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_legs import CallOff, Custody, brought_to, custody_of
@@ -96,6 +97,39 @@ def awaits_person(node: Participant, trade: Trade) -> bool:
         step.party == node.chains.author and is_awaited and not is_by_node and not step.back
         for step, is_by_node, _, is_awaited in _next_steps(node, trade)
     )
+
+
+def own_debts(node: Participant, trade: Trade) -> list[Debt]:
+    """Return what the person at this node owes in a trade, and is owed."""
+    own = node.circle.own
+    is_put_off = (
+        trade.state is TradeState.NO_SHOW
+        and (node.another_day.agreed_until_ms(trade) or 0) > node.clock()
+    )
+    debts = debts_in(
+        trade,
+        terms_in(node.chains, trade),
+        node.chains.reader.record,
+        is_put_off=is_put_off,
+        refunds=refunds_of(node.messenger, trade),
+    )
+    return [debt for debt in debts if (debt.debtor in own) != (debt.creditor in own)]
+
+
+def shown_debt(node: Participant, debt: Debt) -> Json:
+    """Return one of `own_debts`; its `author` is on the other side."""
+    is_mine = debt.creditor in node.circle.own
+    other = debt.debtor if is_mine else debt.creditor
+    return {
+        "to_you": is_mine,
+        "author": other.hex(),
+        "author_name": node.names.of(other),
+        "minor": debt.minor,
+        "currency": debt.currency,
+        "due": debt.is_due,
+        "refund": debt.is_refund,
+        "said_paid_ms": said_paid_ms(node.messenger, node.chains, debt),
+    }
 
 
 def shown_trade(node: Participant, trade: Trade, *, entries: bool = False) -> Json:
@@ -182,6 +216,7 @@ class _TradeJson:
                 for each in steps
                 if not self._is_to_take(each.step, me) and each.is_awaited
             ],
+            "debts": [shown_debt(node, debt) for debt in own_debts(node, trade)],
             "custody": [self._custody(custody) for custody in custody_of(trade)],
             "request": request.hex() if request else None,
             "keep": node.brought(trade),
@@ -321,6 +356,9 @@ class _TradeJson:
         yes, trade = self._node.desk.yes, self._trade.id.hex()[:8]
         if (refusal := yes.refusal(self._trade)) is None:
             return None
+        why_not, offers = refusal.message, self._node.own_offers
+        if any(offers.first(leg.lot) in offers.paused() for leg in self._trade.legs):
+            why_not = say("You have paused this. To say yes, offer it again first.")
         if yes.refusal(self._trade, if_freed=True) is None:
             # It is promised to others, or its taker has something that is not fetched yet.
             words, command = "to put it in line", f"passby accept {trade} --queue"
@@ -329,7 +367,7 @@ class _TradeJson:
             command = f"passby vouch {self._trade.taker.hex()[:12]}"
         else:
             words, command = "to say no", f"passby cancel {trade}"
-        return {"words": words, "command": command, "why_not": refusal.message}
+        return {"words": words, "command": command, "why_not": why_not}
 
     def _custody(self, custody: Custody) -> Json:
         """Return who has the goods in hand, and by which signed entry."""

@@ -7,17 +7,19 @@ are the listers of the lots in their order, of whom some may carry what others g
 
 from __future__ import annotations
 
+from datetime import tzinfo
 from typing import Final, NamedTuple
 
 from passby.ledger.views import cell_until, said_in
 from passby.node.formats.amounts import TypedAmount
 from passby.node.formats.in_language import show_amount, show_money
 from passby.node.formats.json_value import Json
-from passby.node.formats.times import show_span
+from passby.node.formats.times import from_ms, show_span
 from passby.node.participant import Participant
 from passby.node.storage.held_trades import owed_minor, priced_in, terms_in
 from passby.node.trust.names import Names
 from passby.protocol.entry import Entry
+from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
@@ -167,6 +169,31 @@ def _meeting_again(node: Participant, trade: Trade, me: bytes) -> str | None:
         if trade.taker == me and not has_ended and stock.remaining:
             return f"passby propose {identity}"
     return None
+
+
+def named_day(at_ms: int, zone: tzinfo) -> str:
+    """Return "Sunday 27 December at 11:00", without the hour where the whole day counts.
+
+    It is never "tomorrow": a message is read on another day, too.
+    """
+    try:
+        at = from_ms(at_ms, zone)
+    except UsageError:  # beyond all calendars
+        return say("later")
+    date = say("{day} {month}", day=at.day, month=say(f"{at:%B}"))
+    day = say("{weekday} {date}", weekday=say(f"{at:%A}"), date=date)
+    time = f"{at:%H:%M}"
+    return day if time == "23:59" else say("{day} at {time}", day=day, time=time)
+
+
+def another_day_words(until_ms: int, zone: tzinfo, *, is_yes: bool, is_loan: bool) -> str:
+    """Return what asks for another day to meet, or to bring back a loan; or says yes to it."""
+    day = named_day(until_ms, zone)
+    if is_yes:
+        return say("Yes, {day} suits me.", day=day)
+    if is_loan:
+        return say("Can it come back by {day} instead?", day=day)
+    return say("Can we meet on {day} instead?", day=day)
 
 
 class _StepWords(NamedTuple):

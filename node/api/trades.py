@@ -22,11 +22,13 @@ from passby.node.api.messages import MessagesApi
 from passby.node.api.own_devices import NodesAgree, taken_elsewhere
 from passby.node.api.resting import leave_off
 from passby.node.api.seen import seen_in_trade
-from passby.node.api.trade_json import shown_trade
+from passby.node.api.trade_json import own_debts, shown_trade
+from passby.node.api.trade_words import another_day_words, named_day
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.formats.json_value import Json
-from passby.node.formats.times import local_zone, show_until
+from passby.node.formats.prices import show_money
+from passby.node.formats.times import local_zone
 from passby.node.participant import Participant
 from passby.node.storage.held_trades import offer_of, parties_of
 from passby.node.trade.deals import refunds_of
@@ -36,7 +38,7 @@ from passby.node.trade.yes_for_less import ForLessError
 from passby.node.trust.reputation import rate, ratings_of
 from passby.protocol.errors import ChangedError, Exit, LocalError, RefusedError, UsageError
 from passby.protocol.language import say
-from passby.protocol.limits import AT_MS_MAX, LOTS_PER_PROPOSE_MAX, TEXT_MAX
+from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX, LOTS_PER_PROPOSE_MAX, TEXT_MAX
 from passby.protocol.talk import Quote
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 from passby.protocol.units import SYMBOL, Unit
@@ -136,7 +138,6 @@ class TradesApi(NodePart):
     ) -> None:
         super().__init__(participant)
         self._talking = talking
-        self._talking = talking
         desk = participant.desk
         self._nodes = NodesAgree(participant)
         self._steps: dict[str, Callable[[bytes, StepBody], Awaitable[Trade]]] = {
@@ -152,6 +153,7 @@ class TradesApi(NodePart):
         # Said beside the trade: the answer is the trade with all that was said.
         self._remarks: dict[str, Callable[[bytes, StepBody], Awaitable[None]]] = {
             "say": lambda trade, it: talking.say(trade, it.text or ""),
+            "pay": self._pay,
             "refund": self._refund,
             "rate": self._rate,
             "later": self._later,
@@ -320,7 +322,8 @@ class TradesApi(NodePart):
         Raises:
             ChangedError: it is not as the person saw it.
         """
-        if await taken_elsewhere(self._node, id, step, body, body.code):
+        # Words need no signature of the device that takes part.
+        if step != "pay" and await taken_elsewhere(self._node, id, step, body, body.code):
             return self.trade(id)
         if step in self._steps:
             after = await self._steps[step](self._id(id), body)
@@ -354,7 +357,7 @@ class TradesApi(NodePart):
         asked = node.another_day.open_ask(trade)
         if asked and asked[0] != node.desk.me and node.desk.is_agreed(trade):
             # A second yes is none to the new day: that is said by `later`.
-            day = show_until(asked[1], local_zone())
+            day = named_day(asked[1], local_zone())
             raise RefusedError(say("Another day is asked for now: {day}.", day=day))
         try:
             return await node.desk.accept(trade_id, check)
@@ -431,18 +434,29 @@ class TradesApi(NodePart):
                 "Nobody has asked for another day.",
                 say("Say which you want: `passby later {id} WHEN`", id=trade.id.hex()[:8]),
             )
-        day = show_until(until_ms, local_zone())
-        what = say("it come back" if node.another_day.is_lent_out(trade) else "we meet")
-        text = (
-            say("Yes, by {day}.", day=day)
-            if until_ms in asked
-            else say("Can {what} by {day} instead?", what=what, day=day)
+        text = another_day_words(
+            until_ms,
+            local_zone(),
+            is_yes=until_ms in asked,
+            is_loan=node.another_day.is_lent_out(trade),
         )
         # An earlier version shows the words alone, so they name the day, too.
         whole = f"{text} {body.text or ''}".strip()
         text = whole if len(whole) <= TEXT_MAX else body.text or text
         node.another_day.ask(trade, until_ms, text)
         node.desk.look()
+
+    async def _pay(self, trade_id: bytes, body: StepBody) -> None:
+        """Say that all is paid that this person owes; whoever gets it has yet to confirm that."""
+        node = self._node
+        debts = own_debts(node, node.desk.trade(trade_id))
+        owed = [one for one in debts if one.debtor in node.circle.own and not one.is_refund]
+        if not owed:
+            raise RefusedError(say("Nothing is left to pay here."))
+        sums = say(" and ").join(show_money(one.minor, one.currency) for one in owed)
+        text = body.text or say("I have paid {money}.", money=sums)
+        minor = min(sum(one.minor for one in owed), AMOUNT_MAX)
+        await self._talking.say(trade_id, text, paid_minor=minor)
 
     async def _refund(self, trade_id: bytes, body: StepBody) -> None:
         """Say that so much more of the money was given back."""

@@ -56,7 +56,9 @@ def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
 
 def tell_paid(session: Session, trade_id: str, text: str) -> None:
     """Tell who gets the money that it is paid; only they can confirm that."""
-    after = session.post(f"/v1/trades/{trade_id}/say", {"text": text})
+    debts = session.get(f"/v1/trades/{trade_id}")["debts"]
+    step = "pay" if any(not (one["to_you"] or one["refund"]) for one in debts) else "say"
+    after = session.post(f"/v1/trades/{trade_id}/{step}", {"text": text})
     who = show.who(*seen(after)[1])
     lines = [
         say("Sent to {name}: {text}", name=who, text=text),
@@ -305,7 +307,7 @@ def _owed_lines(session: Session, found: dict[str, Any]) -> list[str]:
                 else say("you owe {name}", name=who),
                 show.money(debt["minor"], debt["currency"]),
                 clean(debt["name"] or "something"),
-                say("now") if debt["due"] else say("at the hand-over"),
+                _due(debt),
                 session.line(clean(debt["command"]).removeprefix("passby ")),
             ]
         )
@@ -319,6 +321,12 @@ def _owed_lines(session: Session, found: dict[str, Any]) -> list[str]:
             say("What you owe is settled once the other side says that the money has come."),
         ]
     return [*lines, *show.facts(sums)]
+
+
+def _due(debt: dict[str, Any]) -> str:
+    if debt["said_paid_ms"]:
+        return say("said to be paid")
+    return say("now") if debt["due"] else say("at the hand-over")
 
 
 def _sum(money: list[dict[str, Any]]) -> str:

@@ -117,7 +117,8 @@ class OwnOffers:
         stock = self._chains.reader.lot(old.id)
         is_paused = self.first(old.id) in self.paused()
         left = 0 if stock is None else stock.remaining + self._put_by(stock)
-        said = changed_listing(listing_of(record, left), changes)
+        before = listing_of(record, left)
+        said = changed_listing(before, changes)
         if stock is not None and changes.keys() <= {"amount"}:
             await self._set_amount(stock, read_listed(said).amount, is_paused=is_paused)
             return old.id
@@ -126,11 +127,15 @@ class OwnOffers:
                 "All of it is promised, at the old terms.",
                 "`passby trade list` shows to whom; what is free again can be changed.",
             )
+        category_of = self._node.market.meanings.category
+        is_renamed = said["name"] != before["name"] and "category" not in changes
+        if is_renamed and before["category"] == category_of(before["name"]):
+            del said["category"]  # nobody chose it: it goes with the name
         places = changes.keys() & _PLACES
         if places:
             said = {name: value for name, value in said.items() if name not in _PLACES} | changes
         draft = draft_of(
-            read_listed(said),
+            read_listed(said, category_of),
             self._node.market.home,
             self._node.clock(),
             self._node.location_privacy.cell if places else as_told,

@@ -51,8 +51,9 @@ class ContactDetails:
         me = self._chains.author
         if trade.state not in _AGREED:
             self._talk.take_back(MessageKind.PLACE, trade.id)
-            return
-        if self._place is not None:
+            if trade.state is not TradeState.DELIVERED:  # only then is money still to come
+                return
+        elif self._place is not None:
             for party in _visitors(trade, me):
                 self._send(trade, party, MessageKind.PLACE, self._place)
         if self._payment is not None and trade.taker != me:

@@ -13,7 +13,8 @@ from typing import Final, NamedTuple
 
 from passby.ledger.views import said_in
 from passby.node.messages.messenger import Messenger
-from passby.node.storage.held_trades import priced_in
+from passby.node.storage.chains import Chains
+from passby.node.storage.held_trades import priced_in, speaks_for
 from passby.node.trade.swaps import exchanged
 from passby.protocol.entry import Record
 from passby.protocol.payloads import LotTerms, Offer, Terms
@@ -265,6 +266,18 @@ def _first_listed(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
     ):
         return first.price, before.entry.at_ms
     return offer.price, held.entry.at_ms
+
+
+def said_paid_ms(talk: Messenger, chains: Chains, debt: Debt) -> int | None:
+    """Return when whoever owes this has last said that it is paid; None if they have not."""
+    said = [
+        message.at_ms
+        for message in (held.message for held in talk.about(debt.trade))
+        if isinstance(message.body, MessageText)
+        and message.body.paid_minor is not None
+        and speaks_for(chains, message.author, {debt.debtor})
+    ]
+    return None if debt.is_refund else max(said, default=None)
 
 
 def refunds_of(talk: Messenger, trade: Trade) -> dict[bytes, int]:

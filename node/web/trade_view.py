@@ -228,6 +228,9 @@ class TradeView(NamedTuple):
         handed: how many pieces were handed over.
         seen: what this shows, for the form of each step.
         may_leave: it can still be called off.
+        owes: what this person has to pay, now or at the door; "" for nothing.
+        has_paid: they have said that it is paid.
+        beside: what they may do though it is their turn to pay: bring back what was lent.
     """
 
     id: str
@@ -254,6 +257,9 @@ class TradeView(NamedTuple):
     handed: int
     seen: Mapping[str, str]
     may_leave: bool
+    owes: str = ""
+    has_paid: bool = False
+    beside: Turn | None = None
 
 
 def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
@@ -268,7 +274,11 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
     if is_carried(trade):
         other_key, other = partner_in(trade)
         others = [one for one in parties_of(trade) if one.author != _me(trade)]
-    turn = _turn(trade, leg, name, other, is_giver=is_giver, now_ms=now_ms, zone=zone)
+    turn, beside = _turn(trade, leg, other, is_giver=is_giver, now_ms=now_ms, zone=zone), None
+    owed = _debts(trade, to_you=False)
+    due = [one for one in owed if one["due"] and not one["said_paid_ms"]]
+    if due and (turn is None or not turn.is_awaited):
+        turn, beside = Turn("pay", words.owing(due), ""), turn
     return TradeView(
         id=trade["id"],
         path=f"/trade/{trade['id']}",
@@ -294,7 +304,15 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
         handed=(leg["handed_amount"] or 0) if leg["unit"] == Unit.PIECE.value else 0,
         seen=shown_trade(trade),
         may_leave=trade["may_leave"],
+        owes=words.sum_of(owed),
+        has_paid=any(one["said_paid_ms"] for one in owed),
+        beside=beside,
     )
+
+
+def _debts(trade: dict[str, Any], *, to_you: bool) -> list[dict[str, Any]]:
+    """Return what is to be paid for the goods, to this person or by them."""
+    return [one for one in trade["debts"] if one["to_you"] == to_you and not one["refund"]]
 
 
 def _me(trade: dict[str, Any]) -> str:
@@ -368,7 +386,8 @@ def _stations(
     """Return the line: asked, agreed, at the door, and what ends it."""
     state = trade["state"]
     is_free = not any(each["total_minor"] for each in trade["legs"])
-    last = say("Back") if leg["lent_s"] else say("Done") if is_free else say("Paid")
+    paid = say("Paid") if state == "SETTLED" else say("Payment")
+    last = say("Back") if leg["lent_s"] else say("Done") if is_free else paid
     middle = say("On its way") if is_carried(trade) else say("At the door")
     names = (say("Asked"), say("Agreed"), middle, last)
     done = {"PROPOSED": 0, "RESERVED": 1, "CONFIRMED": 2, "IN_CUSTODY": 3, "DELIVERED": 3}
@@ -380,11 +399,15 @@ def _stations(
     if state == "IN_CUSTODY" and holder_at(trade) < len(hops_of(trade)):
         at = _AT_THE_DOOR
     until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
-    times = {
-        0: words.ago(trade["at_ms"], now_ms, zone),
-        2: words.due(until_ms, now_ms, zone) if until_ms and at <= _AT_THE_DOOR else "",
-        3: words.back(leg["back_by_ms"], now_ms, zone) if leg["back_by_ms"] and at == 3 else "",
-    }
+    said = {one["type"]: one["at_ms"] for one in reversed(trade.get("entries", ()))}
+    past = {0: trade["at_ms"], 1: said.get("commit"), _AT_THE_DOOR: said.get("handover")}
+    times = {number: words.ago(at_ms, now_ms, zone) for number, at_ms in past.items() if at_ms}
+    if until_ms and at <= _AT_THE_DOOR:
+        times[_AT_THE_DOOR] = words.due(until_ms, now_ms, zone)
+    if leg["back_by_ms"] and at == 3:
+        times[3] = words.back(leg["back_by_ms"], now_ms, zone)
+    elif not leg["lent_s"]:
+        times[3] = words.sum_of(one for one in trade["debts"] if not one["refund"])
     return tuple(
         Station(
             name,
@@ -398,7 +421,6 @@ def _stations(
 def _turn(
     trade: dict[str, Any],
     leg: dict[str, Any],
-    name: str,
     other: str,
     *,
     is_giver: bool,
@@ -432,9 +454,10 @@ def _turn(
             else say("Can {who} have it?", who=taker)
         )
         asked = steps["reserve"]
-        return turn("answer", heading, "reserve")._replace(
-            why_not=asked["why_not"] or "", can_wait="--queue" in asked["command"]
-        )
+        why_not, can_wait = asked["why_not"] or "", "--queue" in asked["command"]
+        if why_not and not can_wait:
+            heading = say("{who} cannot have it now.", who=taker)
+        return turn("answer", heading, "reserve")._replace(why_not=why_not, can_wait=can_wait)
     # Who gets it from a carrier needs the words only once the carrier has it.
     is_near = is_carrier or not is_carried(trade) or holder_at(trade) == len(hops_of(trade)) - 1
     if (is_carrier or not is_giver) and trade["code"] and is_near and not leg["received"]:
@@ -455,19 +478,18 @@ def _turn(
     if "adjust" in steps:
         return turn("put-back", say("Is it with you again?"), "adjust")
     if "receipt" in steps:
-        return turn("paid", say("Has {who} paid you?", who=taker), "receipt")
+        owed = _debts(trade, to_you=True)
+        return turn("paid", words.owing(owed) if owed else say("Has {who} paid you?", who=taker))
     if is_giver and trade["return_code"]:
         heading = say("Have you got it back? Then show {who} your four words.", who=other)
         return turn("return-words", heading)
-    if trade.get("payments") and not is_giver and not all(each["paid"] for each in hops_of(trade)):
-        owed = say(" and ").join(one["name"] for one in trade["payments"])
-        return turn("pay", say("Pay {who}", who=owed if is_carried(trade) else other))
-    del name
     return None
 
 
 def _waits(trade: dict[str, Any], other: str) -> str:
-    waiting = trade["waiting_for"]
+    waiting, owed = trade["waiting_for"], _debts(trade, to_you=False)
+    if owed and all(one["due"] and one["said_paid_ms"] for one in owed):
+        return say("{paid}. You hear when it has come.", paid=words.owing(owed))
     if not waiting:
         return ""
     return say("It is {who}’s turn.", who=waiting[0]["name"] or other)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta, tzinfo
 from typing import Any, Final
 
@@ -25,6 +27,8 @@ _WALKED_M_PER_MIN: Final = 80
 _WALKED_MIN: Final = 30
 """Whoever needs longer does not walk; kilometres say more then."""
 _WEEK_DAYS: Final = 7
+_YEAR_UNSAID_DAYS: Final = 90
+"""In December nobody asks which 4 January is meant."""
 _SHORT_DAY: Final = 2
 """Letters by which a day of the week is known."""
 _CONDITIONS: Final = lines_of(_TABLES["conditions"])
@@ -32,10 +36,7 @@ _CONDITIONS: Final = lines_of(_TABLES["conditions"])
 
 def money(minor: int, currency: str) -> str:
     """Return money with its sign: "€ 3", "€ 3.50"; in German "3,50 €"."""
-    try:
-        decimals = decimals_of(currency)
-    except UsageError:  # a neighbour's currency may be any three letters
-        decimals = 2
+    decimals = _decimals(currency)
     whole, part = divmod(minor, 10**decimals)
     number = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
     language = spoken_tag().split("-")[0]
@@ -44,6 +45,43 @@ def money(minor: int, currency: str) -> str:
     sign = _SIGNS.get(currency, currency)
     space = "\N{NO-BREAK SPACE}"
     return f"{number}{space}{sign}" if language in _COMMA - {"nl"} else f"{sign}{space}{number}"
+
+
+def plain_money(minor: int, currency: str, point: str = "") -> str:
+    """Return money as a bank's form takes it: "1800.50"; `point` is the reader's unless given."""
+    decimals = _decimals(currency)
+    whole, part = divmod(minor, 10**decimals)
+    point = point or ("," if spoken_tag().split("-")[0] in _COMMA else ".")
+    return f"{whole}{point}{part:0{decimals}}" if decimals else f"{whole}"
+
+
+def _decimals(currency: str) -> int:
+    try:
+        return decimals_of(currency)
+    except UsageError:  # a neighbour's currency may be any three letters
+        return 2
+
+
+def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
+    """Return what debts of the local API come to, each currency apart; "" for none."""
+    sums = Counter[str]()
+    for one in debts:
+        sums[one["currency"]] += one["minor"]
+    return say(" and ").join(money(minor, currency) for currency, minor in sums.items())
+
+
+def owing(debts: Sequence[Mapping[str, Any]]) -> str:
+    """Return who owes whom how much, of one or more debts that go the same way."""
+    names = dict.fromkeys(one["author_name"] or say("a neighbour") for one in debts)
+    who, owed = say(" and ").join(names), sum_of(debts)
+    is_paid = all(one["said_paid_ms"] for one in debts)
+    if debts[0]["to_you"]:
+        if is_paid:
+            return say("{who} says that {money} is paid", who=who, money=owed)
+        return say("{who} owes you {money}", who=who, money=owed)
+    if is_paid:
+        return say("You have paid {who} {money}", who=who, money=owed)
+    return say("You owe {who} {money}", who=who, money=owed)
 
 
 def amount(value: int, unit: str) -> str:
@@ -97,8 +135,13 @@ def day(at: datetime, now: datetime) -> str:
         return (say("yesterday"), say("today"), say("tomorrow"))[days + 1]
     if 1 < days < _WEEK_DAYS or -_WEEK_DAYS < days < 0:
         return say(_WEEKDAYS[at.weekday()])
-    named = say("{day} {month}", day=at.day, month=say(_MONTHS[at.month - 1]))
-    return named if at.year == now.year else f"{named} {at.year}"
+    named = say("{day} {month}", day=at.day, month=month(at.month))
+    return named if at.year == now.year or abs(days) < _YEAR_UNSAID_DAYS else f"{named} {at.year}"
+
+
+def month(number: int) -> str:
+    """Return the name of a month, 1 to 12."""
+    return say(_MONTHS[number - 1])
 
 
 def weekday(at: datetime) -> str:
@@ -140,15 +183,12 @@ def back(at_ms: int, now_ms: int, zone: tzinfo) -> str:
 def names_hour(at_ms: int, zone: tzinfo) -> bool:
     """Tell whether somebody named the hour of an end: any other ends at no full minute."""
     at = _local(at_ms, zone)
-    return at is not None and not at_ms % 60_000 and clock(at) != "00:00"
+    return at is not None and not at_ms % 60_000 and clock(at) not in {"00:00", "23:59"}
 
 
 def due(at_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return by when people meet: as `until`, with the hour if one was named."""
-    at, now = _local(at_ms, zone), _local(now_ms, zone)
-    if at is None or now is None or at.date() == now.date() or not names_hour(at_ms, zone):
-        return until(at_ms, now_ms, zone)
-    return say("until {moment}", moment=moment(at_ms, now_ms, zone))
+    """Return when people meet: "Sunday at 11:00" if somebody named the hour, else as `until`."""
+    return (moment if names_hour(at_ms, zone) else until)(at_ms, now_ms, zone)
 
 
 def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:

@@ -9,6 +9,7 @@ from starlette.responses import Response
 from passby.node.web import words
 from passby.node.web.limits import SHOWN_THREADS
 from passby.node.web.thing_view import picture_of
+from passby.node.web.trade_view import TradeView, trade_view
 from passby.node.web.visit import Path, Visit
 from passby.protocol.language import say
 
@@ -116,14 +117,29 @@ async def answer(visit: Visit) -> Response:
 async def _shown(visit: Visit, opened: dict[str, Any] | None) -> Response:
     text = visit.query.get("q", "").strip() or None
     found = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
-    threads = [_line(visit, each) for each in found["threads"]]
+    hidden = (visit.node.people.vouches()["blocked"] or ()) if found["threads"] else ()
+    threads = [_line(visit, each) for each in found["threads"] if each["other"] not in hidden]
+    # A wide screen has room for the first one beside the list. A phone has not: it stays unread.
+    ids = sorted((one["id"] for one in threads), key=lambda one: one != visit.query.get("beside"))
+    shown = opened or (visit.node.threads.one(ids[0]) if ids else None)
+    trade = _asking(visit, shown["trade"]) if shown and shown["trade"] else None
     return await visit.page(
         "messages",
         threads=threads,
         new=len({each["other_key"] for each in threads if each["unread"]}),
-        opened=None if opened is None else _line(visit, opened),
-        talk=[] if opened is None else await talk_of(visit, opened),
+        is_opened=opened is not None,
+        opened=None if shown is None else _line(visit, shown),
+        talk=[] if shown is None else await talk_of(visit, shown),
+        trade=trade,
+        asks_place=trade is not None and not visit.own_place(),
     )
+
+
+def _asking(visit: Visit, trade_id: str) -> TradeView | None:
+    """Return a trade if it waits for this person's yes or no."""
+    found = visit.node.trading.trades(state="open")["trades"]
+    views = (trade_view(one, visit.now_ms, visit.zone) for one in found if one["id"] == trade_id)
+    return next((one for one in views if one.turn and one.turn.kind == "answer"), None)
 
 
 def _line(visit: Visit, found: dict[str, Any]) -> dict[str, Any]:
@@ -131,8 +147,13 @@ def _line(visit: Visit, found: dict[str, Any]) -> dict[str, Any]:
     last, name = found["last"], found["name"] or say("Something")
     other = found["other_name"] or say("a neighbour")
     said = line_of(last, other, name) if last else ""
-    if last and last["state"] != "in" and last["kind"] not in {"quote", "bid"}:
-        said = say("You: {words}", words=said) if said else ""
+    if not said:
+        said = other
+    elif last["kind"] not in {"quote", "bid"}:  # these name who says it
+        is_mine = last["state"] != "in"
+        said = (
+            say("You to {who}: {words}", who=other, words=said) if is_mine else f"{other}: {said}"
+        )
     return {
         "id": found["id"],
         "path": f"/messages/{found['id']}",

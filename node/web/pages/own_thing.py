@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import re
+from collections.abc import Callable
 from typing import Any, Final
 
 from starlette.responses import Response
@@ -29,12 +30,11 @@ async def things(visit: Visit) -> Response:
     now_ms, zone = visit.now_ms, visit.zone
     book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
     wanted = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
-    resting = {one["id"] for one in book["paused"]}
+    resting = {one["id"]: one["paused_until_ms"] or 0 for one in book["paused"]}
     paused = [visit.node.lots.lot(one) for one in resting]
     offers = [lot for lot in book["lots"] if lot["id"] not in resting]
     ahead = {one["id"]: one["paused_from_ms"] for one in book["paused_ahead"]}
     ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
-    sums = (await visit.node.sums.totals())["sums"]
     return await visit.page(
         "things",
         at_home=await visit.beside("things-home"),
@@ -44,7 +44,7 @@ async def things(visit: Visit) -> Response:
                 _line(visit, lot, paused_from_ms=ahead.get(lot["id"]))
                 for lot in sorted(offers, key=lambda lot: int(lot["until_ms"]))
             ),
-            *(_line(visit, lot, is_paused=True) for lot in paused),
+            *(_line(visit, lot, paused_until_ms=resting[lot["id"]]) for lot in paused),
         ],
         wanted=[_line(visit, lot) for lot in wanted["lots"]],
         alone=await visit.beside("wanted"),
@@ -58,7 +58,8 @@ async def things(visit: Visit) -> Response:
             }
             for one in ended
         ],
-        sums=list(_sums(sums)),
+        above_offers=await visit.beside("things-offers"),
+        brought=await visit.beside("things-brought"),
         done=visit.query.get("done", ""),
     )
 
@@ -73,13 +74,22 @@ async def again(visit: Visit) -> Response:
 
 
 def _line(
-    visit: Visit, lot: dict[str, Any], *, is_paused: bool = False, paused_from_ms: int | None = None
+    visit: Visit,
+    lot: dict[str, Any],
+    *,
+    paused_until_ms: int | None = None,
+    paused_from_ms: int | None = None,
 ) -> dict[str, Any]:
+    is_paused = paused_until_ms is not None
     left = left_of(lot) if lot["side"] == "offer" else None
     ends = words.until(lot["until_ms"], visit.now_ms, visit.zone)
     if paused_from_ms:
         ends = say("paused from {moment}", moment=_moment(visit, paused_from_ms))
-    parts = [left.text if left and not is_paused else "", say("paused") if is_paused else ends]
+    elif paused_until_ms:
+        ends = say("paused {until}", until=words.until(paused_until_ms, visit.now_ms, visit.zone))
+    elif is_paused:
+        ends = say("paused")
+    parts = [left.text if left and not is_paused else "", ends]
     return {
         "view": thing_view(lot, visit.now_ms, visit.zone),
         "state": ", ".join(part for part in parts if part),
@@ -91,7 +101,9 @@ def _line(
 
 
 def _moment(visit: Visit, at_ms: int) -> str:
-    return words.moment(at_ms, visit.now_ms, visit.zone)
+    if words.names_hour(at_ms, visit.zone):
+        return words.moment(at_ms, visit.now_ms, visit.zone)
+    return words.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
 
 
 def _why(one: dict[str, Any]) -> str:
@@ -101,32 +113,22 @@ def _why(one: dict[str, Any]) -> str:
     return say("its time was over") if one["why"] == "over" else say("taken back")
 
 
-def _sums(sums: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield what trades have brought: a number, and what it is."""
-    for name, text in (
-        ("earned", say("earned")),
-        ("saved", say("saved")),
-        ("spent", say("spent")),
-    ):
-        for money in sums[name]:
-            if money["minor"]:
-                yield words.money(money["minor"], money["currency"]), text
-    counts = sums["counts"]
-    given = counts["gave"] + counts["earned"] + counts["lent"]
-    if given:
-        yield str(given), say("to neighbours")
-    got = counts["got"] + counts["spent"] + counts["borrowed"]
-    if got:
-        yield str(got), say("from neighbours")
-
-
 _MORE_MS: Final = 30 * 24 * 3600 * 1000
+_NAME: Final = re.compile(r"[^\W\d_]+(?:[ '’-][^\W\d_]+){0,4}")
+"""What may be meant as a name if it is no change: a few words without a number."""
 
 
 async def change(visit: Visit) -> Response:
     """Change what the words say is new; or ask which of two things they mean."""
     lot_id = visit.part("id")
-    said = await visit.ask(visit.node.understood.news, lot_id, words=visit.form.get("words", ""))
+    typed = visit.form.get("words", "")
+    try:
+        said = await visit.ask(visit.node.understood.news, lot_id, words=typed)
+    except UsageError:
+        if not _NAME.fullmatch(name := " ".join(typed.split())):
+            raise
+        asked = say("Is “{name}” its new name?", name=name)
+        return await shown(visit, await _lot(visit), asked=asked, new_name=name)
     if readings := said.get("readings"):
         return await shown(visit, await _lot(visit), readings=readings, asked=said["question"])
     if said["gone"]:
@@ -137,6 +139,17 @@ async def change(visit: Visit) -> Response:
     if said["every_s"]:
         await visit.ask(visit.node.lots.repeat, lot_id, every_s=said["every_s"])
     return visit.go(f"/thing/{lot_id}?done=changed")
+
+
+async def rename(visit: Visit) -> Response:
+    """Call it something else, or say something else about it."""
+    lot, name = await _lot(visit), " ".join(visit.form.get("name", "").split())
+    if not name:
+        raise UsageError(say("Say what it is called."))
+    said = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
+    if changes := {key: value for key, value in said.items() if value != lot[key]}:
+        await visit.do(visit.node.lots.edit, lot["id"], changes=changes)
+    return visit.go(f"/thing/{lot['id']}?done=changed")
 
 
 async def longer(visit: Visit) -> Response:
@@ -229,6 +242,7 @@ async def shown(
     *,
     readings: list[dict[str, Any]] | None = None,
     asked: str = "",
+    new_name: str = "",
 ) -> Response:
     """Show an own thing, with what was refused or is asked."""
     now_ms, zone = visit.now_ms, visit.zone
@@ -243,7 +257,7 @@ async def shown(
         from_then = _moment(visit, ahead["paused_from_ms"])
         standing += " " + say("It will be paused from {moment}.", moment=from_then)
     asked_for = [trade_view(one, now_ms, zone) for one in asking(trades, lot["id"])]
-    turn = next((one for one in asked_for if one.turn is not None), None)
+    turn = next((one for one in asked_for if one.turn and one.turn.is_awaited), None)
     shared = visit.node.sharing.all()
     stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
     return await visit.page(
@@ -274,6 +288,7 @@ async def shown(
         stages=list(stages),
         readings=readings or [],
         asked=asked,
+        new_name=new_name,
         link=next((one["link"] for one in shared["offers"] if one["id"] == lot["id"]), None),
         from_afar=shared["from_afar"],
         done=visit.query.get("done", ""),
@@ -297,6 +312,7 @@ def _state(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone
 
 PATHS: Final[list[Path]] = [
     ("POST", "/thing/{id}/change", change),
+    ("POST", "/thing/{id}/name", rename),
     ("POST", "/thing/{id}/longer", longer),
     ("POST", "/thing/{id}/pause", pause),
     ("POST", "/thing/{id}/resume", resume),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 from starlette.responses import Response
@@ -171,7 +172,7 @@ async def people(visit: Visit) -> Response:
     peers = visit.node.peering.peers()["peers"]
     own = {one["device"] for one in visit.node.own_home.devices()["devices"]}
     me = visit.node.health.identity()["author"]
-    gone = own | {one["value"] for one in hidden}
+    gone = own | set(vouches["blocked"] or ())
     there = {peer["author"] for peer in peers if peer["author"]} - gone
     given = [one for one in vouches["given"] if one["author"] not in gone]
     praised = [one for one in vouches["by_others"] if one["author"] not in gone]
@@ -245,11 +246,24 @@ async def change(visit: Visit) -> Response:
         case "trust" | "distrust":
             body = {"author": author, "stands": step == "trust"}
             await visit.ask(visit.node.people.vouch, **body)
-        case "hide" | "show":
-            await visit.ask(visit.node.peering.change, who=author, blocks=step == "hide")
+        case "hide":
+            await _hide(visit, author)
+        case "show":
+            await visit.ask(visit.node.peering.change, who=author, blocks=False)
         case _:
             raise UsageError(say("There is no such page here."))
     return visit.go("/people" if step in {"hide", "show"} else f"/person/{author}")
+
+
+async def _hide(visit: Visit, author: str) -> None:
+    """Hear no more of somebody: no to what they have asked for, and no word for them to others."""
+    for trade in visit.node.trading.trades(state="open")["trades"]:
+        if trade["taker"] == author and trade["state"] == "PROPOSED":
+            with suppress(LocalError):  # it has ended meanwhile, or another device sees to it
+                await visit.ask(visit.node.trading.step, trade["id"], "cancel")
+    hidden = await visit.ask(visit.node.peering.change, who=author)
+    for device in hidden["vouched"]:
+        await visit.ask(visit.node.people.vouch, author=device, stands=False)
 
 
 def _halves(street: list[str]) -> list[str]:

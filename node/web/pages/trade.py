@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
+from urllib.parse import quote, urlencode
 
 from starlette.responses import Response
 
+from passby.node.formats.gtin import epc_picture
 from passby.node.formats.times import parse_until
 from passby.node.web import qr_code, words
 from passby.node.web.forms import COMPARED, trade_in
@@ -36,6 +38,7 @@ _DONE: Final = {
     "bring-back": ("return", ("code",)),
     "received": ("receive", ("amount",)),
     "paid": ("paid", ("amount_minor",)),
+    "pay": ("pay", ("text",)),
     "put-back": ("putback", ()),
     "another-day": ("later", ()),
     "say": ("say", ("text",)),
@@ -43,6 +46,8 @@ _DONE: Final = {
     "place": ("place", ()),
 }
 """What a form does, by the end of its path: the step of the local API, and its fields."""
+_SAVED_SCALE: Final = 10
+"""Pixels for a square of a saved code: a gallery's scaling leaves it sharp."""
 _DIGITS_MAX: Final = 15
 """No amount has more."""
 
@@ -51,14 +56,6 @@ async def trade(visit: Visit) -> Response:
     """Show a trade."""
     found = await visit.node.trading.agreed_trade(visit.part("id"))
     view = _view(visit, found)
-    payments = [
-        {
-            **one,
-            "amount": words.money(one["total_minor"], one["currency"]),
-            "code": qr_code.drawn(one["epc"]) if one["epc"] else None,
-        }
-        for one in found["payments"]
-    ]
     places = [one for one in found["talk"] if one["kind"] == "place"]
     mine = [one for one in found["ratings"] if one["author"] not in view.other_keys]
     hands = hands_of(found, visit.now_ms, visit.zone)
@@ -87,7 +84,11 @@ async def trade(visit: Visit) -> Response:
         days=_days(visit) if found["can_ask_later"] else [],
         can_ask_later=found["can_ask_later"],
         is_day_open=visit.query.get("ask") == "day",
-        payments=payments,
+        transfers=[_transfer(one, found["id"]) for one in found["payments"]],
+        lacks_account=view.turn is not None
+        and view.turn.kind == "paid"
+        and not any(one["kind"] == "payment" for one in found["talk"]),
+        brought=await visit.beside("trade-end", trade=found),
         can_rate=found["fulfilled"] and not mine,
         mine=mine[0] if mine else None,
         theirs=[one for one in found["ratings"] if one["author"] in view.other_keys],
@@ -126,6 +127,50 @@ async def step(visit: Visit) -> Response:
         after = await visit.do(visit.node.trading.step, trade_id, taken, **body)
         trade_id = after["id"]  # a yes at a lower price makes another trade
     return visit.go(f"/trade/{trade_id}")
+
+
+class Transfer(NamedTuple):
+    """How to pay somebody through a bank.
+
+    Attributes:
+        name, amount, text: who gets how much, and what they say about it.
+        fields: what a bank's form asks for, to be copied: a label and a value each.
+        link: opens a banking app that knows `payto` (RFC 8905); "" without an account.
+        code, picture: what a banking app reads (EPC069-12), drawn and as a PNG in an address; the
+            standard has none but for euros.
+    """
+
+    name: str
+    amount: str
+    text: str
+    fields: tuple[tuple[str, str], ...] = ()
+    link: str = ""
+    code: qr_code.QrCode | None = None
+    picture: str = ""
+
+
+def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
+    """Return what a page shows of one of a trade's `payments`."""
+    name, iban, money = told["name"], told["iban"], (told["total_minor"], told["currency"])
+    found = Transfer(name, words.money(*money), told["text"] or "")
+    if not iban:
+        return found
+    reference = f"passby {trade_id[:12]}"
+    amount = f"{told['currency']}:{words.plain_money(*money, point='.')}"
+    asked = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
+    found = found._replace(
+        fields=(
+            (say("Account"), iban),
+            (say("Sum"), words.plain_money(*money)),
+            (say("Name"), name),
+            (say("Reference"), reference),
+        ),
+        link=f"payto://iban/{iban}?amount={amount}&{asked}",
+    )
+    if not told["epc"]:
+        return found
+    picture = epc_picture(told["epc"]).png_data_uri(scale=_SAVED_SCALE)
+    return found._replace(code=qr_code.drawn(told["epc"]), picture=picture)
 
 
 def _whole(typed: str) -> int:

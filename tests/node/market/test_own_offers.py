@@ -357,3 +357,15 @@ def test_a_number_with_which_nobody_can_go_on_is_damage(
     path.write_text(held)
     with pytest.raises(ConfigError):
         PrivateFile[OwnOfferNotes | Repeat | None](path, kind, None)
+
+
+@pytest.mark.parametrize(("chosen", "then"), [(None, "furniture"), ("garden", "garden")])
+async def test_a_new_name_brings_its_category_unless_one_was_chosen(
+    ann: Household, chosen: str | None, then: str
+) -> None:
+    lot = await ann.list(
+        name="Xqzzy", category=chosen or ann.node.market.meanings.category("Xqzzy")
+    )
+    said = said_in(ann.node.chains.reader.record(await ann.offers.change(lot, {"name": "Table"})))
+    assert said is not None
+    assert said.category.partition("/")[0] == then

@@ -33,7 +33,8 @@ def test_the_lamp_is_lit_by_a_neighbour_who_has_seen_the_same_and_warns_of_a_fal
 ) -> None:
     anna, bo = both
     path = seen(bo, listed(anna, name="Kettle"))
-    wait_for("nobody", lambda: "No neighbour has compared Anna’s book" in bo.read(path))
+    wait_for("nobody", lambda: 'hx-trigger="load' not in bo.get(path).page)
+    assert "book" not in bo.read(path)
     assert "book" not in anna.read(path, **{"as": "stranger"})
     cleo = Household(tmp_path / "c", "Cleo", CELL, *free_ports(1), time.time_ns() // 1_000_000)
     try:

@@ -37,13 +37,13 @@ def test_the_first_yes_tells_door_and_hour(both: tuple[Browser, Browser]) -> Non
     lot = listed(anna, name="Rocking horse")
     trade = _asked(anna, bo, lot, when="tomorrow at 18:00")
     for page in ("/", trade):
-        assert "for nothing, until tomorrow at 18:00" in anna.read(page)
+        assert "for nothing, tomorrow at 18:00" in anna.read(page)
         assert "Where do they come to?" in anna.read(page)
     (now,) = re.findall(r'aria-current="step">(\w+)', bo.get(trade).page)
     assert now == "Asked"
     anna.post(f"{trade}/yes", place="Elderstraat 14, second bell")
     wait_for("the door", lambda: "Come to: Elderstraat 14, second bell" in bo.read(trade))
-    assert "At the door until tomorrow at 18:00" in bo.read(trade)
+    assert "At the door tomorrow at 18:00" in bo.read(trade)
     assert "Bo comes to: Elderstraat 14" in anna.read(trade)
     other = _asked(anna, bo, listed(anna, name="Sledge"))
     assert "Where do they come to?" not in anna.read("/") + anna.read(other)
@@ -77,13 +77,15 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
     _handed_over(anna, bo, trade)
     assert "Jigsaw lent out" in anna.read("/things")
     assert f"/things/{lot}/again" not in anna.get("/things").page
-    wait_for("the money", lambda: "Has Bo paid you?" in anna.read(trade))
+    wait_for("the money", lambda: "Bo owes you € 3" in anna.read(trade))
+    assert "You owe Anna € 3" in bo.read("/")
+    assert "Bringing it back?" in bo.read(trade)
     words = re.findall(r"<b>(\w+)</b>", anna.get(f"{trade}/return-words").page)
     assert bo.post(f"{trade}/bring-back", code=" ".join(words)).status == 303
     wait_for("the return", lambda: "Is it with you again?" in anna.read("/"))
     assert anna.post(f"{trade}/put-back").status == 303
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
-    assert "Has Bo paid you?" in anna.read("/")
+    assert "Bo owes you € 3" in anna.read("/")
     assert anna.post(f"{trade}/paid").status == 303
     assert "Jigsaw, with Bo" not in anna.read("/")
     assert "It is back." in anna.read(trade)
@@ -185,3 +187,61 @@ def test_no_yes_is_asked_for_that_would_be_refused(both: tuple[Browser, Browser]
     assert "Yes, once it is free" not in anna.read(f"/trade/{second}")
     assert bo.post(f"{first}/no").status == 303
     bo.home.wait_for_state(second, "CONFIRMED")
+
+
+def test_no_yes_is_asked_for_what_is_gone_or_paused(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    for step, why in (("pause", "You have paused this."), ("end", "Bo cannot have it now.")):
+        lot = listed(anna, name="Bird cage")
+        trade = _asked(anna, bo, lot)
+        assert anna.post(f"/thing/{lot}/{step}").status == 303
+        page = anna.read(trade)
+        assert why in page
+        assert "Say yes" not in page
+        refused = anna.post(f"{trade}/yes")
+        assert refused.status == 409
+        assert "Say yes" not in refused.page
+        assert anna.post(f"{trade}/no").status == 303
+
+
+def test_a_phone_for_the_door_pays_and_is_asked_for_no_yes(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    price = {"minor": 1850, "per_amount": 1, "currency": "EUR"}
+    trade = _asked(anna, bo, listed(anna, name="Cuckoo clock", price=price))
+    hers, his = Browser(anna.home, "door"), Browser(bo.home, "door")
+    for path in ("/", trade, "/messages"):
+        assert "Say yes" not in hers.read(path)
+    assert "This phone only helps at the door." in hers.read(trade)
+    assert his.post(f"{trade}/pay").status == 409
+    anna.post(f"{trade}/yes")
+    for one in both:
+        one.home.wait_for_state(trade[7:], "CONFIRMED")
+    assert "How to pay € 18.50" in his.read(trade)
+    _handed_over(anna, bo, trade)
+    assert "You owe Anna € 18.50" in his.read(trade)
+    assert anna.post(f"{trade}/pay").status == 409
+    assert his.post(f"{trade}/pay").status == 303
+    assert "You owe" not in bo.read("/") + bo.read("/money")
+    wait_for("his word", lambda: "Bo says that € 18.50 is paid" in anna.read("/money"))
+    assert anna.home.get(f"/v1/trades/{trade[7:]}")["state"] != "SETTLED"
+    assert anna.post(f"{trade}/paid").status == 303
+    assert "Cuckoo clock € 18.50 from Bo" in anna.read("/money")
+
+
+def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:
+    anna, bo = both
+    lot = listed(anna, name="Deck chair")
+    seen(bo, lot)
+    for typed in ("", "soonish", "yesterday"):
+        assert anna.post("/away", when=typed).status == 422
+    assert anna.post("/away", when="next week").status == 303
+    assert "You will be away from" in anna.read("/things")
+    assert anna.post("/away", when="zehn Tage").status == 303
+    wait_for("the pause", lambda: lot not in bo.get("/near").page)
+    anna.home.kill()
+    anna.home.start()
+    anna.home.wait_until_up()
+    anna = Browser(anna.home)
+    assert "You are away until" in anna.read("/")
+    assert anna.post("/away/back").status == 303
+    assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
