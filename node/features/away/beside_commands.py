@@ -1,0 +1,22 @@
+"""`pause` and `resume` of all offers at once are the switch for days away."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from passby.node.cli import show
+from passby.node.cli.command import Session
+from passby.node.features.away import AwaySwitch
+
+
+def _go(session: Session, times: dict[str, int]) -> Any:
+    if times.get("from_ms", 0) > show.now_ms() and session.call(AwaySwitch.show)["away"]:
+        return []  # the switch is taken: each offer gets a pause for these later days
+    return session.call(AwaySwitch.go, **times)["lots"]
+
+
+def _back(session: Session, _times: dict[str, int]) -> Any:
+    return session.call(AwaySwitch.back)["lots"]
+
+
+BESIDE: Final = {"pause": _go, "resume": _back}
