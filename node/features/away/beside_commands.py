@@ -16,7 +16,8 @@ def _go(session: Session, times: dict[str, int]) -> Any:
 
 
 def _back(session: Session, _times: dict[str, int]) -> Any:
-    return session.call(AwaySwitch.back)["lots"]
+    # What is paused for another reason is left to the command, which resumes all.
+    return [one for one in session.call(AwaySwitch.back)["lots"] if not one["paused"]]
 
 
 BESIDE: Final = {"pause": _go, "resume": _back}

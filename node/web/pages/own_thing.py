@@ -262,6 +262,7 @@ async def shown(
     stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
     return await visit.page(
         "own_thing",
+        422 if new_name else 200,  # nothing is changed yet
         here=view.path,
         thing=view,
         text=lot["text"],

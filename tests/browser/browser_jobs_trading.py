@@ -1,0 +1,375 @@
+"""Everyday jobs of two neighbours who trade, by taps on phones of 390 pixels."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from datetime import date, timedelta
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import pytest
+import zxingcpp
+from axe_playwright_python.sync_playwright import Axe
+from PIL import Image
+from playwright.sync_api import Browser, Page, expect
+from tests.browser.street import browsing, neighbours
+
+from passby.node.home.config import with_value
+from passby.node.lab.demo.street import Household, wait_for
+from passby.protocol.errors import LocalError
+
+PHONE: Final = {"width": 390, "height": 844}
+CLIPBOARD: Final = ["clipboard-read", "clipboard-write"]
+IBAN: Final = "NL91ABNA0417164300"
+OVER: Final = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
+
+
+class Phone(NamedTuple):
+    """Somebody's node, and the phone in their hand."""
+
+    home: Household
+    page: Page
+
+    def tap(self, *names: str) -> None:
+        """Tap one thing after the other, each by what stands on it."""
+        for name in names:
+            found = self.page.get_by_role("link", name=name).or_(
+                self.page.get_by_role("button", name=name)
+            )
+            found.or_(self.page.locator("summary", has_text=name)).first.click()
+
+    def write(self, label: str, text: str) -> None:
+        self.page.get_by_role("textbox", name=label).or_(
+            self.page.get_by_role("searchbox", name=label)
+        ).first.fill(text)
+
+    def sees(self, *texts: str) -> None:
+        for text in texts:
+            expect(
+                self.page.locator("main").get_by_text(text).locator("visible=true").first
+            ).to_be_visible()
+
+    def lacks(self, text: str) -> None:
+        expect(self.page.locator("main")).not_to_contain_text(text)
+
+    def begin(self, *names: str) -> None:
+        """Open the first page, as by the icon on the phone, and tap on from there."""
+        self.page.goto("/".join(self.page.url.split("/")[:3]))
+        self.tap(*names)
+
+    def is_faultless(self) -> None:
+        assert self.page.evaluate(OVER) == 0
+        faults = Axe().run(self.page).response["violations"]
+        assert [(one["id"], one["nodes"][0]["html"][:200]) for one in faults] == []
+
+
+@pytest.fixture(scope="module")
+def both(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Phone]]:
+    """Anna, who has named her account, and Bo, who has not."""
+    with neighbours(tmp_path_factory.mktemp("j"), "Anna", "Bo") as (anna, bo):
+        anna.stop()
+        anna.home.write_config(with_value(anna.home.config_path.read_text(), "pay_to", IBAN))
+        anna.start()
+        anna.wait_until_up()
+        _meet(anna, bo)
+        with (
+            browsing(browser, anna, viewport=PHONE, permissions=CLIPBOARD) as hers,
+            browsing(browser, bo, viewport=PHONE, permissions=CLIPBOARD) as his,
+        ):
+            yield [Phone(anna, hers), Phone(bo, his)]
+
+
+@pytest.fixture(autouse=True)
+def nothing_waits(both: list[Phone]) -> Iterator[None]:
+    """End what a job has left open: the first page asks for one thing at a time."""
+    yield
+    wait_for("the end", lambda: not sum(_end_trades(one.home) for one in both))
+
+
+def _end_trades(home: Household) -> int:
+    """Take the step that ends each open trade; return how many there were."""
+    trades = home.get("/v1/trades", state="open")["trades"]
+    for one in trades:
+        step = "cancel" if one["may_leave"] else "receive" if one["role"] == "taker" else "paid"
+        with suppress(LocalError):  # it is the other one's turn
+            home.post(f"/v1/trades/{one['id']}/{step}")
+    return len(trades)
+
+
+def _meet(anna: Household, bo: Household) -> None:
+    bo.post("/v1/join", {"address": anna.get("/v1/invite")["link"]})
+
+
+def _offered(giver: Phone, words: str) -> str:
+    """Offer something; return its id."""
+    giver.begin()
+    giver.page.get_by_role("navigation").get_by_role("link", name="Offer").click()
+    giver.write("What is it?", words)
+    giver.tap("Offer it")
+    giver.sees("It is up.")
+    return giver.page.url.partition("?")[0].rpartition("/")[2]
+
+
+def _found(taker: Phone, lot: str) -> None:
+    """Open a thing from the list of what is near."""
+    taker.home.wait_for_offer(lot)
+    taker.begin("Near you")
+    taker.page.locator(f'a[href="/thing/{lot}"]').first.click()
+
+
+def _asked(giver: Phone, taker: Phone) -> str:
+    """Ask for the thing that is open; return the trade once its giver knows of it."""
+    taker.tap("Ask for it")
+    taker.sees("’s turn")
+    trade = taker.page.url.rpartition("/")[2]
+    giver.home.wait_for_trade(trade)
+    return trade
+
+
+def _words(shower: Phone) -> str:
+    """Return the four words, read while the button is held."""
+    shower.page.locator("#hold").focus()
+    shower.page.keyboard.down("Enter")
+    expect(shower.page.locator("#slip")).to_contain_text(re.compile(r"\w+ \w+ \w+ \w+"))
+    words = shower.page.locator("#slip").inner_text()
+    shower.page.keyboard.up("Enter")
+    return " ".join(word[:4] for word in words.split())
+
+
+def _handed_over(giver: Phone, taker: Phone) -> str:
+    """Go from the open page of a thing to having it; both are at the trade then."""
+    trade = _asked(giver, taker)
+    giver.begin("Say yes")
+    giver.write("four words", _words(taker))
+    giver.tap("Hand it over")
+    taker.tap("Yes, thank you")
+    return trade
+
+
+def _sold(giver: Phone, taker: Phone, words: str) -> str:
+    _found(taker, _offered(giver, words))
+    return _handed_over(giver, taker)
+
+
+def test_a_trade_to_the_stars(both: list[Phone], tmp_path: Path) -> None:
+    anna, bo = both
+    lot = _offered(anna, "Garden bench for 30 euro")
+    anna.write("What is new about it?", "now 18 euro")
+    anna.tap("Change it")
+    anna.sees("Changed.")
+    bo.home.wait_for_offer(lot)
+    wait_for("the price", lambda: bo.home.get(f"/v1/lots/{lot}")["total_minor"] == 1800)
+    _found(bo, lot)
+    bo.lacks("book")
+    trade = _handed_over(anna, bo)
+    bo.sees("You owe Anna € 18", "Coins are fine too")
+    anna.sees("Bo owes you € 18")
+    expect(bo.page.locator(".code")).to_be_hidden()
+    bo.is_faultless()
+    for label, value in (("Account", IBAN), ("Sum", "18.00")):
+        bo.tap(f"Copy {label}")
+        expect(bo.page.get_by_role("button", name=f"Copied {label}")).to_be_visible()
+        assert bo.page.evaluate("navigator.clipboard.readText()") == value
+    link = f"payto://iban/{IBAN}?amount=EUR:18.00&receiver-name=Anna&message=passby%20{trade[:12]}"
+    expect(bo.page.get_by_role("link", name="Open your banking app")).to_have_attribute(
+        "href", link
+    )
+    with bo.page.expect_download() as saved:
+        bo.tap("Save the code")
+    saved.value.save_as(tmp_path / "code.png")
+    with Image.open(tmp_path / "code.png") as picture:
+        (code,) = zxingcpp.read_barcodes(picture.convert("L"))
+    assert code.text.split("\n")[5:8] == ["Anna", IBAN, "EUR18.00"]
+    bo.tap("I have paid")
+    bo.sees("You have paid Anna € 18")
+    anna.sees("Bo says that € 18 is paid")
+    anna.tap("Yes, the money is here")
+    bo.sees("What this saved", "€ 12", "at first it cost € 30", "Your year so far")
+    bo.page.get_by_label("5 stars").check(force=True)
+    bo.tap("Leave it for others")
+    bo.sees("You gave 5 stars.")
+    anna.sees("Bo gave 5 stars.")
+    bo.is_faultless()
+
+
+def test_sunday_at_eleven(both: list[Phone]) -> None:
+    anna, bo = both
+    _found(bo, _offered(anna, "Rocking chair, free"))
+    trade = _asked(anna, bo)
+    anna.begin("Say yes")
+    bo.home.wait_for_state(trade, "CONFIRMED")
+    bo.tap("Something came up?")
+    bo.write("Another time", "Sunday at eleven")
+    bo.tap("Ask for it")
+    anna.sees("Bo asks for another day")
+    expect(anna.page.locator("#talk")).to_contain_text(
+        re.compile(r"Can we meet on Sunday \d+ \w+ at 11:00 instead\?")
+    )
+    anna.tap("That suits me")
+    for one in both:
+        expect(one.page.locator("#steps")).to_contain_text(" at 11:00")
+        expect(one.page.locator("main")).not_to_contain_text(re.compile(r"\d{4}-\d\d"))
+
+
+def test_the_colour_of_the_curtains(both: list[Phone]) -> None:
+    anna, bo = both
+    _found(bo, _offered(anna, "Curtains for 8 euro"))
+    bo.write("Ask Anna something first", "Which colour are they?")
+    bo.tap("Send")
+    anna.begin("Messages")
+    anna.sees("Bo: Which colour are they?")
+    anna.page.set_viewport_size({"width": 1280, "height": 900})
+    anna.page.reload()
+    bubble = anna.page.locator("#talk li").first
+    expect(bubble).to_have_text("Which colour are they?")
+    assert bubble.evaluate("one => one.offsetHeight") < 60
+    anna.is_faultless()
+    anna.page.set_viewport_size(PHONE)
+    anna.tap("Curtains")
+    anna.write("Write to Bo", "Dark green.")
+    anna.tap("Send")
+    bo.sees("Dark green.")
+    bo.is_faultless()
+
+
+def test_tomatoes_a_kilo_a_person(both: list[Phone]) -> None:
+    anna, bo = both
+    lot = _offered(anna, "5 kg tomatoes, free, a kilo a person")
+    _found(bo, lot)
+    bo.sees("1 kg a person")
+    _handed_over(anna, bo)
+    anna.begin("Things")
+    anna.sees("4 kg of 5 kg left")
+    _found(bo, lot)
+    _asked(anna, bo)
+    anna.begin()
+    anna.sees("Sorry, no")
+    anna.lacks("Say yes")
+
+
+def test_a_loan(both: list[Phone]) -> None:
+    anna, bo = both
+    lot = _offered(anna, "I lend my ladder for 3 days")
+    _found(bo, lot)
+    _handed_over(anna, bo)
+    bo.sees("Bringing it back?")
+    anna.sees("Have you got it back?")
+    bo.write("Bringing it back?", _words(anna))
+    bo.tap("Bring it back")
+    anna.tap("Put it back on the shelf")
+    anna.sees("It is back.")
+    _found(bo, lot)
+    bo.sees("Ask for it")
+
+
+def test_who_is_bo(both: list[Phone]) -> None:
+    anna, bo = both
+    _found(bo, _offered(anna, "Plum jam, free"))
+    bo.tap("Add a word or a time")
+    bo.write("A word to Anna", "I will bring the jar back.")
+    _asked(anna, bo)
+    anna.begin()
+    anna.sees("Bo: “I will bring the jar back.”", "Bo waits for your answer until tomorrow.")
+    record = anna.page.locator(".turn .who .soft").inner_text()
+    assert "Bo" in record
+    anna.is_faultless()
+    anna.page.get_by_role("link", name="Bo", exact=True).click()
+    anna.sees("Why you can trust Bo", record)
+
+
+def test_tbale_to_table(both: list[Phone]) -> None:
+    anna, bo = both
+    lot = _offered(anna, "Tbale for 20 euro")
+    anna.write("What is new about it?", "Table")
+    anna.tap("Change it")
+    anna.sees("Is “Table” its new name?")
+    anna.is_faultless()
+    anna.tap("Yes, call it")
+    expect(anna.page.get_by_role("heading", level=1)).to_have_text("Table")
+    anna.tap("Change its name or words")
+    anna.write("Name", "Oak table")
+    anna.write("What neighbours should know", "Seats six.")
+    anna.tap("Keep that")
+    bo.home.wait_for_offer(lot)
+    now = wait_for("it", lambda: (one := bo.home.get(f"/v1/lots/{lot}"))["text"] and one)
+    assert (now["name"], now["total_minor"]) == ("Oak table", 2000)
+    assert now["category"].startswith("furniture")
+
+
+def test_away_ten_days(both: list[Phone]) -> None:
+    anna, bo = both
+    lots = {_offered(anna, words) for words in ("Tent for 40 euro", "Sledge for 5 euro")}
+
+    def near() -> set[str]:
+        return {one["id"] for one in bo.home.get("/v1/book", own=0)["lots"]}
+
+    wait_for("both", lambda: lots <= near())
+    anna.begin("Going away?")
+    anna.is_faultless()
+    anna.write("For how long", "ten days")
+    anna.tap("Pause everything")
+    back = date.today() + timedelta(days=10)  # noqa: DTZ011  # the node has the same clock
+    anna.sees(f"You are away until {back.day} {back:%B}")
+    wait_for("nothing", lambda: not near())
+    anna.begin()
+    anna.sees("You are away")
+    anna.is_faultless()
+    anna.tap("Back sooner", "I am back")
+    anna.sees("Welcome back.")
+    wait_for("both again", lambda: lots <= near())
+
+
+def test_who_owes_what(both: list[Phone]) -> None:
+    anna, bo = both
+    _sold(anna, bo, "Bread tin for 4 euro")
+    bo.sees("You owe Anna € 4")
+    _sold(bo, anna, "Road atlas for 2.50 euro")
+    anna.sees("You owe Bo € 2.50", "In cash, or as you agreed")
+    anna.begin("who owes whom")
+    anna.sees("You owe € 2.50, and € 4 is owed to you", "Bread tin", "Road atlas")
+    anna.is_faultless()
+    anna.tap("You owe Bo", "I have paid")
+    bo.begin("who owes whom", "Anna says that € 2.50 is paid", "Yes, the money is here")
+    bo.tap("Who owes whom", "You owe Anna", "I paid in cash")
+    anna.tap("Who owes whom", "Bo says that € 4 is paid")
+    anna.sees("I have paid € 4 in cash.")
+    anna.tap("Yes, the money is here", "Who owes whom")
+    anna.sees("Nothing is left to pay")
+
+
+def test_earned_this_month(both: list[Phone]) -> None:
+    anna, bo = both
+    before = sum(one["minor"] for one in anna.home.get("/v1/totals")["sums"]["earned"]) // 100
+    _sold(anna, bo, "Garden hose for 7 euro")
+    anna.tap("Yes, the money is here")
+    anna.sees("How was it with Bo?")
+    anna.begin("what you earned")
+    month = anna.page.get_by_role("region", name="This month")
+    expect(month).to_contain_text(re.compile(rf"earned\s*€\s{before + 7}(?![.,])"))
+    anna.sees(f"€ {before + 7} earned", "Garden hose", "€ 7 from Bo")
+    anna.is_faultless()
+
+
+def test_a_rude_neighbour(both: list[Phone]) -> None:
+    anna, bo = both
+    _found(bo, _offered(anna, "Toaster for 6 euro"))
+    trade = _asked(anna, bo)
+    bo.write("Write to Anna", "Hurry up with that junk.")
+    bo.tap("Send")
+    anna.begin("Messages")
+    anna.sees("Hurry up with that junk.")
+    anna.tap("Toaster", "Who is that?", "Had enough of Bo?", "Hide Bo")
+    anna.sees("Hidden")
+    anna.lacks("You trust them")
+    anna.is_faultless()
+    anna.begin()
+    anna.lacks("Toaster")
+    anna.tap("Messages")
+    anna.lacks("junk")
+    assert anna.home.get(f"/v1/trades/{trade}")["state"] == "DECLINED"
+    anna.begin("Your neighbours", "Hidden", "Show again")
+    anna.lacks("Hidden")
+    _meet(anna.home, bo.home)
+    bo.home.wait_for_state(trade, "DECLINED")
