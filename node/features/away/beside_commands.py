@@ -12,7 +12,10 @@ from passby.node.features.away import AwaySwitch
 def _go(session: Session, times: dict[str, int]) -> Any:
     if times.get("from_ms", 0) > show.now_ms() and session.call(AwaySwitch.show)["away"]:
         return []  # the switch is taken: each offer gets a pause for these later days
-    return session.call(AwaySwitch.go, **times)["lots"]
+    paused = session.get("/v1/book", own=1, limit=1)["paused"]
+    before = {(one["id"], one["paused_until_ms"]) for one in paused}
+    after = session.call(AwaySwitch.go, **times)["lots"]
+    return [one for one in after if (one["id"], one["paused_until_ms"]) not in before]
 
 
 def _back(session: Session, _times: dict[str, int]) -> Any:
