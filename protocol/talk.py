@@ -90,6 +90,8 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
             every party has said the same.
         refunded_minor: tells, about a trade, how much of what was paid its author has given back,
             in all.
+        paid_minor: tells, about a trade, how much its author has paid. It settles nothing: only
+            the receipt of whoever gets the money does.
         order: between devices of one person.
         outcome: the answer to it.
         codes: the secret from which the sender's hand-over codes are made, for its person's other
@@ -102,6 +104,7 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
     outcome: OrderResult | None = None
     codes: Hash | None = None
     refunded_minor: Total | None = None
+    paid_minor: Total | None = None
 
 
 class Payment(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -65,13 +65,20 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
 class MessagesApi(NodePart):
     """Messages of this node."""
 
-    async def say(self, trade_id: bytes, text: str, refunded_minor: int | None = None) -> None:
+    async def say(
+        self,
+        trade_id: bytes,
+        text: str,
+        refunded_minor: int | None = None,
+        paid_minor: int | None = None,
+    ) -> None:
         """Say something to the other parties of a trade, also for another device of this person.
 
         Args:
             trade_id: of the trade.
             text: what they read.
             refunded_minor: how much of what was paid was given back, in all.
+            paid_minor: how much this person says that they have paid.
         """
         words = plain_text(text)
         if not words:
@@ -89,7 +96,7 @@ class MessagesApi(NodePart):
             held.message.author for held in node.messenger.about(trade_id) if held.state == "in"
         }
         readers |= {one for one in heard - node.circle.own if not node.chains.is_closed(one)}
-        said = MessageText(words, refunded_minor=refunded_minor)
+        said = MessageText(words, refunded_minor=refunded_minor, paid_minor=paid_minor)
         for reader in sorted(readers):
             node.messenger.say(reader, MessageKind.SAY, trade_id, said)
         await node.messenger.save()

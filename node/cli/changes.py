@@ -12,12 +12,13 @@ from typing import Any, Final
 import click
 
 from passby.node.cli import show
-from passby.node.cli.command import Session, agree, clean, command, run_instead
+from passby.node.cli.answered import offer_as_said
+from passby.node.cli.command import Session, agree, beside, clean, command, run_instead
 from passby.node.cli.files import photo_option, taken_photos
 from passby.node.cli.heard_line import heard
 from passby.node.cli.lot_lines import is_single, named, price_of
 from passby.node.cli.lots import close_if_sure
-from passby.node.cli.shown_first import will_do
+from passby.node.cli.shown_first import of_all_offers
 from passby.node.cli.small_ads import offer_as_said
 from passby.node.cli.typed import amount_option, in_unit, measure_of, moment_option, span_option
 from passby.node.cli.typed_lot import changed_line, read_news, typed_fields
@@ -199,6 +200,9 @@ def _for_each(
         answer = session.post(f"/v1/lots/{which(session, step, lot)}/{step}", body)
         session.out(answer, lambda: [_shown(session, answer)])
         return
+    if session.is_unseen:
+        agree(f"{of_all_offers(step, body)}?", default=True)
+    answers = [one for switch in beside(step) for one in switch(session, body)]
     own = session.get("/v1/book", own=1, limit=1000)
     if step == "pause":
         # What is paused for a shorter time stays so for longer.
@@ -207,13 +211,9 @@ def _for_each(
         found = [*own["lots"], *shorter]
     else:
         found = [*own["paused"], *own["paused_ahead"]]
-    lots = list(dict.fromkeys(one["id"] for one in found))
-    if lots and session.is_unseen:
-        agree(
-            "\n".join(will_do(session, f"/v1/lots/{one}/{step}", body) + "?" for one in lots),
-            default=True,
-        )
-    answers = [session.post(f"/v1/lots/{one}/{step}", body) for one in lots]
+    done = {one["id"] for one in answers}
+    lots = list(dict.fromkeys(one["id"] for one in found if one["id"] not in done))
+    answers += [session.post(f"/v1/lots/{one}/{step}", body) for one in lots]
     nothing = [say("There is nothing to {step}.", step=step)]
     session.out({"lots": answers}, lambda: [_shown(session, one) for one in answers] or nothing)
 
@@ -271,7 +271,8 @@ def _shown(session: Session, answer: dict[str, Any]) -> str:
     what = f"{named(lot)}{left}, {price_of(lot)}{ends}"
     state = _paused(from_ms, until_ms) if answer["paused"] or from_ms else say("Now")
     shown = f"{state}: {what}. ({show.short(answer['id'])})"
-    if until_ms and until_ms >= (lot["until_ms"] or math.inf) and not answer["repeats_every_s"]:
+    comes_back = answer["repeats_every_s"] or answer.get("comes_back")
+    if until_ms and until_ms >= (lot["until_ms"] or math.inf) and not comes_back:
         return say("{shown} It ends before that, and does not come back.", shown=shown)
     return shown
 

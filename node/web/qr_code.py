@@ -24,7 +24,7 @@ def drawn(text: str, *, error: str = "m") -> QrCode:
         text: as long as fits, some 2,000 characters.
         error: the level of correction; banks ask for "m" (EPC069-12, section 2).
     """
-    code = segno.make(text, error=error, boost_error=False, micro=False)
+    code = segno.make(text, error=error, boost_error=False, micro=False, encoding="utf-8")
     path = ""
     for row, squares in enumerate(code.matrix):
         column = 0

@@ -351,6 +351,7 @@ def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
     code = bo("GET /v1/trades/{id}", trade)["code"]
     step(anna, "handover", "CONFIRMED", code=code)
     step(bo, "receive", "IN_CUSTODY")
+    step(bo, "pay", "DELIVERED")
     step(anna, "paid", "DELIVERED")
     for who in (anna, bo):
         step(who, "rate", "SETTLED", stars=5, text="As described")
@@ -392,6 +393,9 @@ def of_changes(anna: Caller, bo: Caller) -> None:
     (paused,) = anna("GET /v1/book", query="?own=1")["paused"]
     assert (paused["id"], paused["paused_until_ms"]) == (lot, until_ms)
     anna("POST /v1/lots/{id}/resume", lot)
+    anna("POST /v1/away", until_ms=until_ms)
+    assert anna("GET /v1/away")["away"]
+    anna("POST /v1/away/back")
     assert anna("POST /v1/lots/{id}/repeat", lot, every_s=7 * 24 * 3600)["repeats_every_s"]
     offered = wait_for("it", lambda: [x for x in bo("GET /v1/book")["lots"] if x["id"] == lot])
     assert offered[0]["name"] == "Green paint"

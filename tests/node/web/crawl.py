@@ -46,6 +46,8 @@ LATER: Final = frozenset(
     {
         "/at-home/{id}/forget",
         "/at-home/{id}/happened",
+        "/away",
+        "/away/back",
         "/node",
         "/node/{step}",
         "/person/{author}/{step}",
