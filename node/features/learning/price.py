@@ -104,10 +104,15 @@ def _stage(days_left: int) -> int:
 
 
 def _falling(chance: Chances, weight: Chances) -> Chances:
-    from scipy.optimize import isotonic_regression
-
-    fitted: Chances = isotonic_regression(chance, weights=weight, increasing=False).x
-    return fitted
+    """Return the nearest chances that never rise, by weighted squares (pool adjacent violators)."""
+    pools: list[tuple[float, float, int]] = []
+    for one, heavy in zip(chance.tolist(), weight.tolist(), strict=True):
+        total, weighs, size = one * heavy, heavy, 1
+        while pools and pools[-1][0] / pools[-1][1] < total / weighs:
+            before = pools.pop()
+            total, weighs, size = total + before[0], weighs + before[1], size + before[2]
+        pools.append((total, weighs, size))
+    return np.array([total / weighs for total, weighs, size in pools for _ in range(size)])
 
 
 def plan(chances: Chances, days: int, least: float = 0.0) -> Plan:

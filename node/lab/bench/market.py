@@ -11,6 +11,7 @@ import statistics
 import time
 from collections.abc import Callable, Sequence
 from importlib.resources import files
+from importlib.util import find_spec
 from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -57,6 +58,9 @@ def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
     figures |= restart.figures(data)
     progress("meetings along real trips")
     figures["passing_by"] = passers_by.figures(data)
+    if find_spec("scipy") is None:
+        progress("not who gets what, which needs a solver: pip install '.[solver]' in a clone")
+        return figures
     progress("who gets what in a town of two hundred")
     figures |= welfare.figures(data)
     return figures
