@@ -24,14 +24,18 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
+from passby.node.version import own_version
+
 log = logging.getLogger(__name__)
 KEPT: Final = (
     *("passby", "PIL", "anyio", "cryptography", "h11", "http_ece", "httpcore", "ifaddr"),
     *("iso4217", "jeepney", "jinja2", "markupsafe", "msgspec", "paho", "py_vapid"),
     *("segno", "starlette", "stdnum", "zxingcpp"),
+    *("dns", "h2", "hpack", "hypercorn", "hyperframe", "libp2p", "multiaddr", "priority", "psutil"),
 )
-"""passby, and the libraries of which a node does not load all when it starts. numpy and scipy are
-left out: they are larger than all these, and only learning needs more of them, once a day."""
+"""passby, and the libraries of which a node does not load all when it starts. numpy is left out:
+it is larger than all these, and only learning needs more of it, once a day. So is what reads keys
+of other kinds than those of passby's nodes."""
 _COMPILED: Final = "__pycache__"
 
 
@@ -129,6 +133,7 @@ def keep(below: Path) -> None:
         OSError: the disk is full or failing.
     """
     if not _own:
+        own_version()  # after an update, git tells another
         code = KeptCode(below)
         _own.append(code)
         code.keep()

@@ -57,6 +57,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
             "mesh",
             "pages",
             "sensors",
+            "small",
             "soak",
             "things",
             "words",
@@ -132,6 +133,7 @@ def bench_command(
         mesh_churn,
         pages,
         readings,
+        small_machine,
         soak,
         sync,
     )
@@ -146,6 +148,7 @@ def bench_command(
         "pages": pages.run,
         "sensors": readings.run,
         "things": histories.run,
+        "small": small_machine.run,
         "soak": soak.run,
         "words": partial(meaning.run, things=things),
         "mesh": partial(mesh_churn.run, nodes=nodes)

@@ -12,6 +12,7 @@
   killed and frozen all the time. The other modules `mesh_*` are the nodes and what they say.
 - `guests`: a host with fifty guests.
 - `things`: the history of a thing, checked; many serial numbers at once.
+- `small_machine`: the time to start, and memory at rest and on a busy day.
 - `soak`: a night in short, for what must not grow.
 
 `measuring` serves all of them.

@@ -71,12 +71,17 @@ def peak_memory_mib(pid: int) -> float:
     return _status_mib(pid, "VmHWM:")
 
 
-def _status_mib(pid: int, name: str) -> float:
+def _status_mib(pid: int, name: str, file: str = "status") -> float:
     with suppress(OSError):
-        for line in Path(f"/proc/{pid}/status").read_text().splitlines():
+        for line in Path(f"/proc/{pid}/{file}").read_text().splitlines():
             if line.startswith(name):
                 return int(line.split()[1]) / 1024
     return 0.0
+
+
+def rollup_mib(pid: int, kind: str) -> float:
+    """Return one kind of a process's memory, as its `smaps_rollup` names it."""
+    return _status_mib(pid, f"{kind}:", "smaps_rollup")
 
 
 def open_files(pid: int) -> int:

@@ -18,7 +18,15 @@ from contextlib import AsyncExitStack
 from hashlib import sha256
 
 import trio
-from libp2p import create_yamux_muxer_option, new_host
+
+from passby.node.late_loading import stand_ins
+
+# Nothing here calls them, and passby's packages may leave them out.
+with stand_ins(
+    "coincurve", "miniupnpc", "fastecdsa", "fastecdsa.encoding", "fastecdsa.encoding.sec1"
+):
+    from libp2p import create_yamux_muxer_option, new_host
+
 from libp2p.crypto.ed25519 import create_new_key_pair
 from libp2p.crypto.x25519 import create_new_key_pair as new_x25519
 from libp2p.peer.peerinfo import info_from_p2p_addr

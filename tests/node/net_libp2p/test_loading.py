@@ -1,0 +1,51 @@
+"""A node loads little of its libraries, and the rest is there for whoever needs it."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+PROGRAM = """
+import logging, sys
+from passby.node.daemon.small_process import loading_little
+
+with loading_little():
+    import passby.node.daemon.main
+from libp2p.crypto.ed25519 import create_new_key_pair
+from passby.node.net_libp2p.guards import new_host
+
+new_host(create_new_key_pair())
+print(*sys.modules)
+
+# A peer may have a key of another kind.
+from libp2p.crypto import secp256k1
+from libp2p.crypto.serialization import deserialize_public_key
+
+key = secp256k1.create_new_key_pair().public_key
+assert deserialize_public_key(key.serialize()) == key
+
+# A program that uses passby has all of libp2p, and passby keeps its log.
+import psutil
+from libp2p import new_host
+from libp2p.security import tls
+from libp2p.transport import WebsocketTransport
+
+assert isinstance(psutil.Process(), psutil.Process)
+assert new_host().get_id() and isinstance(WebsocketTransport, type) and tls.__file__
+assert logging.getLogger("libp2p").propagate
+"""
+NOT_LOADED = {
+    *("Crypto", "OpenSSL", "aioquic", "coincurve", "dateutil", "dns", "fastecdsa", "grpc"),
+    *("httpx", "prometheus_client", "pygments", "pytest", "requests", "rich", "scipy"),
+    *("trio_websocket", "wsproto", "zeroconf", "libp2p.bitswap", "libp2p.kad_dht"),
+}
+
+
+def test_what_a_node_does_not_call_is_loaded_only_for_who_does() -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", PROGRAM], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    loaded = set(done.stdout.split())
+    assert "libp2p.pubsub.gossipsub" in loaded
+    assert not NOT_LOADED & loaded
