@@ -1,6 +1,7 @@
 """autostart: the node starts with the computer, and again after it fails.
 
-systemd looks after it: that of the person who types it, or with --system that of the machine.
+systemd looks after it: that of the person who types it, or with --system that of the machine. On
+macOS launchd does, see `launchd`.
 """
 
 from __future__ import annotations
@@ -9,7 +10,6 @@ import os
 import re
 import subprocess
 import sys
-from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -17,10 +17,12 @@ import click
 
 from passby.node.cli import show
 from passby.node.cli.command import Session, command
+from passby.node.cli.launchd import LaunchAgent
 from passby.node.daemon.limits import DAEMON_MEMORY_MAX, HOST_MEMORY_MAX
 from passby.node.daemon.systemd_unit import SYSTEM_HOME, system_unit_text, unit_name, unit_text
 from passby.node.home.files import replace_private
 from passby.node.home.folder import Home, default_path
+from passby.node.version import own_version
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.language import say
 
@@ -47,13 +49,16 @@ MANAGER_WITHIN_S: Final = 30
 def autostart_command(session: Session, *, what: str, system: bool) -> None:
     """Start your node with this computer, and again if it fails.
 
-    systemd does this. `print` shows the unit, if you want to install it yourself.
+    systemd does this, or launchd on a Mac. `print` shows the unit, for you to install.
     """
     if system:
         _of_the_machine(session, what)
         return
     home = session.home
     home.config()
+    if _is_mac():
+        _by_launchd(session, what)
+        return
     name = unit_name(home.path, default_path())
     text = unit_text(
         Path(sys.executable), home.path, _systemd_version(), memory_max=_memory_max(home)
@@ -64,6 +69,9 @@ def autostart_command(session: Session, *, what: str, system: bool) -> None:
 def start_with_computer(session: Session) -> bool:
     """Have the node of this home start with the computer, as it runs already; tell if it does."""
     if session.home.path == SYSTEM_HOME:
+        return True
+    if _is_mac():
+        LaunchAgent(session.home).write()
         return True
     path = _units_folder() / unit_name(session.home.path, default_path())
     try:
@@ -83,8 +91,41 @@ def start_with_computer(session: Session) -> bool:
 
 def has_unit(session: Session) -> bool:
     """Tell whether the node of this home starts with the computer by a unit of ours."""
+    if _is_mac():
+        return LaunchAgent(session.home).path.exists()
     name = unit_name(session.home.path, default_path())
     return session.home.path == SYSTEM_HOME or (_units_folder() / name).exists()
+
+
+def _is_mac() -> bool:
+    return sys.platform == "darwin"
+
+
+def _by_launchd(session: Session, what: str) -> None:
+    """Do what `_do` does, on a Mac."""
+    home, agent = session.home, LaunchAgent(session.home)
+    if what == "print":
+        session.out({"name": agent.path.name, "unit": agent.text()}, agent.text().splitlines)
+        return
+    if what == "on":
+        if home.daemon_pid() is not None and not agent.is_loaded():
+            raise _started_by_hand(session)
+        agent.start()
+    elif what == "off":
+        agent.remove()
+    there = agent.path.exists()
+    # launchd does not wait until a node has started.
+    active = agent.is_loaded() and (what == "on" or home.daemon_pid() is not None)
+    answer = {"unit": str(agent.path), "there": there, "enabled": there, "active": active}
+    facts = [("unit", str(agent.path)), ("its log", str(home.log_path))]
+    session.out(answer, lambda: _lines(session, facts, "", enabled=there, active=active))
+
+
+def _started_by_hand(session: Session) -> LocalError:
+    return LocalError(
+        "Your node is running already: you started it by hand.",
+        say("Stop it first: {command}", command=session.line("down")),
+    )
 
 
 def _memory_max(home: Home) -> int:
@@ -138,10 +179,7 @@ def _do(
         case "on":
             _run_systemctl(session, whose, "show-environment")
             if whose and session.home.daemon_pid() is not None and not _is("active", name, whose):
-                raise LocalError(
-                    "Your node is running already: you started it by hand.",
-                    say("Stop it first: {command}", command=session.line("down")),
-                )
+                raise _started_by_hand(session)
             path.parent.mkdir(parents=True, exist_ok=True)
             replace_private(path, text.encode())
             path.chmod(0o644)  # it holds no secret, and systemd warns of one that only root reads
@@ -156,13 +194,18 @@ def _do(
             pass
     enabled, active = _is("enabled", name, whose), _is("active", name, whose)
     answer = {"unit": str(path), "there": path.exists(), "enabled": enabled, "active": active}
-    session.out(answer, lambda: _lines(session, path, whose, enabled=enabled, active=active))
+    facts = [
+        ("unit", str(path)),
+        ("its log", " ".join(("journalctl", *whose, "-u", path.name))),
+        *([("start before you log in", "loginctl enable-linger")] if whose else []),
+    ]
+    system = "" if whose else " --system"
+    session.out(answer, lambda: _lines(session, facts, system, enabled=enabled, active=active))
 
 
 def _lines(
-    session: Session, path: Path, whose: tuple[str, ...], *, enabled: bool, active: bool
+    session: Session, facts: list[tuple[str, str]], system: str, *, enabled: bool, active: bool
 ) -> list[str]:
-    system = "" if whose else " --system"
     if not enabled:
         return [
             say("Your node does not start by itself."),
@@ -174,14 +217,7 @@ def _lines(
             if active
             else "Your node starts with this computer, but does not run now."
         ),
-        *show.facts(
-            [
-                ("unit", str(path)),
-                ("its log", " ".join(("journalctl", *whose, "-u", path.name))),
-                *([("start before you log in", "loginctl enable-linger")] if whose else []),
-                ("change that", session.line(f"autostart off{system}")),
-            ]
-        ),
+        *show.facts([*facts, ("change that", session.line(f"autostart off{system}"))]),
     ]
 
 
@@ -281,7 +317,11 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
         )
         return
     session.out(
-        {"kept_until_ms": upgrade.kept_until_ms(), "said_since": said_since},
+        {
+            "version": own_version(),
+            "kept_until_ms": upgrade.kept_until_ms(),
+            "said_since": said_since,
+        },
         lambda: _upgrade_lines(session, upgrade, said_since),
     )
 
@@ -302,7 +342,7 @@ def _upgrade_lines(session: Session, upgrade: Upgrade, said_since: int) -> list[
         return [
             say(
                 "This is passby {version}. There is no version before to go back to.",
-                version=version("passby"),
+                version=own_version(),
             ),
             *show.facts(
                 [
@@ -313,6 +353,7 @@ def _upgrade_lines(session: Session, upgrade: Upgrade, said_since: int) -> list[
             ),
         ]
     return [
+        say("This is passby {version}.", version=own_version()),
         say("You can go back to the version before until {time}.", time=show.moment(until_ms)),
         *show.facts(
             [("first", session.line("down")), ("then", session.line("upgrade --undo"))],

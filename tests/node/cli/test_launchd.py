@@ -1,0 +1,68 @@
+"""autostart on a Mac, with a program in the place of launchctl that notes what it is told."""
+
+from __future__ import annotations
+
+import json
+import os
+import plistlib
+from pathlib import Path
+
+import pytest
+
+from passby.node.cli import autostart, run
+from passby.node.home.config import Config
+from passby.node.home.create import create_home
+from passby.node.home.folder import Home
+from passby.protocol.errors import Exit
+
+LAUNCHCTL = """#!/bin/sh
+cd "$HOME"
+[ "$1" = print ] && exec test -e loaded
+[ -e no-screen ] && echo "Bootstrap failed: 125" >&2 && exit 125
+echo "$*" >> told
+case $1 in bootstrap) touch loaded ;; bootout) rm loaded ;; esac
+"""
+
+
+@pytest.fixture
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Home:
+    (tmp_path / "launchctl").write_text(LAUNCHCTL)
+    (tmp_path / "launchctl").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr(autostart, "_is_mac", lambda: True)
+    return create_home(tmp_path / "A & <B>", Config(name="Ada", cell="881969c9b7fffff"), now_ms=1)[
+        0
+    ]
+
+
+def test_an_agent_is_loaded_and_removed(
+    home: Home, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(["autostart", "on", "--json", "--home", str(home.path)]) == Exit.DONE
+    answer = json.loads(capsys.readouterr().out)
+    path = Path(answer["unit"])
+    agent = plistlib.loads(path.read_bytes())
+    assert answer["enabled"]
+    assert path == tmp_path / f"Library/LaunchAgents/{agent['Label']}.plist"
+    assert agent["ProgramArguments"][-4:] == ["up", "--json", "--home", str(home.path)]
+    for _ in range(2):
+        assert run(["autostart", "off", "--home", str(home.path)]) == Exit.DONE
+    assert not path.exists()
+    service = f"gui/{os.getuid()}/{agent['Label']}"
+    assert (tmp_path / "told").read_text().splitlines() == [
+        f"enable {service}",
+        f"bootstrap gui/{os.getuid()} {path}",
+        f"bootout {service}",
+    ]
+
+
+def test_what_stands_in_the_way_is_named(
+    home: Home, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with home.lock():
+        assert run(["autostart", "on", "--home", str(home.path)]) == Exit.FAILED
+    assert "started it by hand" in capsys.readouterr().err
+    (tmp_path / "no-screen").touch()
+    assert run(["autostart", "on", "--home", str(home.path)]) == Exit.FAILED
+    assert "Bootstrap failed: 125" in capsys.readouterr().err
