@@ -236,6 +236,13 @@ _OPENS_WITHIN_S: Final = 10.0
 it until its last window is closed."""
 
 
+def has_browser() -> bool:
+    """Tell whether there is a desktop to show a page on, or a browser was named."""
+    return sys.platform == "darwin" or any(
+        os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
+    )
+
+
 def show_page(link: str, home: Path | None = None) -> None:
     """Open a link in the browser, where there is a desktop to show it on.
 
@@ -246,10 +253,7 @@ def show_page(link: str, home: Path | None = None) -> None:
         link: which no argument of a program may hold; see `home/opening_page.py`.
         home: the folder whose pages these are; the usual one if none is given.
     """
-    is_desktop = sys.platform == "darwin" or any(
-        os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "BROWSER")
-    )
-    if is_desktop:
+    if has_browser():
         # The thread does not hear which language is spoken here.
         fault = LocalError(
             say("No browser has opened, and passby shows itself in one."),

@@ -11,9 +11,16 @@ import time
 from contextlib import suppress
 from pathlib import Path
 from types import FrameType
+from typing import Final
 
+from passby.node.cli.start import has_browser, show_page
+from passby.node.lab.demo.newcomer import Newcomer
 from passby.node.lab.demo.story import DemoGuard, Story
+from passby.node.lab.demo.street import Tell
 from passby.protocol.errors import Exit, LocalError
+
+_PAGE_FIRST_S: Final = 3
+"""The browser has the processor to itself, before five more nodes start."""
 
 
 def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) -> int:
@@ -21,7 +28,7 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
 
     Args:
         stay: keep the nodes running until Ctrl-C or SIGTERM, and say what to try with them; without
-            a terminal nobody could, so it ends all the same.
+            a terminal nobody could, so it ends all the same. With a browser, a page opens first.
         as_json: print the result on stdout as one JSON object.
         data: a file of further lots.
         track: a recorded trip for the passer-by, instead of the one that comes with passby.
@@ -40,14 +47,19 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
     story = Story(folder, tell, guard, data, track)
     # The nodes have sessions of their own: whoever ends the demo must not leave them behind.
     signal.signal(signal.SIGTERM, _interrupt)
-    keep = False
+    keep, stay = False, stay and sys.stdin.isatty()
+    newcomer = Newcomer(folder, tell) if stay and not as_json and has_browser() else None
     try:
+        if newcomer is not None:
+            _welcome(story, newcomer, tell)
         tell("Five nodes start on this machine.")
         story.play()
         story.result["seconds"] = round(time.monotonic() - started_s, 1)
         if as_json:
             print(json.dumps(story.result), flush=True)  # noqa: T201
-        if stay and sys.stdin.isatty():
+        if newcomer is not None:
+            newcomer.meet(story.nodes[0])
+        if stay:
             _stay(story)
     except LocalError as error:
         keep = True
@@ -55,6 +67,8 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
             error.message, f"{error.hint} The homes are in {folder}.".strip()
         ) from None
     finally:
+        if newcomer is not None:
+            newcomer.end()
         codes = story.stop()
         guard.dismiss()
         if not keep and (all(code == 0 for code in codes) or sys.exc_info()[0] is not None):
@@ -70,6 +84,17 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
         and story.result["restart"]["acknowledged_lost"] == 0
     )
     return Exit.DONE if good else Exit.FAILED
+
+
+def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
+    """Open the page on which a neighbour asks for something."""
+    story.start_beside(newcomer.nodes)
+    newcomer.ask()
+    robin = newcomer.robin
+    show_page(robin.post("/v1/page")["link"], robin.home.path)
+    tell("In your browser you are Robin, and Bo asks for a jar of your jam. Say yes!")
+    tell(f"If no page has opened: {robin.post('/v1/page')['link']}")
+    time.sleep(_PAGE_FIRST_S)
 
 
 def _interrupt(_signal: int, _frame: FrameType | None) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import subprocess
-import threading
 import time
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -67,6 +66,7 @@ class Story:
             Household(folder / name.lower(), name, cell_text(cell), port, machine_clock())
             for name, cell, port in zip(NAMES, cells, ports, strict=True)
         ]
+        self._beside: list[Household] = []
         self._posted: dict[str, float] = {}
         self.result: dict[str, Any] = {"nodes": len(self.nodes)}
 
@@ -102,17 +102,15 @@ class Story:
 
     def stop(self) -> list[int | None]:
         """Stop every node at once; return their exit codes."""
-        codes: list[int | None] = [None] * len(self.nodes)
+        nodes = [*self.nodes, *self._beside]
+        with ThreadPoolExecutor(len(nodes)) as pool:
+            return list(pool.map(Household.stop, nodes))
 
-        def stop(place: int) -> None:
-            codes[place] = self.nodes[place].stop()
-
-        threads = [threading.Thread(target=stop, args=(n,)) for n in range(len(self.nodes))]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        return codes
+    def start_beside(self, nodes: Iterable[Household]) -> None:
+        """Start nodes that take no part in the story, but end with it."""
+        for node in nodes:
+            self._beside.append(node)
+            self._start(node)
 
     def _start(self, node: Household) -> None:
         node.start()
@@ -120,7 +118,7 @@ class Story:
 
     def _watch(self, others: list[int]) -> None:
         """Have the guard take care of all nodes, and of other processes."""
-        nodes = (pid for each in self.nodes if (pid := each.pid) is not None)
+        nodes = (pid for each in (*self.nodes, *self._beside) if (pid := each.pid) is not None)
         self._guard.watch([*nodes, *others])
 
     # --- the parts ---------------------------------------------------------------------

@@ -1,0 +1,28 @@
+"""The first page of the demo: a yes is all that the trade needs."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from passby.node.lab.bench.pages import Browser
+from passby.node.lab.demo.newcomer import Newcomer
+from passby.node.lab.demo.street import wait_for
+
+
+def test_the_first_page_asks_and_a_yes_settles_the_trade(tmp_path: Path) -> None:
+    told: list[str] = []
+    newcomer = Newcomer(tmp_path, told.append, step_s=0.05)
+    try:
+        for node in newcomer.nodes:
+            node.start()
+        trade = newcomer.ask()
+        page = Browser(newcomer.robin).get("/")[1].decode()
+        assert "Plum jam" in page
+        assert trade in page
+        newcomer.robin.post(f"/v1/trades/{trade}/accept")
+        newcomer.robin.wait_for_state(trade, "SETTLED")
+        wait_for("its last word", lambda: told and "settled" in told[-1])
+    finally:
+        newcomer.end()
+        for node in newcomer.nodes:
+            node.stop()
