@@ -2,7 +2,7 @@
 # ARGS="..." goes on to passby, T="..." to pytest.
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo test browser quick fuzz check format bench cover interop package image clean FORCE
+.PHONY: help install demo test browser quick fuzz check format bench cover interop package release image clean FORCE
 
 ARGS ?=
 T ?=
@@ -25,7 +25,7 @@ install: .venv/.installed ## make .venv from constraints.txt, with passby and it
 .venv/.installed: pyproject.toml constraints.txt scripts/install.sh $(if $(STALE),FORCE)
 	@PYTHON='$(PYTHON)' sh scripts/install.sh
 
-demo: .venv/.installed ## five nodes on this machine play a trade; ARGS="--exit" ends after it
+demo: .venv/.installed ## a page on which a neighbour asks, and five nodes that trade; ARGS="--exit" ends after it
 	@$(BIN)/passby demo $(ARGS)
 
 test: .venv/.installed ## run the tests; T="tests/ledger -k fork" runs some
@@ -73,7 +73,10 @@ interop: .venv/.installed ## let a participant in JavaScript join; needs Node 20
 	@$(BIN)/python -m pytest tests/interop/interop_js.py
 
 package: .venv/.installed ## one Debian package in dist/, with all that passby needs
-	@sh scripts/package.sh
+	@$(BIN)/python scripts/release.py --here
+
+release: .venv/.installed ## ready packages for Debian, Ubuntu, other Linux and macOS, in dist/
+	@$(BIN)/python scripts/release.py
 
 # Making the image is one fixture, which takes longer than any test may hang.
 image: .venv/.installed ## try the container's image without an engine; as root, with debootstrap

@@ -147,6 +147,10 @@ if look_for_gaps; then
 fi
 
 # --- .venv -----------------------------------------------------------------------------
+# Git for Windows, and some programs that unpack archives, write links as text.
+for part in protocol ledger geo node; do
+    [ -d src/passby/$part ] || ln -sf ../../$part src/passby/$part
+done
 rm -f $venv/.installed
 if [ $made_here = no ]; then
     say "making $venv with $("$python" --version) ($python)"
@@ -161,6 +165,8 @@ $pip install --constraint constraints.txt --build-constraint constraints.txt --e
 # Stubs years older than the types that trio and outcome bring themselves; see pyproject.toml.
 rm -rf $venv/lib/python*/site-packages/trio-stubs $venv/lib/python*/site-packages/outcome-stubs
 
+# Half of the first start, and of every start where Python is told to write no bytecode.
+$venv/bin/python -m compileall -q -j 0 protocol ledger geo node
 $venv/bin/python -c 'import libp2p, passby' || die "installed, but it does not import; see above"
 printf '%s\n' "$root" >$venv/.made-in
 printf '%s\n' "${PYTHON:-}" >$venv/.made-with

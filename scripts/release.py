@@ -1,0 +1,338 @@
+"""Build packages that need no compiler where they are installed.
+
+    python scripts/release.py [FOLDER]          all of them, with SHA256SUMS; by default in dist/
+    python scripts/release.py --here [FOLDER]   only the Debian package for this machine
+
+A Debian package for each Python of DISTROS and each processor, and for other Linux and for macOS
+one file that installs itself (`self_install.py`). They are put together from wheels in the versions
+of constraints.txt, so any machine builds them all. What has no wheel for a system is named, and the
+exit code stays 0: run this script on that system, and it compiles them.
+"""
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import os
+import platform
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+import zipfile
+from collections.abc import Iterable, Iterator
+from importlib import metadata
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from packaging import tags
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name, parse_wheel_filename
+
+ROOT: Final = Path(__file__).resolve().parent.parent
+WHEELS: Final = ROOT / "build" / "wheels"
+"""Kept from one run to the next."""
+DISTROS: Final = {11: "debian12", 12: "ubuntu24.04", 13: "debian13", 14: "ubuntu26.04"}
+"""By the minor version of their Python. Raspberry Pi OS of 64 bits is Debian."""
+ARCHITECTURES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
+SYSTEMS: Final = (
+    ("linux", "x86_64"),
+    ("linux", "aarch64"),
+    ("darwin", "arm64"),
+    ("darwin", "x86_64"),
+)
+GLIBC_MINOR: Final = 28
+MACOS: Final = (14, 0)
+"""The oldest systems that the packages run on; `self_install.py` has the same."""
+
+NOT_CALLED: Final = {
+    *("fastecdsa", "grpcio", "lru-dict", "markdown-it-py", "mypy-protobuf", "pip", "pygments"),
+    *("rpcudp", "types-requests"),
+}
+"""What libraries ask for, for parts that passby never loads. The first has no wheels."""
+OPTIONAL: Final = {
+    "coincurve": "peers with secp256k1 keys cannot connect; no node of passby has one",
+    "miniupnpc": "routers are asked for a port by PCP and NAT-PMP, but not by UPnP",
+    "pysqlite3": "the system's SQLite is used",
+}
+"""Left out where there is no wheel, and what that means."""
+NOT_PACKED: Final = re.compile(
+    r"(docs|examples|interop|newsfragments|stubs|[^/]*-stubs|[^/]*\.data)/"
+    r"|(numpy|trio|psutil)/(.*/)?_?tests/|numpy/(f2py|distutils|_core/include|.*/lib)/"
+    r"|Crypto/SelfTest/|netaddr/eui/.*\.(txt|idx)$|.*\.(pyi|pxd|pyx|c|h|a)$"
+)
+"""Of wheels: what only programmers need, and the makers of all network cards."""
+WITH_SYMBOLS: Final = ("cryptography", "msgpack", "pycryptodome", "pynacl", "pysqlite3")
+"""Wheels with megabytes of symbols for debuggers."""
+NOT_COMPILED: Final = (
+    "/(aioquic|Crypto|dateutil|dns|httpx|OpenSSL|packaging|requests|rich|urllib3|stdnum/..)/"
+    "|/libp2p/(bitswap|discovery|kad_dht|peer/persistent|security/tls|transport/web)"
+    "|/numpy/(polynomial|testing)/|/passby/node/lab/(bench|simulate)/"
+)
+"""Hardly ever imported, so no bytecode is kept of them."""
+
+
+class Target(NamedTuple):
+    """Where a package is to run."""
+
+    system: str
+    machine: str
+    minor: int
+
+    def platforms(self) -> list[str]:
+        """Return the platform tags of wheels that run there, the best first."""
+        if self.system == "darwin":
+            found = list(tags.mac_platforms(MACOS, self.machine))
+        else:
+            named = [f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR, 4, -1)]
+            found = [f"{one}_{self.machine}" for one in (*named, "manylinux2014")]
+        # What is compiled here is for this very system.
+        return [*found, *tags.platform_tags()] if self == HERE else found
+
+    def needs(self) -> set[str]:
+        """Return the packages that passby needs there, by what those installed here ask for."""
+        there = {
+            "sys_platform": self.system,
+            "platform_system": self.system.title(),
+            "platform_machine": self.machine,
+            "python_version": f"3.{self.minor}",
+            "python_full_version": f"3.{self.minor}.0",
+        }
+        seen: set[tuple[str, str]] = set()
+        waiting = [("passby", "")]
+        while waiting:
+            name, extra = one = waiting.pop()
+            if one in seen or name in NOT_CALLED:
+                continue
+            seen.add(one)
+            for asked in map(Requirement, _asked_by(name)):
+                if asked.marker is None or asked.marker.evaluate({**there, "extra": extra}):
+                    waiting += [(canonicalize_name(asked.name), e) for e in ("", *asked.extras)]
+        return {name for name, _ in seen} - {"passby"}
+
+    def wheels(self) -> dict[str, Path | None]:
+        """Return the best wheel of WHEELS for each package that is needed; None without one."""
+        python, platforms = (3, self.minor), self.platforms()
+        fitting = [
+            *tags.cpython_tags(python, [f"cp3{self.minor}"], platforms),
+            *tags.compatible_tags(python, f"cp3{self.minor}", platforms),
+        ]
+        there = {
+            (name, str(version), tag): path
+            for path in WHEELS.glob("*.whl")
+            for name, version, _, its in [parse_wheel_filename(path.name)]
+            for tag in its
+        }
+        pins = pinned()
+        return {
+            name: next(filter(None, (there.get((name, pins[name], tag)) for tag in fitting)), None)
+            for name in sorted(self.needs())
+        }
+
+
+HERE: Final = Target(sys.platform, platform.machine(), sys.version_info.minor)
+
+
+def _asked_by(name: str) -> list[str]:
+    if name == "passby":  # what is installed may be older than the declaration
+        return tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+    try:
+        return metadata.requires(name) or []
+    except metadata.PackageNotFoundError:  # for other systems only, as pysqlite3 on a Mac
+        return []
+
+
+def pinned() -> dict[str, str]:
+    """Return the version of each package."""
+    rows = (line.partition("==") for line in (ROOT / "constraints.txt").read_text().splitlines())
+    return {canonicalize_name(name): version for name, equals, version in rows if equals}
+
+
+# --- wheels ------------------------------------------------------------------------------
+
+
+def _pip(*words: str | Path) -> subprocess.CompletedProcess[str]:
+    pip = [sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check", "--no-input"]
+    return subprocess.run([*pip, *words], capture_output=True, text=True, check=False)  # noqa: S603 - ours
+
+
+def _build(folder: Path, *wanted: str | Path) -> None:
+    """Fetch or compile wheels for this machine."""
+    pins = ROOT / "constraints.txt"
+    done = _pip("wheel", "--no-deps", "--build-constraint", pins, "-w", folder, *wanted)
+    if done.returncode:
+        sys.exit(f"release: pip failed:\n{done.stderr}")
+
+
+def _lacking(target: Target) -> list[str]:
+    return [f"{name}=={pinned()[name]}" for name, path in target.wheels().items() if path is None]
+
+
+def fetch(target: Target) -> list[str]:
+    """Fetch the wheels that a target lacks; return the packages of which there is none."""
+    there = ["--python-version", f"3.{target.minor}", "--only-binary", ":all:", "-d", WHEELS]
+    there += [f"--platform={one}" for one in target.platforms()]
+    wanted = _lacking(target)
+    while wanted and (done := _pip("download", "--no-deps", *there, *wanted)).returncode:
+        none = re.search(r"No matching distribution found for (\S+)", done.stderr)
+        # pip says the same of a registry that it cannot reach.
+        if none is None or "Retrying" in done.stderr:
+            sys.exit(f"release: pip failed:\n{done.stderr}")
+        wanted.remove(none[1])
+    return [name for name, path in target.wheels().items() if path is None]
+
+
+def unpacked(wheel: Path, scratch: Path) -> Path:
+    """Return a folder with what is needed of a wheel."""
+    folder = scratch / wheel.stem
+    if not folder.exists():
+        with zipfile.ZipFile(wheel) as packed:
+            is_own = wheel.name.startswith("passby-")
+            names = [name for name in packed.namelist() if is_own or not NOT_PACKED.match(name)]
+            packed.extractall(folder, names)
+        strip = shutil.which("llvm-strip") or shutil.which("strip")
+        if strip and wheel.name.lower().startswith(WITH_SYMBOLS) and "linux" in wheel.name:
+            # That of binutils refuses files for other processors, which then stay as they are.
+            words = [strip, "--strip-unneeded", *folder.rglob("*.so")]
+            subprocess.run(words, check=False, capture_output=True)  # noqa: S603 - ours
+    return folder
+
+
+# --- packages ----------------------------------------------------------------------------
+
+_HOME: Final = "/usr/lib/passby"
+_CONTROL: Final = """\
+Package: passby
+Version: {version}
+Architecture: {architecture}
+Maintainer: The passby maintainers <passby@localhost>
+Installed-Size: {kib}
+Depends: python3 (>= 3.{minor}), python3 (<< 3.{later}), libstdc++6, tzdata
+Recommends: ca-certificates, xdg-utils
+Section: net
+Priority: optional
+Description: buy, sell, lend and give in your neighbourhood, with nobody in the middle
+ Everyone runs a node. Type "passby start", or choose passby in the menu: it
+ opens in the browser.
+"""
+_SCRIPTS: Final = {
+    "usr/bin/passby": f'exec {_HOME}/bin/python3 -P -m passby.node.cli "$@"',
+    # Whoever runs passby cannot write there, and would compile it all anew at each start.
+    "DEBIAN/postinst": f"{_HOME}/bin/python3 -I -m compileall -qq -j 0 -x '{NOT_COMPILED}'"
+    f" {_HOME}/lib || true",
+    "DEBIAN/prerm": f"find {_HOME} -name __pycache__ -type d -prune -exec rm -rf {{}} +",
+}
+
+
+def debian_package(target: Target, parts: Iterable[Path], version: str, out: Path) -> Path:
+    """Build a package of unpacked wheels: a virtual environment of the system's Python."""
+    architecture = ARCHITECTURES[target.machine]
+    path = out / f"passby_{version}_{DISTROS[target.minor]}_{architecture}.deb"
+    with tempfile.TemporaryDirectory() as scratch:
+        root = Path(scratch) / "root"
+        home = root / _HOME[1:]
+        for part in parts:
+            packages = home / f"lib/python3.{target.minor}/site-packages"
+            shutil.copytree(part, packages, dirs_exist_ok=True, copy_function=os.link)
+        (home / "bin").mkdir()
+        (home / "bin/python3").symlink_to("/usr/bin/python3")
+        texts = {
+            f"{_HOME[1:]}/pyvenv.cfg": "home = /usr/bin\ninclude-system-site-packages = false\n",
+            "usr/share/applications/passby.desktop": _read("scripts/passby.desktop"),
+            "usr/share/doc/passby/CHANGELOG.md": _read("CHANGELOG.md"),
+            "usr/share/doc/passby/copyright": _read("LICENSE") + _read("NOTICE"),
+            "usr/share/icons/hicolor/scalable/apps/passby.svg": _read(
+                "node/web/static/art/mark.svg"
+            ),
+            "DEBIAN/control": _CONTROL.format(
+                version=version,
+                architecture=architecture,
+                kib=sum(file.lstat().st_size for file in home.rglob("*")) // 1024,
+                minor=target.minor,
+                later=target.minor + 1,
+            ),
+            **{name: f"#!/bin/sh\n{line}\n" for name, line in _SCRIPTS.items()},
+        }
+        for name, text in texts.items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(text, encoding="utf-8")
+            (root / name).chmod(0o755 if name in _SCRIPTS else 0o644)
+        words = ["dpkg-deb", "--root-owner-group", "-Zzstd", "--build", root, path]
+        subprocess.run(words, check=True, stdout=subprocess.DEVNULL)  # noqa: S603 - ours
+    return path
+
+
+def _read(name: str) -> str:
+    return (ROOT / name).read_text(encoding="utf-8")
+
+
+def self_installing(parts: dict[Target, list[Path]], version: str, out: Path) -> Path:
+    """Build one file for all Pythons of a system; `self_install.py` says what is in it."""
+    system, machine, _ = next(iter(parts))
+    path = out / f"passby_{version}_{system.replace('darwin', 'macos')}_{machine}.pyz"
+    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as packed:
+        packed.write(ROOT / "scripts/self_install.py", "__main__.py")
+        packed.writestr("about", f"{version}\n{system}\n{machine}\n{NOT_COMPILED}")
+        for target, folders in parts.items():
+            packed.writestr(f"3.{target.minor}", "\n".join(folder.name for folder in folders))
+        for folder in sorted({folder for folders in parts.values() for folder in folders}):
+            for file in sorted(filter(Path.is_file, folder.rglob("*"))):
+                packed.write(file, file.relative_to(folder.parent))
+    return path
+
+
+def packages(out: Path, *, only_here: bool) -> Iterator[Path]:
+    """Yield each package once it is built; print what is not, and why."""
+    targets = [HERE] if only_here else [Target(*one, minor) for one in SYSTEMS for minor in DISTROS]
+    has_dpkg = shutil.which("dpkg-deb") is not None
+    if not has_dpkg:
+        print("not built: Debian packages need dpkg-deb")
+    # This also makes wheels of what comes as source alone, for all systems if it is pure Python.
+    if lacking := [one for one in fetch(HERE) if one not in OPTIONAL]:
+        _build(WHEELS, *(f"{name}=={pinned()[name]}" for name in lacking))
+    with tempfile.TemporaryDirectory() as name:
+        scratch = Path(name)
+        shutil.rmtree(ROOT / "build/lib", ignore_errors=True)  # it would be packed, too
+        _build(scratch, ROOT)
+        (own,) = scratch.glob("*.whl")
+        version = str(parse_wheel_filename(own.name)[1])
+        ready: dict[tuple[str, str], dict[Target, list[Path]]] = {}
+        for target in targets:
+            where = f"{target.system} {target.machine} with Python 3.{target.minor}"
+            lacking = fetch(target)
+            if needed := ", ".join(one for one in lacking if one not in OPTIONAL):
+                print(f"not built: {where} must compile {needed}; run `make release` there")
+                continue
+            for one in lacking:
+                print(f"{where} goes without {one}: {OPTIONAL[one]}")
+            wheels = (own, *filter(None, target.wheels().values()))
+            parts = [unpacked(wheel, scratch) for wheel in wheels]
+            ready.setdefault(target[:2], {})[target] = parts
+            if has_dpkg and target.machine in ARCHITECTURES and target.system == "linux":
+                yield debian_package(target, parts, version, out)
+        if not only_here:
+            yield from (self_installing(parts, version, out) for parts in ready.values())
+
+
+def main() -> None:
+    """Build what the arguments ask for."""
+    parser = argparse.ArgumentParser(description="Build packages that need no compiler.")
+    parser.add_argument("--here", action="store_true", help="only this machine's Debian package")
+    parser.add_argument("folder", nargs="?", type=Path, default=ROOT / "dist")
+    asked = parser.parse_args()
+    os.umask(0o022)  # everybody runs what is packed
+    for folder in (WHEELS, asked.folder):
+        folder.mkdir(parents=True, exist_ok=True)
+    sums = []
+    for path in packages(asked.folder, only_here=asked.here):
+        print(f"{path}  {path.stat().st_size / 1e6:.0f} MB", flush=True)
+        sums.append(f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n")
+    if not sums:
+        sys.exit(1)
+    (asked.folder / "SHA256SUMS").write_text("".join(sums))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,82 @@
+"""Install passby for this user, and start it: `python3 passby_VERSION_SYSTEM_MACHINE.pyz`.
+
+This is the `__main__.py` of that file. Beside it lie a folder for each library, a list of folders
+for each Python ("3.12"), and "about": version, system, machine, and what is not compiled. It all
+goes to ~/.local/lib/passby, and the command to ~/.local/bin; to remove passby, remove these two.
+Arguments go on to passby. It runs on Python 3.9, too, which macOS brings, to say what it needs.
+"""
+
+from __future__ import annotations
+
+import os
+import platform
+import shlex
+import shutil
+import subprocess
+import sys
+import venv
+import zipfile
+from pathlib import Path
+
+OLDEST = {"linux": ("glibc", (2, 28)), "darwin": ("macOS", (14,))}
+
+
+def refuse_other_systems(system: str, machine: str) -> None:
+    """End with a message if what is packed cannot run here."""
+    if (sys.platform, platform.machine()) != (system, machine) or sys.maxsize < 2**32:
+        sys.exit(f"This file is for {system} on {machine} with 64 bits. Take the one for yours.")
+    name, oldest = OLDEST[system]
+    here = platform.mac_ver()[0] if system == "darwin" else platform.libc_ver()[1]
+    if tuple(int(part) for part in here.split(".") if part.isdigit()) < oldest:
+        sys.exit(f"passby needs {name} {'.'.join(map(str, oldest))} or newer.")
+
+
+def install(packed: zipfile.ZipFile, python: str, home: Path, not_compiled: str) -> None:
+    """Make a virtual environment beside `home`, and put it in its place once it is whole."""
+    new, old = home.with_name("passby.new"), home.with_name("passby.old")
+    for left in (new, old):
+        shutil.rmtree(left, ignore_errors=True)
+    venv.create(new, symlinks=True)
+    packages = new / f"lib/python{python}/site-packages"
+    folders = packed.read(python).decode().split()
+    for name in packed.namelist():
+        folder, _, within = name.partition("/")
+        if folder in folders:
+            (packages / within).parent.mkdir(parents=True, exist_ok=True)
+            (packages / within).write_bytes(packed.read(name))
+    words = [sys.executable, "-I", "-m", "compileall", "-qq", "-j", "0", "-x", not_compiled, "."]
+    subprocess.run(words, cwd=packages, check=False)  # noqa: S603 - our own words
+    if home.exists():
+        home.rename(old)
+    new.rename(home)
+    shutil.rmtree(old, ignore_errors=True)
+
+
+def main() -> None:
+    """Install what is not installed yet, and become passby."""
+    packed = zipfile.ZipFile(sys.argv[0])
+    version, system, machine, not_compiled = packed.read("about").decode().split("\n")
+    refuse_other_systems(system, machine)
+    python = f"{sys.version_info[0]}.{sys.version_info[1]}"
+    pythons = [name for name in packed.namelist() if name.startswith("3.")]
+    if python not in pythons:
+        sys.exit(f"This is Python {python}. Run this file with one of {', '.join(pythons)}.")
+    home, command = Path.home() / ".local/lib/passby", Path.home() / ".local/bin/passby"
+    runs = [str(home / "bin/python3"), "-P", "-m", "passby.node.cli"]
+    there = home / f"lib/python{python}/site-packages/passby-{version}.dist-info"
+    try:
+        if not (there.exists() and Path(runs[0]).exists()):
+            print(f"Installing passby {version} in {home} ...", file=sys.stderr, flush=True)
+            install(packed, python, home, not_compiled)
+            print(f"From now on, type: {command}", file=sys.stderr, flush=True)
+        command.parent.mkdir(parents=True, exist_ok=True)
+        command.unlink(missing_ok=True)  # it may be a link to another program's file
+        command.write_text(f'#!/bin/sh\nexec {shlex.join(runs)} "$@"\n')
+        command.chmod(0o755)
+    except OSError as error:
+        sys.exit(f"passby could not be installed: {error}")
+    os.execv(runs[0], [*runs, *(sys.argv[1:] or ["start"])])  # noqa: S606 - what was installed
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,60 @@
+"""Ready packages, of made-up wheels: `make release` itself needs the registry, and minutes."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from scripts import release
+from scripts.release import HERE, Target
+
+
+def parts(folder: Path, version: str) -> list[Path]:
+    """Return an unpacked wheel of a passby that says its version and its arguments."""
+    part = folder / f"passby-{version}-py3-none-any"
+    (part / "passby/node").mkdir(parents=True)
+    (part / "passby/node/cli.py").write_text(f"import sys; print({version!r}, *sys.argv[1:])")
+    (part / f"passby-{version}.dist-info").mkdir()
+    (part / f"passby-{version}.dist-info/METADATA").touch()
+    return [part]
+
+
+@pytest.mark.parametrize("system", release.SYSTEMS)
+def test_all_that_is_packed_is_pinned_and_nothing_needs_gmp(system: tuple[str, str]) -> None:
+    needs = Target(*system, 11).needs()
+    assert {"libp2p", "noiseprotocol", "trio"} <= needs <= release.pinned().keys()
+    assert not {"fastecdsa", "scipy", "pytest"} & needs
+    assert ("pysqlite3" in needs) == (system[0] == "linux")
+
+
+def test_one_file_installs_starts_and_is_replaced_by_a_newer_one(tmp_path: Path) -> None:
+    home = tmp_path / "Marta’s home"
+
+    def ran(*words: str | Path) -> tuple[str, str]:
+        done = subprocess.run(
+            words, env={"HOME": str(home)}, capture_output=True, text=True, check=False
+        )
+        return done.stdout.strip(), done.stderr
+
+    old, new = (release.self_installing({HERE: parts(tmp_path, v)}, v, tmp_path) for v in "12")
+    assert ran(sys.executable, old)[0] == "1 start"
+    assert ran(sys.executable, old, "open") == ("1 open", "")
+    assert ran(sys.executable, new)[0] == "2 start"
+    assert ran(home / ".local/bin/passby", "down")[0] == "2 down"
+    assert [path.name for path in (home / ".local/lib").iterdir()] == ["passby"]
+    for other, why in ((HERE._replace(minor=99), "3.99"), (HERE._replace(machine="z80"), "z80")):
+        wrong = release.self_installing({other: []}, "3", tmp_path)
+        assert why in ran(sys.executable, wrong)[1]
+
+
+@pytest.mark.skipif(shutil.which("dpkg-deb") is None, reason="needs dpkg")
+def test_a_debian_package_says_what_it_is_for(tmp_path: Path) -> None:
+    target = Target("linux", "aarch64", 13)
+    path = release.debian_package(target, parts(tmp_path, "1.0+5.gab"), "1.0+5.gab", tmp_path)
+    assert path.name == "passby_1.0+5.gab_debian13_arm64.deb"
+    fields, files = (subprocess.getoutput(f"dpkg-deb -{how} '{path}'") for how in "fc")  # noqa: S605 - ours
+    assert "python3 (>= 3.13), python3 (<< 3.14)" in fields
+    assert "/usr/lib/passby/lib/python3.13/site-packages/passby/node/cli.py" in files
