@@ -177,8 +177,8 @@ def fetch(target: Target) -> list[str]:
     wanted = _lacking(target)
     while wanted and (done := _pip("download", "--no-deps", *there, *wanted)).returncode:
         none = re.search(r"No matching distribution found for (\S+)", done.stderr)
-        # pip says the same of a registry that it cannot reach.
-        if none is None or "Retrying" in done.stderr:
+        # pip says the same of a registry that it cannot reach, after its last try.
+        if none is None or "Retry(total=0" in done.stderr:
             sys.exit(f"release: pip failed:\n{done.stderr}")
         wanted.remove(none[1])
     return [name for name, path in target.wheels().items() if path is None]
