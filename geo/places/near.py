@@ -155,7 +155,8 @@ def _plain_letter(letter: str) -> bytes:
 @lru_cache(maxsize=1)
 def _squares() -> dict[bytes, list[str]]:
     rows = (line.split(b"\t") for line in text_of("countries").splitlines())
-    return {b"\t".join(row[:2]): row[2].decode().split(",") for row in rows}
+    once = lru_cache(maxsize=None)(lambda named: named.decode().split(","))  # most are alike
+    return {b"\t".join(row[:2]): once(row[2]) for row in rows}
 
 
 def all_countries() -> list[str]:

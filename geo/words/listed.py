@@ -10,6 +10,7 @@ import numpy as np
 
 from passby.geo.categories import parse_category
 from passby.geo.limits import WAY_LENGTH_MAX
+from passby.geo.words.packed import PackedWords, WordNumbers
 from passby.geo.words.spelling import NearNames, Spelt
 from passby.protocol.errors import UsageError
 
@@ -159,16 +160,18 @@ class ListedWays:
         breaks = np.flatnonzero(np.frombuffer(spelt.stems.encode(), np.uint8) == ord("\n"))
         self._ends = np.append(breaks, len(spelt.stems)).astype(np.int32)
         keys = spelt.stems.replace(" ", "").split("\n")
-        self._number = {key: at for at, key in enumerate(dict.fromkeys(keys))}
-        owned = np.fromiter(map(self._number.__getitem__, keys), np.int32, len(keys))
+        numbered = {key: at for at, key in enumerate(dict.fromkeys(keys))}
+        owned = np.fromiter(map(numbered.__getitem__, keys), np.int32, len(keys))
         self._order = np.argsort(owned, kind="stable").astype(np.int32)
-        self._starts = np.searchsorted(owned[self._order], np.arange(len(self._number) + 1)).astype(
+        self._starts = np.searchsorted(owned[self._order], np.arange(len(numbered) + 1)).astype(
             np.int32
         )
-        self._spellings = spelt.written.replace(" ", "").split("\n")
-        self._written = np.fromiter(map(hash, self._spellings), np.int64, len(keys))
-        self._number.pop("", None)
-        self.near = NearNames(list(self._number))
+        spellings = spelt.written.replace(" ", "").split("\n")
+        self._spellings = PackedWords(spellings)
+        self._written = np.fromiter(map(hash, spellings), np.int64, len(keys))
+        self._number = WordNumbers(list(numbered))
+        self.near = NearNames(list(filter(None, numbered)))
+        del keys, spellings, numbered  # what follows uses their room
 
         self._count_words(spelt.stems)
         self.serving = lru_cache(maxsize=THINGS_REMEMBERED)(self._serving)
@@ -183,7 +186,7 @@ class ListedWays:
         kinds = np.array(self.category_of, np.int64)[self._thing[ways]]
         shape = (len(vocabulary), len(self.categories))
         counts = np.bincount(numbers * shape[1] + kinds, minlength=shape[0] * shape[1])
-        self.vocabulary = vocabulary
+        self.vocabulary = WordNumbers(list(vocabulary))
         self.counts = np.minimum(counts, _COUNT_MAX).reshape(shape).astype(np.uint8)
         self.totals = self.counts.sum(0, dtype=np.int64)
 

@@ -18,6 +18,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from passby.geo.words.packed import PackedWords
 from passby.protocol.letters import folded, lowered
 
 _ELIDED: Final = ("c'", "d'", "j'", "l'", "m'", "n'", "s'", "t'", "qu'")
@@ -204,7 +205,7 @@ class NearNames:
     """
 
     def __init__(self, keys: list[str]) -> None:
-        self._keys = keys
+        self._keys = PackedWords(keys)
         groups, owners = _groups("\n".join(keys))
         order = np.argsort(groups, kind="stable")
         self._owners = owners[order].astype(np.min_scalar_type(len(keys)))

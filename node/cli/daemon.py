@@ -78,7 +78,10 @@ def up_command(
 
     # What is loaded stays: looking for garbage in it took a tenth of the start, and more later.
     gc.disable()
-    from passby.node.daemon.main import serve
+    from passby.node.daemon.small_process import loading_little
+
+    with loading_little():
+        from passby.node.daemon.main import serve
 
     gc.freeze()
     gc.enable()
@@ -401,7 +404,9 @@ def version_command(session: Session) -> None:
     import platform
     from importlib import metadata
 
-    versions = {"passby": metadata.version("passby"), "python": platform.python_version()}
+    from passby.node.version import own_version
+
+    versions = {"passby": own_version(), "python": platform.python_version()}
     for part in ("libp2p", "pysqlite3", "h3"):
         try:
             versions[part] = metadata.version(part)

@@ -319,13 +319,28 @@ def _first_sentence(commands: Commands, ctx: click.Context, name: str) -> str:
         return command.get_short_help_str(limit=1000)
 
 
+def _show_version(ctx: click.Context, _option: click.Parameter, is_asked: object) -> None:
+    if is_asked and not ctx.resilient_parsing:
+        from passby.node.version import own_version
+
+        click.echo(f"passby {own_version()}")
+        ctx.exit()
+
+
 @click.group(
     cls=Commands,
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 96},
     epilog="Examples and options of a command: passby help COMMAND",
 )
 @home_option
-@click.version_option(package_name="passby", prog_name="passby", message="%(prog)s %(version)s")
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_version,
+    help="Show the version and exit.",
+)
 @click.pass_context
 def passby(ctx: click.Context, home_path: Path | None) -> None:
     """Buy, sell, lend and give in your neighbourhood, with nobody in the middle."""

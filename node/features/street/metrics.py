@@ -10,7 +10,6 @@ import logging
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from importlib.metadata import version
 from typing import Final, cast
 
 import trio
@@ -26,6 +25,7 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
 from passby.node.api.service import Service
+from passby.node.version import own_version
 from passby.node.web.server import listen
 
 log = logging.getLogger(__name__)
@@ -54,7 +54,7 @@ def metrics_app(service: Service) -> Starlette:
         node = service.participant
         made = [place.made_at_ms for place in service.daily_backup.places()]
         figures = Monitored(
-            version=version("passby"),
+            version=own_version(),
             peers=len(node.network.peers()),
             open_trades=len(node.desk.open_trades()),
             entries_received=node.replication.counts.received,
