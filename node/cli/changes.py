@@ -12,7 +12,6 @@ from typing import Any, Final
 import click
 
 from passby.node.cli import show
-from passby.node.cli.answered import offer_as_said
 from passby.node.cli.command import Session, agree, beside, clean, command, run_instead
 from passby.node.cli.files import photo_option, taken_photos
 from passby.node.cli.heard_line import heard

@@ -130,7 +130,8 @@ class Commands(SpokenCommand, click.Group):
         if _is_sentence(args):
             from passby.node.cli.sentence_steps import last_line
 
-            args = last_line(Session(home, as_json="--json" in args), args)
+            session = Session(home, as_json="--json" in args)
+            args = last_line(session, args, {*COMMANDS, *UNLISTED}, line_to_run)
         elif args[0] != "read":  # which takes any sentence as it is
             args = line_to_run(args, home)
         if args[0] == "help":

@@ -7,19 +7,22 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from passby.node.cli.command import UNSEEN, agree, clean, run_line
+from passby.node.cli.command import agree, clean, run_line
 from passby.node.cli.heard_line import choices_of, heard
 from passby.node.cli.instead import ALIASES, VAGUE, MeantLineError, words_end
-from passby.node.cli.program import COMMANDS, UNLISTED, line_to_run, passby
+from passby.node.cli.shown_first import show_first
 from passby.node.cli.which import choice_lines, chosen_line
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Collection
+    from pathlib import Path
 
     from passby.node.cli.command import Session
     from passby.node.formats.json_value import Json
+
+    _LineToRun = Callable[[list[str], Path | None], list[str]]
 
 _SHOWN_BY_THEMSELVES: Final = frozenset(
     {"cancel", "accept", "edit", "later", "offer", "give", "lend", "request", "bid"}
@@ -28,24 +31,32 @@ _SHOWN_BY_THEMSELVES: Final = frozenset(
 """Commands of which `shown_first` has words for all that they may send."""
 
 
-def last_line(session: Session, args: list[str]) -> list[str]:
+def last_line(
+    session: Session, args: list[str], commands: Collection[str], line_to_run: _LineToRun
+) -> list[str]:
     """Take all steps of a sentence but the last, and return the command line of that one.
 
     At a terminal each is shown before it is sent, unless the sentence is a command and plain words.
+
+    Args:
+        session: this call.
+        args: all that was typed.
+        commands: every first word that is a command.
+        line_to_run: returns the command line that words mean by themselves, in a home.
 
     Raises:
         UsageError: nobody can be asked; the hint has a line for each step, or each meaning.
         Abort: the person leaves it.
     """
-    meta, end = click.get_current_context().meta, words_end(args)
+    end = words_end(args)
     words, options, is_agreed = args[:end], args[end:], "--yes" in args
-    answer = read_as_steps(session, words)
+    answer = heard(session, words, commands, steps=True) if session.is_running else {}
     *before, last = parts = answer.get("steps") or [None]
     if last is None:
-        line, first = _line(session, words, options), words[0].casefold()
+        line, first = _line(session, words, options, line_to_run), words[0].casefold()
         is_named = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
         is_named = is_named and answer.get("sure", True)
-        meta[UNSEEN] = not is_agreed and (not is_named or "question" in answer)
+        show_first(is_needed=not is_agreed and (not is_named or "question" in answer))
         return line
     if before and not (session.can_ask or is_agreed):
         lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
@@ -60,8 +71,8 @@ def last_line(session: Session, args: list[str]) -> list[str]:
         )
         # What is chosen from a list has been seen there, unless its words are still to be read.
         is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
-        meta[UNSEEN] = not (is_seen or is_agreed)
-        return _line(session, line, options)
+        show_first(is_needed=not (is_seen or is_agreed))
+        return _line(session, line, options, line_to_run)
 
     for number, part in enumerate(before, 1):
         run_line(session, line_of(number, part))
@@ -71,12 +82,9 @@ def last_line(session: Session, args: list[str]) -> list[str]:
 _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
 
 
-def read_as_steps(session: Session, words: Sequence[str]) -> Json:
-    """Return what `POST /v1/read` says of a sentence, with its `steps`; nothing without a node."""
-    return heard(session, words, {*COMMANDS, *UNLISTED}, steps=True) if session.is_running else {}
-
-
-def _line(session: Session, words: list[str], options: list[str]) -> list[str]:
+def _line(
+    session: Session, words: list[str], options: list[str], line_to_run: _LineToRun
+) -> list[str]:
     """Return the command line of words; one that is not sure only for a person to say yes to."""
     try:
         line = line_to_run([*words, *options], session.told)
@@ -86,7 +94,9 @@ def _line(session: Session, words: list[str], options: list[str]) -> list[str]:
         line = [*error.line, *options]
         if line[0] not in _SHOWN_BY_THEMSELVES:
             agree(f"passby {shlex.join(error.line)}?")
-    command = passby.get_command(click.get_current_context(), line[0])
+    ctx = click.get_current_context()
+    assert isinstance(ctx.command, click.Group)
+    command = ctx.command.get_command(ctx, line[0])
     if command is None or isinstance(command, click.Group):
         return line
     has_yes = any("--yes" in one.opts for one in command.params)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from passby.node.cli import show
-from passby.node.cli.command import TYPED, agree, clean
+from passby.node.cli.command import TYPED, UNSEEN, agree, clean
 from passby.node.cli.lot_lines import named, said_of
 from passby.node.cli.trade_state import day, seen
 from passby.protocol.language import say
@@ -25,7 +25,12 @@ if TYPE_CHECKING:
 _ASKED: Final = re.compile(r"/v1/(\w+)(?:/(\w+)/(\w+))?")
 
 
-def show_first(session: Session, path: str, body: Json) -> None:
+def show_first(*, is_needed: bool = True) -> None:
+    """Have the next request of this call shown at a terminal before it is sent, or not."""
+    click.get_current_context().meta[UNSEEN] = _show if is_needed else None
+
+
+def _show(session: Session, path: str, body: Json) -> None:
     """Show what a request would do, and wait for a yes.
 
     Raises:
@@ -93,6 +98,13 @@ def _of_lot(lot: Json, step: str, body: Json) -> str:
     after = {**lot, **changes, "remaining": changes.get("amount", lot["remaining"])}
     before, now = (said_of({**one, "amount": one["remaining"]}) for one in (lot, after))
     return say("Change “{old}” to “{new}”", old=before, new=now)
+
+
+def of_all_offers(step: str, body: Json) -> str:
+    """Return what `pause` or `resume` does to all that somebody offers, as an order."""
+    if step == "resume":
+        return say("Offer all again that is paused")
+    return say("Pause all that you offer {time}", time=_from_until(body)).strip()
 
 
 def _from_until(body: Json) -> str:

@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-import click
-
-from passby.node.cli.command import UNSEEN, Session, run_instead, run_line
+from passby.node.cli.command import Session, run_instead, run_line
 from passby.node.cli.instead import ALIASES, no_command
+from passby.node.cli.shown_first import show_first
 from passby.node.cli.typed_lot import read_words
 from passby.node.cli.which import chosen_line, is_named
 from passby.node.formats.said_lot import each_priced
@@ -44,7 +43,7 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
         run_instead(session, lend_command if said.is_lent else offer_command, name=words)
         return
     line = chosen_line(session, question, [(about[verb], [verb, *words]) for verb in verbs])
-    click.get_current_context().meta[UNSEEN] = True
+    show_first()
     run_line(session, line)
 
 

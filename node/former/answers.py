@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple
 import click
 
 from passby.node.cli.command import Session
-from passby.node.cli.sentence_steps import read_as_steps
+from passby.node.cli.heard_line import heard as read_words
 from passby.node.cli.small_ads import is_ad, is_talk, offer_as_said
 from passby.node.cli.trade_state import day, day_to_agree, seen
 from passby.node.cli.typed import moment_option
@@ -339,7 +339,7 @@ def said_in(session: Session, one: Matter, text: str) -> list[str]:
 
 def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[str]]:
     """Return the lines that a sentence may mean where something is open; of some commands only."""
-    parts = read_as_steps(session, words).get("steps", ())
+    parts = read_words(session, words, steps=True).get("steps", ())
     lines = [one["line"] for part in parts[:1] for one in part["choices"] if one["line"]]
     return [line for line in lines if not commands or line[0] in commands]
 
@@ -347,7 +347,7 @@ def _lines(session: Session, words: Sequence[str], *commands: str) -> list[list[
 def reply(session: Session, words: Sequence[str], meant: str | None = None) -> list[str] | None:
     """Return the command line that a sentence means as an answer; None if it answers nothing."""
     del meant  # the node reads that itself
-    for part in read_as_steps(session, words).get("steps", ())[:1]:
+    for part in read_words(session, words, steps=True).get("steps", ())[:1]:
         found = [(one["about"], one["line"]) for one in part["choices"] if one["line"]]
         if found:
             return (

@@ -72,7 +72,7 @@ def test_each_step_of_a_trade_is_shown_with_thing_person_and_sum(
     (rated,) = until(lambda: ida.says(capsys, "trade", "show", "honey")["ratings"])
     assert rated["stars"] == 5
     says(ida, "I gave Tom 1 euro back", "Tell Tom that you gave 1.00 EUR back for 2 pc honey?")
-    says(ida, "I am away for two weeks", "Pause honey until")
+    says(ida, "I am away for two weeks", "Pause all that you offer until")
 
 
 def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, says) -> None:
