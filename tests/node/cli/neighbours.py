@@ -134,7 +134,7 @@ def at_terminal(one: Neighbour, line: str, answer: str) -> str:
     """Type a line and an answer at a terminal; return all that it shows."""
     ours, theirs = pty.openpty()
     command = [sys.executable, "-m", "passby.node.cli", *line.split(), "--home", str(one.path)]
-    os.write(ours, f"{answer}\n".encode())
+    os.write(ours, f"{answer}\n\x04".encode())  # a further question gets no answer, and ends it
     done = subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs)
     os.close(theirs)
     shown = bytearray()

@@ -72,7 +72,7 @@ def test_what_may_mean_two_things_is_shown_as_two_commands(pair: Pair, capsys: C
         f"  passby offer old chair for 5 euro {home}",
         f"  passby give old chair {home}",
     ]
-    shown = at_terminal(anna, "sell cargo bike 2.500 EUR", "1")
+    shown = at_terminal(anna, "sell cargo bike 2.500 EUR", "1\ny")
     assert "On offer: cargo bike, 2500.00 EUR." in shown
     assert "cargo bike, 2000.00 EUR" in told(anna, capsys, "edit bike to 2000 euro")
     told(anna, capsys, "remove cargo bike")

@@ -9,6 +9,7 @@ import re
 import resource
 import signal
 import socket
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from pathlib import Path
@@ -57,13 +58,13 @@ def test_a_node_that_has_used_up_its_share_of_the_processor_rests_and_others_ans
     ada: Operator, greedy: MovedIn, other: MovedIn
 ) -> None:
     node, log = ada.node("Max"), ada.guests.home("Max").log_path
-    numbers = count()
+    numbers, is_over = count(), threading.Event()
 
     def is_used_up() -> bool:
         return "used up its share of the processor" in log.read_text()
 
     def work_on() -> None:
-        while not is_used_up():
+        while not is_over.is_set():
             names = [f"Lamp for room {next(numbers)}" for _ in range(GUEST_OFFERS_MAX)]
             lots = [{"side": "offer", "unit": "H87", "amount": 1, "name": one} for one in names]
             node.call("POST", "/v1/lots", body={"lots": lots, "dry_run": True})
@@ -71,7 +72,10 @@ def test_a_node_that_has_used_up_its_share_of_the_processor_rests_and_others_ans
     with ThreadPoolExecutor() as asking:
         for _ in range(4):
             asking.submit(work_on)
-        wait_for("the end of the share", is_used_up, PATIENCE_S)
+        try:
+            wait_for("the end of the share", is_used_up, PATIENCE_S)
+        finally:
+            is_over.set()
     assert other.get("/node/phone").status == 200
     assert greedy.get("/node/phone").status == 200
 
