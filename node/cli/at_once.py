@@ -83,6 +83,6 @@ def _tell(path: Path, said: dict[str, Any], result: dict[str, Any], *, is_told: 
         lines = [
             say("On offer: {what}.", what=", ".join(said["understood"])),
             *said["notes"],
-            f"  {say('to change it')}  {change.format(say('to 5 euro'))}",
+            f"  {say('to change it')}  {change.format(say('10% cheaper'))}",
         ]
     sys.stdout.write("".join(f"{line}\n" for line in lines))

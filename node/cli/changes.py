@@ -72,7 +72,8 @@ def edit_command(
 
         run_instead(session, later_command, words=lot, text=None)
         return
-    if said and not (is_named(session, "own", lot) and _is_own(session, lot)):
+    named = _ABLE.sub("", " ".join(lot)).split()
+    if said and not (is_named(session, "own", named) and _is_own(session, lot)):
         offer_as_said(session, lot)
         return
     thing = thing_in(session, "own", lot)
@@ -94,6 +95,10 @@ def edit_command(
     if news.every_s:
         answer = session.post(f"/v1/lots/{thing.id}/repeat", {"every_s": news.every_s})
     session.out(answer, lambda: [changed_line(now, session.get(f"/v1/lots/{thing.id}"))])
+
+
+_ABLE = re.compile(r"(?i)\b(?:i|we|you) can\b")
+"""Words that name no watering can."""
 
 
 def _is_own(session: Session, words: tuple[str, ...]) -> bool:
@@ -340,7 +345,8 @@ def offer_again(session: Session, words: tuple[str, ...]) -> bool:
         return False
     (result,) = session.post("/v1/lots", {"lots": [before]})["results"]
     lot = session.get(f"/v1/lots/{result['id']}")
-    line = session.line(f"edit {show.short(lot['id'])} {say('to 5 euro')}")
+    change = say("10% cheaper") if lot["total_minor"] else say("one week longer")
+    line = session.line(f"edit {show.short(lot['id'])} {change}")
     session.out(
         lot,
         lambda: [

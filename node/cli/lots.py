@@ -367,7 +367,7 @@ def _for_sale(session: Session, matches: list[dict[str, Any]]) -> str:
 def _example(lot: dict[str, Any]) -> str:
     """Return a change that somebody may make: who gives something away names no price."""
     has_price = lot["side"] == "offer" and lot["price"]["minor"]
-    return say("to 5 euro") if has_price else say("one week longer")
+    return say("10% cheaper") if has_price else say("one week longer")
 
 
 def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:

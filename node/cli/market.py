@@ -50,6 +50,7 @@ from passby.protocol.units import Unit
 @click.option("--own", is_flag=True, help="Only your own.")
 @click.option("--fits", is_flag=True, help="Only what fits something in your garage.")
 @click.option("--radius", metavar="DISTANCE", help='Only what is so near: "800 m", "5km".')
+@click.option("--of", metavar="NAME", hidden=True, help="Only what this neighbour has.")
 @limit_option(50)
 def book_command(
     session: Session,
@@ -63,13 +64,14 @@ def book_command(
     radius: str | None,
     fits: bool,
     limit: int,
+    of: str | None = None,
 ) -> None:
     """See what is on offer near you, or find something.
 
     WORDS are those of a name, a brand or a description. With an id, you see all that is known of
     this offer or request.
     """
-    is_search = any((words, category, text, gtin, own, radius, fits))
+    is_search = any((words, category, text, gtin, own, radius, fits, of))
     if words and is_id(words[0]):
         if words[1:] or wanted or any((category, text, gtin, own, radius, fits)):
             raise click.UsageError("Give an id, or words and options to search with, not both.")
@@ -89,7 +91,7 @@ def book_command(
         "gtin": gtin,
         "own": 1 if own else None,
         "radius_m": radius_option(radius) if radius else None,
-        "limit": 1000 if fits else limit,
+        "limit": 1000 if fits or of else limit,
     }
     answer = session.get("/v1/book", text=typed or None, looks=1, **asked)
     if not answer["lots"] and words and not text and (name := _name_in(session, typed)) != typed:
@@ -98,6 +100,9 @@ def book_command(
         answer["lots"] = found_otherwise(session, typed, asked)
     if fits:
         answer["lots"] = [lot for lot in answer["lots"] if lot["fits_yours"]][:limit]
+    if of:
+        names = ((lot, plain(lot["author_name"] or "").split()) for lot in answer["lots"])
+        answer = {"lots": [lot for lot, name in names if plain(of) in name][:limit]}
     paused = answer.get("paused") or []
     ahead = answer.get("paused_ahead") or []
 
@@ -109,7 +114,7 @@ def book_command(
         found = _book_lines(session, answer["lots"], wanted=wanted, is_search=is_search)
         if words and not wanted and not own:
             found += _asking_around(session, words, is_there=bool(answer["lots"]))
-        if not (words or wanted or own):
+        if not (words or wanted or own or of):
             found += _wanted_lines(session)
         return [*found, *_paused_lines(session, paused), *_ahead_lines(session, ahead)]
 

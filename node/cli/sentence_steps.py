@@ -12,6 +12,7 @@ from passby.node.cli.heard_line import choices_of, heard
 from passby.node.cli.instead import ALIASES, VAGUE, MeantLineError, words_end
 from passby.node.cli.shown_first import show_first
 from passby.node.cli.which import choice_lines, chosen_line
+from passby.node.reading.command_phrases import words_along
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
@@ -48,7 +49,7 @@ def last_line(
         UsageError: nobody can be asked; the hint has a line for each step, or each meaning.
         Abort: the person leaves it.
     """
-    end = words_end(args)
+    end = words_end([word if word != "-" else "" for word in args])  # a dash parts a sentence
     words, options, is_agreed = args[:end], args[end:], "--yes" in args
     answer = heard(session, words, commands, steps=True) if session.is_running else {}
     *before, last = parts = answer.get("steps") or [None]
@@ -58,7 +59,8 @@ def last_line(
         is_named = is_named and answer.get("sure", True)
         show_first(is_needed=not is_agreed and (not is_named or "question" in answer))
         return line
-    if before and not (session.can_ask or is_agreed):
+    # Nothing is begun that would stop half way.
+    if before and not (session.can_ask or (is_agreed and all(part["sure"] for part in parts))):
         lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
         raise UsageError(say("Those are several steps:"), "\n".join(lines))
 
@@ -66,13 +68,16 @@ def last_line(
         if before:
             session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
         found = choices_of(part)
-        line = (
-            found[0][1] if part["sure"] else chosen_line(session, say("What do you mean?"), found)
-        )
+        question = say("What do you mean?")
+        if session.can_ask:
+            question += " " + say("Only the step that you choose is taken.")
+        line = found[0][1] if part["sure"] else chosen_line(session, question, found)
+        if line[:2] == ["trade", "show"]:
+            session.note(say("Nothing is recorded by this. So it stands:"))
         # What is chosen from a list has been seen there, unless its words are still to be read.
         is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
         show_first(is_needed=not (is_seen or is_agreed))
-        return _line(session, line, options, line_to_run)
+        return _line(session, line, options, line_to_run, is_seen=is_seen)
 
     for number, part in enumerate(before, 1):
         run_line(session, line_of(number, part))
@@ -83,7 +88,12 @@ _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edi
 
 
 def _line(
-    session: Session, words: list[str], options: list[str], line_to_run: _LineToRun
+    session: Session,
+    words: list[str],
+    options: list[str],
+    line_to_run: _LineToRun,
+    *,
+    is_seen: bool = False,
 ) -> list[str]:
     """Return the command line of words; one that is not sure only for a person to say yes to."""
     try:
@@ -94,6 +104,8 @@ def _line(
         line = [*error.line, *options]
         if line[0] not in _SHOWN_BY_THEMSELVES:
             agree(f"passby {shlex.join(error.line)}?")
+    if session.can_ask and not is_seen and (along := words_along(line)) != words_along(options):
+        session.note(say("These words go with it: “{text}”", text=clean(along)))
     ctx = click.get_current_context()
     assert isinstance(ctx.command, click.Group)
     command = ctx.command.get_command(ctx, line[0])

@@ -51,7 +51,7 @@ def will_do(session: Session, path: str, body: Json) -> str:
             return _of_lot(session.get(f"/v1/lots/{identity}"), step, body)
         case "trades", "":
             return ""  # `ask_for` shows amount and sum
-        case "rides" | "blocked" | "vouches", "":
+        case ("rides" | "blocked" | "vouches" | "rules", "") | ("things", "publish"):
             ctx = click.get_current_context()
             return shlex.join([*ctx.command_path.split(), *ctx.meta[TYPED]])
         case "trades", _:
@@ -63,7 +63,9 @@ def will_do(session: Session, path: str, body: Json) -> str:
             return _of_price(session, room, body)
         case "bids", "refuse":
             bids = session.get("/v1/quotes")["bids"]
-            bid = next(one for one in bids if one["id"] == identity)
+            bid = next((one for one in bids if one["id"].startswith(identity)), None)
+            if bid is None:
+                return ""  # it is gone, as the node will say
             return say(
                 "Say no to {price} from {who} for {thing}",
                 price=show.money(bid["total_minor"], bid["currency"]),
@@ -141,6 +143,8 @@ def _of_trade(trade: Json, step: str, body: Json) -> str:
             return say("Confirm that you got {thing} from {who}", **told)
         case "paid":
             return say("Confirm that {who} has paid {price} for {thing}", **told)
+        case "pay":
+            return say("Tell {who} that you have paid {price} for {thing}", **told)
         case "refund":
             return say("Tell {who} that you gave {price} back for {thing}", **told)
         case "rate":

@@ -8,6 +8,7 @@ for that day.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.formats.word_tables import lines_of, tables, words
@@ -17,7 +18,7 @@ from passby.node.reading.step_lines import StepLine, line_alone, line_for
 from passby.node.reading.subjects import STEPS_OF_LOTS
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from passby.node.formats.moments import Now
     from passby.node.reading.clause import Clause
@@ -86,13 +87,15 @@ def choices(said: Clause, around: Around, before: Subject | None = None) -> list
     """
     if before and before.who and not said.people:
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
-    names = {name: _names(said, name, around) for name in {one.name for one in around.subjects}}
+    stems = set(map(_stem, said.bare))
+    there = {one.name for one in around.subjects}
+    names = {name: _names(said, stems, name, around) for name in there}
     last = max((one for one in around.subjects if one.is_unanswered), key=_at, default=None)
     best = max(names.values(), default=0)
     found = [_alone(said, around, is_there=best >= NEARLY and _is_definite(said))]
     asked_for = {one.name for one in around.subjects if one.steps & _AWAITED}
     messages: list[StepChoice] = []
-    for one in around.subjects:
+    for one in _worth_a_look(said, around.subjects, names):
         person = _person_fits(said, one, before)
         # Who wants a thing is who has asked for it; only then who looks for the like.
         for step in (
@@ -107,6 +110,8 @@ def choices(said: Clause, around: Around, before: Subject | None = None) -> list
             told = line_for(step, one, said, around.now, around.home) if chance > _FAINT else None
             if told is None:
                 continue
+            if step == "buy" and not names[one.name]:  # it may be theirs by another name
+                told = told._replace(is_sure=False)
             waits = step in _AWAITED or (step == "later" and one.day_ms is not None) / 2
             more = (one.is_unanswered + (one is last)) / 2 if told.is_words else waits
             likely = chance * fit * person * _MORE ** (told.is_theirs + more)
@@ -122,6 +127,21 @@ def choices(said: Clause, around: Around, before: Subject | None = None) -> list
 
 _FAINT: Final = 0.02
 """A step that is less likely than this is not looked at."""
+
+
+LOTS_MAX: Final = 8
+"""Offers or requests of one kind that a clause is tried with: each try reads it anew."""
+
+
+def _worth_a_look(
+    said: Clause, subjects: Sequence[Subject], names: dict[str, float]
+) -> Iterator[Subject]:
+    """Yield all that is between people, and of the lots those that are named best."""
+    yield from (one for one in subjects if one.kind not in STEPS_OF_LOTS)
+    for kind in STEPS_OF_LOTS:
+        lots = [one for one in subjects if one.kind == kind]
+        lots.sort(key=lambda one: (one.who not in said.people, -names[one.name]))
+        yield from lots[:LOTS_MAX]
 
 
 def _at(one: Subject | None) -> int:
@@ -154,7 +174,10 @@ _WORDS: Final = words("say answer none unclear")
 def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     """Return how likely the words say a step."""
     shares = _SAID_BY.get(f"{step} {one.kind}") or _SAID_BY[step]
-    if step == "say" and one.is_unanswered and not (one.steps & _AWAITED or said.prices):
+    is_other = said.prices or (said.things and not is_named and said.deeds["buy"] > UNNAMED)
+    if step == "got_paid" and said.bare[0] in known.HIM:
+        shares = shares | {"paid": 1}  # "he paid cash"
+    if step == "say" and one.is_unanswered and not (one.steps & _AWAITED or is_other):
         shares = shares | _SAID_BY["reply"]  # a yes or no to their question
     if step == "buy" and (said.people or _is_definite(said)):
         shares = shares | _SAID_BY["theirs"]
@@ -190,17 +213,18 @@ def _thing_fits(said: Clause, one: Subject, step: str, named: float, best: float
     if best >= NEARLY:
         return 0
     if one.kind in STEPS_OF_LOTS:  # there are too many for one to be meant without its name
-        return UNNAMED * (step == "supply" and not said.things)
+        is_theirs = step == "buy" and one.who in said.people and said.deeds["buy"] > UNNAMED
+        return UNNAMED * (is_theirs or (step == "supply" and not said.things))
     if said.things:  # words may name a part of it: "the frame is 54 cm"
         return UNNAMED * (step == "say" and not said.is_new_thing)
     return UNNAMED
 
 
-def _names(said: Clause, name: str, around: Around) -> float:
-    """Return how surely a clause names a thing, 0 to 1."""
-    called = {_stem(word) for word in name.split() if plain(word) not in _DEFINITE | known.JOINING}
+def _names(said: Clause, stems: set[str], name: str, around: Around) -> float:
+    """Return how surely a clause, which has these `stems`, names a thing, 0 to 1."""
+    called = _called(name)
     best = 0.0
-    for thing in said.things if called else ():
+    for thing in said.things[:THINGS_MAX] if called else ():
         typed = [_stem(word) for word in thing.split()]
         if typed[-1] in called or called.issubset(typed):
             best = max(best, 1 if called == set(typed) else 0.9 if called >= set(typed) else 0.7)
@@ -208,13 +232,26 @@ def _names(said: Clause, name: str, around: Around) -> float:
             same := max(around.same(thing, one) for one in (name, name.rsplit(maxsplit=1)[-1]))
         ) >= NEARLY:
             best = max(best, 0.9 * same)
-    if not best and called and _stem(name.rsplit(maxsplit=1)[-1]) in map(_stem, said.bare):
+    if not best and called and _stem(name.rsplit(maxsplit=1)[-1]) in stems:
         # It stands in a reason, or in a message.
-        is_whole = called.issubset(map(_stem, said.bare))
+        is_whole = called <= stems
         return NEARLY / _MORE if said.things else 0.9 if is_whole else 0.7
     return best
 
 
+THINGS_MAX: Final = 4
+"""Things of one clause that are held against each name: a step is about one of them."""
+WORDS_REMEMBERED: Final = 4096
+"""Names, and words of them: each part of a sentence is held against all that is on offer."""
+
+
+@lru_cache(WORDS_REMEMBERED)
+def _called(name: str) -> frozenset[str]:
+    small = _DEFINITE | known.JOINING
+    return frozenset(_stem(word) for word in name.split() if plain(word) not in small)
+
+
+@lru_cache(WORDS_REMEMBERED)
 def _stem(word: str) -> str:
     return plain(word).removesuffix("'s").rstrip("s").removesuffix("e")
 

@@ -15,7 +15,7 @@ from passby.node.reading import meanings
 from passby.node.reading import reply_words as known
 from passby.node.reading.command_phrases import plain
 from passby.node.reading.nearest_deed import times_in
-from passby.node.reading.reader import writing_of
+from passby.node.reading.reader import is_for_all, writing_of
 from passby.node.reading.said import words_of
 from passby.node.reading.tagger import TOKEN, network
 from passby.protocol.secret import CODE_WORDS, is_code
@@ -45,6 +45,7 @@ class Clause(NamedTuple):
         is_new_thing: "a drill", which nobody has spoken of.
         prices: in minor units, what is surely money.
         numbers: in minor units, other bare numbers, which may be money where a price is open.
+        currencies: those that it names; a bare number names none.
         amounts: each as the fields of a reading.
         time: the words of the time that is wanted; empty if there is none.
     """
@@ -58,6 +59,7 @@ class Clause(NamedTuple):
     is_new_thing: bool
     prices: list[int]
     numbers: list[int]
+    currencies: set[str]
     amounts: list[tuple[int, str]]
     time: str
 
@@ -98,7 +100,6 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
     said = text.split()
     times = labels.get("time") or [" ".join(said[start:end]) for start, end in times_in(said)]
     times = [one for one in times if not _NO_HOUR.fullmatch(one)]
-    prices, numbers = _money(text, tagged, times, home)
     found = Clause(
         text,
         bare,
@@ -107,8 +108,7 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
         people,
         things,
         any(known.A.intersection(text[: one.start].casefold().split()[-1:]) for one in named),
-        prices,
-        numbers,
+        *_money(text, tagged, times, home),
         list(_amounts(labels.get("amount", ()))),
         times[-1].strip(" ,.;:!?") if times else "",
     )
@@ -157,13 +157,16 @@ def _thing(words: str, people: Iterable[str]) -> str:
 
 def _money(
     text: str, tagged: list[Tagged], times: Iterable[str], home: KnownHere
-) -> tuple[list[int], list[int]]:
-    """Return what is money for sure, and the bare numbers beside it."""
+) -> tuple[list[int], list[int], set[str]]:
+    """Return what is money for sure, the bare numbers beside it, and the currencies named."""
     writing, prices, rest = writing_of(text, home), [], text
+    currencies: set[str] = set()
     for one in tagged:
         words = text[one.start : one.end]
         if one.label == "price" and (found := meanings.price(words, writing)):
             prices.append(found.fields["price"])
+            if "currency" in found.fields and re.search(r"[^\d., ]", words):
+                currencies.add(found.fields["currency"])
         if one.label in ("price", "old", "stars", "amount"):
             rest = rest.replace(words, ",", 1)
     for time in times:
@@ -171,9 +174,13 @@ def _money(
     numbers: list[int] = []
     for number, behind in re.findall(r"(?<![\w:])(\d+(?:[.,]\d\d)?)(?![\w:])(?= ?(\w*))", rest):
         is_measured = behind.casefold() in known.LENGTHS | known.SPANS | known.STARS | CONTAINERS
-        if not is_measured and (found := meanings.price(number, writing)):
-            (prices if behind.casefold() in CURRENCIES else numbers).append(found.fields["price"])
-    return prices, numbers
+        if behind.casefold() in CURRENCIES:
+            if found := meanings.price(f"{number} {behind}", writing):
+                prices.append(found.fields["price"])
+                currencies.add(found.fields.get("currency", home.currency))
+        elif not is_measured and (found := meanings.price(number, writing)):
+            numbers.append(found.fields["price"])
+    return prices, numbers, currencies
 
 
 def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
@@ -192,11 +199,12 @@ def without_code(text: str) -> tuple[str, list[str]]:
     for at in range(len(said) - CODE_WORDS, 0, -1):
         end = at + CODE_WORDS
         is_told = bare[at - 1] in known.TELLING and (end == len(said) or said[end - 1][-1] in ",.;")
-        if not is_code(bare[at:end]) or not (
-            is_told or (end == len(said) and said[at - 1][-1] in ",:")
-        ):
+        is_last = end == len(said) and said[at - 1][-1] in ",:"
+        if not (is_told or is_last) or not is_code(bare[at:end]):
             continue
         before = said[:at]
+        if not is_told and is_for_all(" ".join(before)):
+            break  # "I need a tent: large blue family good"
         if is_told:  # "…, her words are", "… and he said"
             parts = re.split(r"(?i)[,;.] | (?:and|und|en|et) ", " ".join(before))
             before = before[: -len(parts[-1].split())] if parts[1:] else before[:-1]

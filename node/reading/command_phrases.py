@@ -47,6 +47,15 @@ def plain(word: str) -> str:
     return word.casefold().translate(_BARE).strip(_AROUND)
 
 
+def words_along(line: Sequence[str]) -> str:
+    """Return the words of a command line that others read beside its step; empty if none."""
+    for at, word in enumerate(line):
+        option, is_joined, text = word.partition("=")
+        if option in ("--text", "--reason"):
+            return text if is_joined else " ".join(line[at + 1 : at + 2])
+    return ""
+
+
 _DAYS_AND_LENGTHS: Final = frozenset().union(
     calendar_words.WEEKDAYS, calendar_words.WEEKENDS, calendar_words.MONTHS, calendar_words.LENGTHS,
     calendar_words.DAYS_ON, calendar_words.HOURS, calendar_words.HOURS_TODAY, calendar_words.OCLOCK,

@@ -15,7 +15,7 @@ from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS, PARTS
-from passby.node.formats.calendar_words import DAYS_ON, SHORT_WEEKDAYS, WEEKDAYS
+from passby.node.formats.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.formats.instants import from_ms
 from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.moments import Now
@@ -113,6 +113,7 @@ def likely_deed(text: str) -> str:
 
 def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
     deeds, tagged = network().labelled(text)
+    told = told or ("sell" if _is_service(text, tagged) else "")
     try:
         do, then = (told, "") if told else _deed(_by_price(deeds, tagged), text)
     except UnclearError:  # a word that nobody knows may be why
@@ -157,6 +158,14 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
     return ReadSentence(do, values, found.said, unused, because, is_ad=is_ad)
 
 
+def _is_service(text: str, tagged: list[Tagged]) -> bool:
+    """Tell whether somebody says what they can do each week, and for nobody in particular."""
+    said, labels = text.casefold().split(), {one.label for one in tagged}
+    is_weekly = any(word.strip(",.") in EACH_WEEK for word in said)
+    return said[:2] in _ABLE and is_weekly and "thing" in labels and "who" not in labels
+
+
+_ABLE: Final = (["i", "can"], ["we", "can"], ["ich", "kann"], ["ik", "kan"])
 _DONE: Final = words("sold gave lent swapped verkauft verschenkt verkocht weggegeven vendu vendido")
 _WITH_WHOM: Final = words("borrow swap")
 """Published deeds that may still be meant for one neighbour's thing."""
@@ -237,7 +246,7 @@ def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
     return found
 
 
-_VESSEL: Final = re.compile(r"[a-z]+(?=$|[,.]| (?:for|to|is|at|from)\b)")
+_VESSEL: Final = re.compile(r"[a-z]+(?=$|[,.]| [\d€$£]| (?:for|to|is|at|from)\b)")
 
 
 def _known(one: Tagged, text: str, known: KnownHere) -> Tagged:

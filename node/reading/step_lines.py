@@ -11,13 +11,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.formats.instants import from_ms
 from passby.node.formats.prices import show_money
-from passby.node.formats.word_tables import lines_of, tables
+from passby.node.formats.word_tables import lines_of, tables, words
 from passby.node.reading import meanings
 from passby.node.reading import reply_words as known
-from passby.node.reading.command_phrases import plain
+from passby.node.reading.command_phrases import plain, words_along
 from passby.node.reading.lines import amount_typed, has_day, line_of
+from passby.node.reading.meant import line_for_then
 from passby.node.reading.reader import PUBLISHED, read
 from passby.node.reading.reading import Question
+from passby.node.reading.subjects import STEPS_OF_LOTS
 from passby.node.reading.when import when
 from passby.protocol.language import say
 
@@ -64,7 +66,9 @@ class _Asked(NamedTuple):
     home: KnownHere
 
     def told(self, line: list[str], what: str, **more: bool) -> StepLine:
-        return StepLine(line, ", ".join(filter(None, (what, self.one.name, self.one.who))), **more)
+        along = say("with your words") if words_along(line) else ""
+        about = ", ".join(filter(None, (what, self.one.name, self.one.who, along)))
+        return StepLine(line, about, **more)
 
     @property
     def other_price(self) -> int | None:
@@ -96,7 +100,36 @@ def line_for(step: str, one: Subject, said: Clause, now: Now, home: KnownHere) -
     """Return the line that takes a step with a subject; None if the clause cannot mean that."""
     asked = _Asked(one, said, now, home)
     make = _LINES.get(step)
-    return make(asked) if make else _of_lot(step, asked)
+    told = make(asked) if make else _of_lot(step, asked)
+    if told is None or told.is_words or step in _LOOKING:
+        return told
+    if one.currency and said.currencies - {one.currency}:
+        return None
+    return told._replace(is_sure=False) if _is_hedged(step, asked) else told
+
+
+_LOOKING: Final = words("state code matches")
+_FORBIDDING: Final = re.compile(
+    r"(?:please |bitte )?(?:do not|don't|dont|never|nicht|niet) (?!need|want|mind)"
+)
+_FOR_GOOD: Final = words("nobody_came refund rate dispute decline refuse")
+"""Steps that cannot be taken back, and for which a question is no order."""
+
+
+def _is_hedged(step: str, asked: _Asked) -> bool:
+    """Tell whether words say more of a step than its line can: only if, or not at all."""
+    one, said = asked.one, asked.said
+    if _FORBIDDING.match(" ".join(said.bare)) or (step in _FOR_GOOD and said.is_question):
+        return True
+    if one.kind in STEPS_OF_LOTS:
+        return False
+    is_free = step in ("accept", "take") and one.minor and said.has(known.FREE)  # or to be had?
+    # A sum or a day may be that of the other thing.
+    is_shared = said.things[1:] and (said.prices or said.time) and step in _BINDING
+    return bool(is_free or is_shared or (step in _BINDING | _FOR_GOOD and said.has(known.IF)))
+
+
+_BINDING: Final = words("accept take counter agree cancel got_paid")
 
 
 def line_alone(deed: str, said: Clause, now: Now, home: KnownHere) -> StepLine:
@@ -136,10 +169,17 @@ def _of_lot(step: str, asked: _Asked) -> StepLine | None:
         line = line_of(found._replace(values=values | {"thing": one.id}), said.text)
     elif step in ("buy", "bid") and not said.things[1:] and not said.amounts[1:]:
         line = _taken(step, asked)
+    elif step in ("close", "pause", "resume") and not (said.time or said.amounts or said.prices):
+        return asked.told([step, one.id], say(_OF_LOTS[step]), is_sure=False)
+    if then := line_for_then(line or [], said.text.split(), asked.now):
+        return asked.told(then, " ".join([say(_OF_LOTS[then[0]]), *then[2:]]), is_sure=False)
+    if not line:  # the words are read by themselves, and may not do this
+        return StepLine([], say("something else"))
+    is_guessed = said.prices[1:] or (step == "buy" and said.numbers)
     return asked.told(
-        line or [],
-        " ".join([say(_OF_LOTS[step]), *said.labels.get("price", ())]),
-        is_sure=not isinstance(found, Question) or step != "buy" or not said.numbers,
+        line,
+        " ".join([say(_OF_LOTS[step]), *said.labels.get("price", ())[-1:]]),
+        is_sure=not (isinstance(found, Question) and is_guessed),
     )
 
 
@@ -154,8 +194,10 @@ def _taken(step: str, asked: _Asked) -> list[str] | None:
     """Return the line that asks for an offer; whatever else is said, its owner reads."""
     said = asked.said
     much = [f"--amount={amount_typed(*one)}" for one in said.amounts]
-    named = {*said.prices, *(said.numbers if step == "bid" else ())}
+    named = {*said.prices[-1:], *(said.numbers if step == "bid" else ())}
     if len(named) != (step == "bid") or said.labels.get("per"):
+        return None
+    if said.currencies - {asked.home.currency}:
         return None
     price = [f"--price={show_money(one, asked.home.currency)}" for one in named]
     return [step, asked.one.id, *price, *much, f"--text={said.text}"]
@@ -198,12 +240,10 @@ def _accept(asked: _Asked) -> StepLine | None:
         return asked.told(_price_line(asked, minor), told, is_sure=False)
     if (price := asked.other_price) is not None:
         return _counter(asked) if price else None
-    is_free = one.minor and said.has(known.FREE)  # for nothing, or to be had?
     return asked.told(
         ["accept", one.id, *asked.with_time],
         say("yes for {price}", price=asked.money(one.minor)) if one.minor else say("yes"),
         is_theirs=asked.is_their_price,
-        is_sure=not is_free,
     )
 
 
@@ -229,7 +269,7 @@ def _wanted_day(asked: _Asked) -> str | None:
     times = [*said.labels.get("time", ()), *said.labels.get("old", ())]
     if not said.time or (said.is_denied and len(times) < _TWO and "," not in said.text):
         return None
-    found = when(said.time, asked.now)
+    found = when(said.time, asked.now) or when(_AFTER_WORK.sub("", said.time), asked.now)
     if found is None or found.doubt:
         return said.time if found else None  # the command knows the hour that was agreed
     if "lasts" in found.fields and not found.fields.keys() & set(_MOMENTS):
@@ -244,6 +284,8 @@ def _wanted_day(asked: _Asked) -> str | None:
 
 
 _MOMENTS: Final = ("at", "from", "until")
+_AFTER_WORK: Final = re.compile(r" (?:after|before|nach|vor) (?:de[rm] )?[^\W\d]+$")
+"""An hour that only the other person can tell, who reads all the words."""
 _TWO: Final = 2
 
 
@@ -365,7 +407,10 @@ def _paid(asked: _Asked) -> StepLine | None:
     if said.is_question or said.has(known.TO_COME) or said.bare[0] == "pay":
         return asked.told(["pay", one.id], say("how to pay"))
     told = say("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
-    line = ["receive", "--money", one.id, f"--text={told if said.people else said.text}"]
+    text = told if said.people else said.text
+    if asked.other_price is not None:  # the step says that all is paid
+        return asked.told(["say", one.id, text], say("only a message"))
+    line = ["receive", "--money", one.id, f"--text={text}"]
     return asked.told(line, say("you have paid"), is_theirs=asked.is_their_price)
 
 

@@ -7,6 +7,7 @@ clearly likeliest, or a few among which the person chooses.
 from __future__ import annotations
 
 import re
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from passby.node.formats.limits import SENTENCE_MAX
@@ -48,9 +49,12 @@ _AND: Final = "and|but|then|also|plus|und|aber|dann|außerdem|en|maar|et|mais|y|
 _JOINT: Final = re.compile(rf"(?i)(?:[,;.!?]? (?:(?:{_AND}),? )+|[,;.!?] | [-–] )")
 _TELLING: Final = words("tell say write message ask sag sage schreib schreibe frag frage zeg vraag")
 _HIM: Final = known.HIM | words("them ihnen to that dass")
-_EVERY: Final = words(
-    "both all everything everybody everyone beide beiden alle allen alles allebei"
+_ALL: Final = r"\b(?:both|all|every(?:thing|body|one)|beiden?|alle[ns]?|allebei)\b"
+_EVERY: Final = re.compile(rf"(?i)(?<!\bis )(?<!'s )(?<!\bist ){_ALL}(?! good| right| klar| gut)")
+_EXCEPT: Final = re.compile(
+    rf"(?i){_ALL}(,? (?:but|except|apart from|not|au(?:ß|ss)er|bis auf|behalve) )(?!only)"
 )
+"""What stands before those who are left out of all."""
 _ONE_STEP: Final = words("say dispute refund decline cancel nobody_came later agree accept")
 """Of one trade, two of these are a step and its reason: "I can't come, make it Friday"."""
 
@@ -84,6 +88,9 @@ def steps_in(text: str, around: Around) -> list[Part]:
     """Return the parts of a sentence, in the order in which they are to be done."""
     if len(text) > SENTENCE_MAX:
         return []
+    around = around._replace(same=cache(around.same))
+    if parts := _for_each(text, around):
+        return parts
     code: list[str] = []
     if any(one.steps & _AT_DOOR for one in around.subjects):
         text, code = without_code(text)
@@ -94,6 +101,33 @@ def steps_in(text: str, around: Around) -> list[Part]:
 
 
 _AT_DOOR: Final = words("handover return")
+PEOPLE_MAX: Final = 6
+"""Names in a row, for each of which the sentence is read anew."""
+_LISTED: Final = re.compile(
+    rf"\b[^\W\d]+(?:, [^\W\d]+){{0,{PEOPLE_MAX - 2}}},? (?:and|und|en|et|y|&) [^\W\d]+\b"
+)
+
+
+def _for_each(text: str, around: Around) -> list[Part]:
+    """Return a step for each of several people: "tell Bo and Cem that I am ill"; else none."""
+    listed = _LISTED.search(text)
+    if listed is None:
+        return []
+    before, behind = text[: listed.start()], text[listed.end() :]
+    names = re.split(r",? (?:and|und|en|et|y|&) |, ", listed[0])
+    people = {plain(word) for name in around.home.people for word in name.split()}
+    is_told = plain(before) in _TELLING
+    strangers = [name for name in names if plain(name) not in people]
+    # In the middle, the last may begin something else: "yes to Bo and Cem gets nothing".
+    if (before and plain(behind) and not is_told) or names[0] in strangers:
+        return []
+    if not all(is_told and name.istitle() and name != "I" for name in strangers):
+        return []
+    each = [clause_of(before + name + behind, around.home) for name in names]
+    parts = [_part(said, around, None) for said in each if said]
+    if not is_told and any(len(one.said.people) > 1 or not one.found[0].subject for one in parts):
+        return []
+    return [whole for part in parts for whole in _in_full(part, parts, around)]
 
 
 def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[Part]:
@@ -108,13 +142,15 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
         return parts
     (part,), command = parts, found.line[0] if found.line else ""
     best, first = part.found[0], plain(part.words.split()[0])
+    if _EXCEPT.search(part.words) and best.step in ("accept", "decline"):
+        return parts  # a command would take the name for who is meant
     if _is_told(part.words):
         is_step = not part.is_sure and best.step in _ANSWERING
         is_named = (
             part.is_sure
             and best.told.is_words
             and best.subject
-            and part.said.names(best.subject.name)
+            and (part.said.names(best.subject.name) or first in _ASKING - {*commands})
         )
         return parts if part.said.people and (is_step or is_named) else []
     if "--code" in best.told.line:
@@ -203,6 +239,8 @@ def _part(said: Clause, around: Around, before: Subject | None) -> Part:
     best, *others = choices(said, around, before)
     rivals = [one for one in others if one.likely * AHEAD > best.likely and one.told.line]
     is_one = len(said.people) <= 1  # what is said of a second person must not get lost
+    if best.step == "say" and said.is_question and not (said.people or said.things or before):
+        is_one = False  # it may be passby that is asked
     if best.subject is None and all(one.told.is_words and not said.people for one in rivals):
         return Part(said, [best], is_sure=True)
     is_said = best.said >= _SAID_SURE or best.told.is_words or best.step in ("counter", "agree")
@@ -223,7 +261,7 @@ def _with_words(found: list[StepChoice], said: Clause, around: Around) -> list[S
         return found
     told = line_for("say", about, said, around.now, around.home)
     assert told is not None, "words can be sent to everybody"
-    return [*found, StepChoice("say", about, 0, 0, told)]
+    return [*found, StepChoice(told.line[0], about, 0, 0, told)]
 
 
 def _told(said: Clause, around: Around, before: Subject | None) -> Part | None:
@@ -296,7 +334,7 @@ def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
     is_new = bool(second.said.things or second.said.people - first.said.people)
     if one.subject is None or other.subject is None:
         is_said = is_new or (other.subject is None and other.step in _ASKED)
-        is_apart = not is_comma or other.step == "rate"
+        is_apart = not is_comma or other.step == "rate" or second.said.bare[0] in _ORDERS
         return (
             (is_said or other.step == "rate")
             and is_apart
@@ -320,7 +358,9 @@ def _is_one(one: StepChoice, other: StepChoice) -> bool:
     if one.subject is None or other.subject is None or one.told.is_words or other.told.is_words:
         return False
     if one.subject.id != other.subject.id:
-        return one.subject.name == other.subject.name and one.subject.kind != other.subject.kind
+        first, second = one.subject, other.subject
+        are_two = first.who and second.who and first.who != second.who
+        return first.name == second.name and first.kind != second.kind and not are_two
     return (
         one.step == other.step
         or {one.step, other.step} == {"rate", "dispute"}
@@ -339,11 +379,20 @@ def _with_code(parts: list[Part], text: str, code: list[str], around: Around) ->
         assert said is not None
         only = said._replace(deeds=dict.fromkeys(said.deeds, 0.0) | dict.fromkeys(_AT_DOOR, 1.0))
         door = _part(only._replace(things=said.things if text else []), around, None)
-        parts = [door, *(part for part in parts if part.found[0].step in _AFTER)]
+        others = [part for part in parts if part.found[0].step in _AFTER or _is_apart(part, door)]
+        is_all = len(said.things) <= 1 + sum(len(part.said.things) for part in others)
+        parts = [door._replace(is_sure=door.is_sure and is_all), *others]
     return [part._replace(found=[_coded(one, code) for one in part.found]) for part in parts]
 
 
 _AFTER: Final = words("got_paid rate")
+
+
+def _is_apart(part: Part, door: Part) -> bool:
+    """Tell whether a part is a step with another thing than that at the door."""
+    best = part.found[0]
+    is_other = bool(part.said.things) and best.subject != door.found[0].subject
+    return is_other and best.said >= SAID_MIN and not best.told.is_words
 
 
 def _coded(one: StepChoice, code: list[str]) -> StepChoice:
@@ -355,15 +404,11 @@ def _coded(one: StepChoice, code: list[str]) -> StepChoice:
 def _in_full(part: Part, parts: list[Part], around: Around) -> Iterator[Part]:
     """Yield a part; for "both" one for each, and before stars that the thing has come."""
     best, said = part.found[0], part.said
-    if (
-        said.has(_EVERY)
-        and not _is_told(said.text)
-        and not said.things
-        and said.deeds["accept"] + said.deeds["decline"] > _TOLD
-    ):
-        step = "decline" if said.is_denied else "accept"
-        found = [one for one in choices(said, around) if one.step == step and one.subject]
-        yield from [Part(said, [one], is_sure=True) for one in found] or [part]
+    is_answer = said.deeds["accept"] + said.deeds["decline"] > _TOLD and not _is_told(said.text)
+    if _EVERY.search(said.text) and is_answer and not said.things:
+        found = _to_everybody(said, around)
+        unsure = Part(said, _with_words(part.found, said, around), is_sure=False)
+        yield from [Part(said, [one], is_sure=True) for one in found] or [unsure]
         return
     one = best.subject
     is_told = any(each.found[0].step == "receive" for each in parts)
@@ -371,3 +416,26 @@ def _in_full(part: Part, parts: list[Part], around: Around) -> Iterator[Part]:
         told = StepLine(["receive", one.id], f"{say('it has come')}, {one.name}, {one.who}")
         yield Part(part.said, [best._replace(step="receive", told=told)], is_sure=True)
     yield part
+
+
+def _to_everybody(said: Clause, around: Around) -> list[StepChoice]:
+    """Return a yes, or a no, to each who waits for one; nothing where that is not plainly said."""
+    but = _EXCEPT.search(said.text)
+    rest = clause_of(said.text[: but.start(1)], around.home) if but else said
+    if rest is None or said.is_question or (but and not said.people):
+        return []
+    is_no = rest.bare[0] in known.NO | known.SORRY
+    if rest.is_denied and not is_no:
+        return []  # "I do not want to accept both"
+    is_no = is_no or rest.deeds["decline"] > rest.deeds["accept"]
+    step, left_out = "decline" if is_no else "accept", said.people - rest.people
+    if rest.has(("both", "beide", "beiden", "allebei")):
+        rest = rest._replace(amounts=[])  # two people, and not two pieces
+    found = []
+    for one in sorted(around.subjects, key=lambda one: one.at_ms):
+        if step in one.steps and one.who in (rest.people or {one.who}) - left_out:
+            told = line_for(step, one, rest, around.now, around.home)
+            if told is None or not told.is_sure:
+                return []
+            found.append(StepChoice(step, one, 1, 1, told))
+    return found

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 import zlib
-from functools import cache
+from functools import cache, lru_cache
 from importlib.resources import files
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -32,6 +32,8 @@ PASSED_SURE: Final = 0.6
 OTHER_SURE: Final = 0.4
 _ID: Final = re.compile(rf"{SURE_ID}|\d{{{SHOWN_DIGITS},}}")
 """An id that stands alone; one in 43 of those that lists show has no letter."""
+TEXTS_REMEMBERED: Final = 64
+"""The parts of one sentence: each is read once for every step that it may mean."""
 PIECES: Final = 20
 """Pieces of a word that count: a longer word is known by its first ones."""
 _ACCENTS: Final = str.maketrans("àáâäãåçèéêëìíîïñòóôöõùúûüýÿ’", "aaaaaaceeeeiiiinooooouuuuyy'")
@@ -67,9 +69,14 @@ class SentenceNetwork:
         self.idle = frozenset(str(stored["idle"]).split("\n"))
         self.deeds = [str(one) for one in stored["deeds"]]
         self.labels = [str(one) for one in stored["labels"]]
+        self._remembered = lru_cache(TEXTS_REMEMBERED)(self._labelled)
 
     def labelled(self, text: str) -> tuple[dict[str, float], list[Tagged]]:
         """Return how likely each deed is, and what the words are."""
+        deeds, tagged = self._remembered(text)
+        return dict(deeds), list(tagged)
+
+    def _labelled(self, text: str) -> tuple[dict[str, float], list[Tagged]]:
         tokens = list(TOKEN.finditer(text))
         w = self._w
         rows = [pieces(one[0], len(self._emb)) for one in tokens]

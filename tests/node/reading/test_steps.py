@@ -119,3 +119,17 @@ def test_words_thrown_together_take_only_steps_that_are_open() -> None:
             assert part.found, text
             for one in part.found:
                 assert one.subject is None or one.step in one.subject.steps, text
+
+
+def test_two_who_want_one_thing_each_get_their_answer() -> None:
+    bid = open_one("bid", "honey", "Cem", "take refuse counter", 400)
+    around = AROUND._replace(subjects=[THERE[0], bid])
+    assert meaning("yes to Bo, but no to Cem", around) == "accept trade:honey; cancel bid:honey"
+
+
+def test_of_a_thousand_offers_that_of_the_named_neighbour_is_found() -> None:
+    others = [lots("offer", f"N{at}", "muffins")[0]._replace(id=str(at)) for at in range(1000)]
+    said = "I would like 3 muffins from Bo"
+    (part,) = steps_in(said, AROUND._replace(subjects=[*others, *THERE]))
+    assert part.is_sure
+    assert part.found[0].told.line[:2] == ["buy", "offer:muffins"]
