@@ -38,7 +38,7 @@ from passby.node.formats.sentence import Sentence, read_sentence
 from passby.node.formats.times import local_zone, parse_until, parse_window
 from passby.node.home.config import Config
 from passby.node.home.places import OwnPlaces
-from passby.node.reading.choices import Around
+from passby.node.reading.choices import Situation
 from passby.node.reading.meant import as_json, meant
 from passby.node.reading.offered import CARRIED, offer_text
 from passby.node.reading.reader import KnownHere, read
@@ -322,7 +322,7 @@ class ReadingApi(RunningPart):
         found = await trio.to_thread.run_sync(meant, words.split(), frozenset(commands), now, known)
         answer = as_json(found)
         if steps:
-            around = Around(self._subjects(), self._node.market.meanings.same, now, known)
+            around = Situation(self._subjects(), self._node.market.meanings.same, now, known)
             parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), around)
             answer["steps"] = [part.as_json() for part in beside(found, parts, commands)]
         if found.reading is None or not found.line or found.line[0] not in _PUBLISHING:

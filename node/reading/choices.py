@@ -43,7 +43,7 @@ _MORE: Final = 2.0
 """What each of these is worth: somebody waits; sum or day are theirs; it was spoken of just now."""
 
 
-class Around(NamedTuple):
+class Situation(NamedTuple):
     """What a sentence is read against.
 
     Attributes:
@@ -77,7 +77,7 @@ class StepChoice(NamedTuple):
     told: StepLine
 
 
-def choices(said: Clause, around: Around, before: Subject | None = None) -> list[StepChoice]:
+def choices(said: Clause, around: Situation, before: Subject | None = None) -> list[StepChoice]:
     """Return what a clause may mean, the likeliest first.
 
     Args:
@@ -152,7 +152,7 @@ def _is_same(one: StepChoice, other: StepChoice) -> bool:
     return bool(one.told.line) and one.told.line == other.told.line
 
 
-def _alone(said: Clause, around: Around, *, is_there: bool) -> StepChoice:
+def _alone(said: Clause, around: Situation, *, is_there: bool) -> StepChoice:
     """Return the choice that the words are about nothing that is there."""
     deeds = {deed: chance for deed, chance in said.deeds.items() if deed.split(":")[0] in _ALONE}
     deed, likeliest = max(deeds, key=deeds.__getitem__), max(said.deeds, key=said.deeds.__getitem__)
@@ -175,9 +175,15 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     """Return how likely the words say a step."""
     shares = _SAID_BY.get(f"{step} {one.kind}") or _SAID_BY[step]
     is_other = said.prices or (said.things and not is_named and said.deeds["buy"] > UNNAMED)
+    # "No, it has none" answers a question that came after a price, and not that price.
+    is_told = one.is_unanswered and one.kind != "trade" and said.deeds["answer"] > UNNAMED
+    is_told = is_told and not (said.prices or said.numbers or said.has(known.TOO_LITTLE))
+    if is_told and step in _AWAITED:
+        return 0
+    is_waiting = one.steps & _AWAITED and not is_told
     if step == "got_paid" and said.bare[0] in known.HIM:
         shares = shares | {"paid": 1}  # "he paid cash"
-    if step == "say" and one.is_unanswered and not (one.steps & _AWAITED or is_other):
+    if step == "say" and one.is_unanswered and not (is_waiting or is_other):
         shares = shares | _SAID_BY["reply"]  # a yes or no to their question
     if step == "buy" and (said.people or _is_definite(said)):
         shares = shares | _SAID_BY["theirs"]
@@ -220,7 +226,7 @@ def _thing_fits(said: Clause, one: Subject, step: str, named: float, best: float
     return UNNAMED
 
 
-def _names(said: Clause, stems: set[str], name: str, around: Around) -> float:
+def _names(said: Clause, stems: set[str], name: str, around: Situation) -> float:
     """Return how surely a clause, which has these `stems`, names a thing, 0 to 1."""
     called = _called(name)
     best = 0.0

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
 _HAGGLED_MAX: Final = 3
 """How many times as much or as little as was named a bare number may be, and still be a price."""
+_ORDERS: Final = words("refuse reject decline cancel withdraw lehne storniere")
 _HOUR_MS: Final = 3_600_000
 _UNITS: Final = {"H87": "piece", "GRM": "g", "MLT": "ml"}
 """What a reading calls the units of the API in which goods are counted."""
@@ -57,7 +58,7 @@ class StepLine(NamedTuple):
         return self.line[:1] in (["say"], ["ask"])
 
 
-class _Asked(NamedTuple):
+class _StepSaid(NamedTuple):
     """All that a line is made of."""
 
     one: Subject
@@ -92,13 +93,19 @@ class _Asked(NamedTuple):
         """The words for the other person, where they say when."""
         return [f"--text={self.said.text}"] if self.said.time else []
 
+    @property
+    def with_reason(self) -> list[str]:
+        """The words for the other person, unless they are only an order to passby."""
+        said = self.said
+        return [] if said.bare[0] in _ORDERS and "," not in said.text else [f"--reason={said.text}"]
+
     def money(self, minor: int | None) -> str:
         return show_money(minor or 0, self.one.currency)
 
 
 def line_for(step: str, one: Subject, said: Clause, now: Now, home: KnownHere) -> StepLine | None:
     """Return the line that takes a step with a subject; None if the clause cannot mean that."""
-    asked = _Asked(one, said, now, home)
+    asked = _StepSaid(one, said, now, home)
     make = _LINES.get(step)
     told = make(asked) if make else _of_lot(step, asked)
     if told is None or told.is_words or step in _LOOKING:
@@ -116,7 +123,7 @@ _FOR_GOOD: Final = words("nobody_came refund rate dispute decline refuse")
 """Steps that cannot be taken back, and for which a question is no order."""
 
 
-def _is_hedged(step: str, asked: _Asked) -> bool:
+def _is_hedged(step: str, asked: _StepSaid) -> bool:
     """Tell whether words say more of a step than its line can: only if, or not at all."""
     one, said = asked.one, asked.said
     if _FORBIDDING.match(" ".join(said.bare)) or (step in _FOR_GOOD and said.is_question):
@@ -155,7 +162,7 @@ def _published(deed: str, said: Clause, now: Now, home: KnownHere) -> list[str]:
     return [line[0], " ".join(line[1:])] if line and "--text" not in line else line
 
 
-def _of_lot(step: str, asked: _Asked) -> StepLine | None:
+def _of_lot(step: str, asked: _StepSaid) -> StepLine | None:
     """Return the step with an offer or a request; without a line where a word is left over."""
     one, said = asked.one, asked.said
     found = read(said.text, asked.now, asked.home, do=step)
@@ -190,7 +197,7 @@ _ADDED: Final = re.compile(
 _OF_LOTS: Final = lines_of(tables(__file__)["lots"])
 
 
-def _taken(step: str, asked: _Asked) -> list[str] | None:
+def _taken(step: str, asked: _StepSaid) -> list[str] | None:
     """Return the line that asks for an offer; whatever else is said, its owner reads."""
     said = asked.said
     much = [f"--amount={amount_typed(*one)}" for one in said.amounts]
@@ -203,7 +210,7 @@ def _taken(step: str, asked: _Asked) -> list[str] | None:
     return [step, asked.one.id, *price, *much, f"--text={said.text}"]
 
 
-def _say(asked: _Asked) -> StepLine:
+def _say(asked: _StepSaid) -> StepLine:
     one = asked.one
     line = ["ask", one.id] if one.kind in ("offer", "request") else ["say", one.thread or one.id]
     is_theirs = _names_their_day(asked, asked.said.time)
@@ -218,7 +225,7 @@ _TOLD: Final = 0.7
 """How surely a sentence says whom to tell something, for the words before that to be left out."""
 
 
-def _supply(asked: _Asked) -> StepLine | None:
+def _supply(asked: _StepSaid) -> StepLine | None:
     """Return the offer for somebody who has asked for what the reader has; or words for them."""
     said = asked.said
     if asked.one.who not in said.people:
@@ -228,7 +235,7 @@ def _supply(asked: _Asked) -> StepLine | None:
     return StepLine(line, say("offer it to all neighbours"), is_sure=False) if line else _say(asked)
 
 
-def _accept(asked: _Asked) -> StepLine | None:
+def _accept(asked: _StepSaid) -> StepLine | None:
     one, said = asked.one, asked.said
     if said.is_question or (said.time and said.has(known.NOT_THEN)):
         return None
@@ -240,6 +247,8 @@ def _accept(asked: _Asked) -> StepLine | None:
         return asked.told(_price_line(asked, minor), told, is_sure=False)
     if (price := asked.other_price) is not None:
         return _counter(asked) if price else None
+    if (said.prices or said.numbers) and not asked.is_their_price and not said.things:
+        return None  # that sum is for something else
     return asked.told(
         ["accept", one.id, *asked.with_time],
         say("yes for {price}", price=asked.money(one.minor)) if one.minor else say("yes"),
@@ -247,23 +256,23 @@ def _accept(asked: _Asked) -> StepLine | None:
     )
 
 
-def _decline(asked: _Asked) -> StepLine | None:
+def _decline(asked: _StepSaid) -> StepLine | None:
     said = asked.said
     if asked.other_amount or (said.time and said.has(known.NOT_THEN)):
         return None  # the day is refused, and not the request
     if asked.other_price is not None and not asked.said.has(known.SORRY):
         return None
-    return asked.told(["cancel", asked.one.id, f"--reason={said.text}"], say("no"))
+    return asked.told(["cancel", asked.one.id, *asked.with_reason], say("no"))
 
 
-def _cancel(asked: _Asked) -> StepLine | None:
+def _cancel(asked: _StepSaid) -> StepLine | None:
     said = asked.said
     if said.is_question or (said.time and not said.has(known.CALLING_OFF)):
         return None
-    return asked.told(["cancel", asked.one.id, "--heard", f"--reason={said.text}"], say("call off"))
+    return asked.told(["cancel", asked.one.id, "--heard", *asked.with_reason], say("call off"))
 
 
-def _wanted_day(asked: _Asked) -> str | None:
+def _wanted_day(asked: _StepSaid) -> str | None:
     """Return the time that is wanted, as `later` takes it; None if it is only refused."""
     said, one = asked.said, asked.one
     times = [*said.labels.get("time", ()), *said.labels.get("old", ())]
@@ -289,19 +298,19 @@ _AFTER_WORK: Final = re.compile(r" (?:after|before|nach|vor) (?:de[rm] )?[^\W\d]
 _TWO: Final = 2
 
 
-def _is_their_day(asked: _Asked, wanted: str) -> bool:
+def _is_their_day(asked: _StepSaid, wanted: str) -> bool:
     day_ms = asked.one.day_ms
     return day_ms is not None and from_ms(day_ms, asked.now.tz).isoformat().startswith(wanted)
 
 
-def _names_their_day(asked: _Asked, time: str) -> bool:
+def _names_their_day(asked: _StepSaid, time: str) -> bool:
     found = when(time, asked.now) if time and asked.one.day_ms else None
     return found is not None and _is_their_day(asked, str(found.fields.get("at")))
 
 
-def _agree(asked: _Asked) -> StepLine | None:
+def _agree(asked: _StepSaid) -> StepLine | None:
     said, wanted = asked.said, _wanted_day(asked)
-    if said.is_denied or said.prices or asked.other_amount:
+    if said.is_denied or said.prices or said.numbers or asked.other_amount:
         return None
     if said.time and not (wanted and _is_their_day(asked, wanted)):
         return None
@@ -309,7 +318,7 @@ def _agree(asked: _Asked) -> StepLine | None:
     return asked.told(["later", asked.one.id], say("yes to {day}", day=day), is_theirs=bool(wanted))
 
 
-def _later(asked: _Asked) -> StepLine | None:
+def _later(asked: _StepSaid) -> StepLine | None:
     wanted = _wanted_day(asked)
     if wanted is None or _is_their_day(asked, wanted) or asked.other_amount:
         return None
@@ -321,7 +330,7 @@ def _later(asked: _Asked) -> StepLine | None:
     return asked.told(["later", asked.one.id, day, *told], day, is_theirs=is_theirs)
 
 
-def _take(asked: _Asked) -> StepLine | None:
+def _take(asked: _StepSaid) -> StepLine | None:
     """Return the yes to a price that they have named."""
     one, said = asked.one, asked.said
     if asked.other_price is not None or asked.other_amount or said.is_question or said.is_denied:
@@ -333,7 +342,7 @@ def _take(asked: _Asked) -> StepLine | None:
     return asked.told([*line, *asked.with_time], told, is_theirs=asked.is_their_price)
 
 
-def _price_line(asked: _Asked, minor: int | None) -> list[str]:
+def _price_line(asked: _StepSaid, minor: int | None) -> list[str]:
     one, price = asked.one, f"--price={asked.money(minor)}"
     much = asked.other_amount or (one.amount, _UNITS.get(one.unit, ""))
     amount = [f"--amount={amount_typed(*much)}"] if much[1] and much != (1, "piece") else []
@@ -342,7 +351,7 @@ def _price_line(asked: _Asked, minor: int | None) -> list[str]:
     return ["quote", one.lot, price, f"--to={one.key[:12]}", *amount]
 
 
-def _counter(asked: _Asked) -> StepLine | None:
+def _counter(asked: _StepSaid) -> StepLine | None:
     one, minor = asked.one, asked.other_price
     if minor is None and "take" not in one.steps and asked.is_their_price:
         minor = None if asked.said.is_denied else one.minor  # a yes after all
@@ -364,21 +373,21 @@ def _counter(asked: _Asked) -> StepLine | None:
 _OFF: Final = 0.4
 
 
-def _refuse(asked: _Asked) -> StepLine | None:
+def _refuse(asked: _StepSaid) -> StepLine | None:
     one, said = asked.one, asked.said
     if asked.other_price is not None or said.time:
         return None
     if one.kind == "quote":
         return _say(asked)  # a price that nobody takes lapses
-    line = ["cancel", one.id, f"--reason={said.text}"]
+    line = ["cancel", one.id, *asked.with_reason]
     told = say("no to {price}", price=asked.money(one.minor))
     return asked.told(line, told, is_theirs=asked.is_their_price)
 
 
-def _handed(step: str, about: Callable[[], str]) -> Callable[[_Asked], StepLine | None]:
+def _handed(step: str, about: Callable[[], str]) -> Callable[[_StepSaid], StepLine | None]:
     """Return what makes the line of goods that changed hands; another amount is asked about."""
 
-    def make(asked: _Asked) -> StepLine | None:
+    def make(asked: _StepSaid) -> StepLine | None:
         if asked.said.is_question or (asked.said.is_denied and not asked.other_amount):
             return None
         if (much := asked.other_amount) is None or step == "return":
@@ -389,7 +398,7 @@ def _handed(step: str, about: Callable[[], str]) -> Callable[[_Asked], StepLine 
     return make
 
 
-def _got_paid(asked: _Asked) -> StepLine | None:
+def _got_paid(asked: _StepSaid) -> StepLine | None:
     said = asked.said
     if said.is_question or said.is_denied or said.has(known.TO_COME):
         return None
@@ -400,11 +409,16 @@ def _got_paid(asked: _Asked) -> StepLine | None:
     return asked.told(line, told, is_theirs=asked.is_their_price, is_sure=not paid)
 
 
-def _paid(asked: _Asked) -> StepLine | None:
+def _paid(asked: _StepSaid) -> StepLine | None:
     one, said = asked.one, asked.said
     if said.is_denied:
         return None
-    if said.is_question or said.has(known.TO_COME) or said.bare[0] == "pay":
+    if (
+        said.is_question
+        or said.has(known.TO_COME)
+        or said.bare[0] == "pay"
+        or (said.bare[0] == "paid" and not said.bare[2:] and said.people)
+    ):
         return asked.told(["pay", one.id], say("how to pay"))
     told = say("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
     text = told if said.people else said.text
@@ -414,12 +428,12 @@ def _paid(asked: _Asked) -> StepLine | None:
     return asked.told(line, say("you have paid"), is_theirs=asked.is_their_price)
 
 
-def _state(asked: _Asked) -> StepLine | None:
+def _state(asked: _StepSaid) -> StepLine | None:
     line = ["trade", "show", asked.one.id] if asked.one.kind == "trade" else ["quotes"]
     return asked.told(line, say("how it stands")) if asked.said.things else None
 
 
-def _refund(asked: _Asked) -> StepLine:
+def _refund(asked: _StepSaid) -> StepLine:
     said = asked.said
     price = asked.money(said.prices[0]).split() if said.prices else []
     why = " ".join(said.labels.get("why", ()))
@@ -427,7 +441,7 @@ def _refund(asked: _Asked) -> StepLine:
     return asked.told(line, say("{price} back", price=" ".join(price)).strip())
 
 
-def _rate(asked: _Asked) -> StepLine | None:
+def _rate(asked: _StepSaid) -> StepLine | None:
     said = asked.said
     found = meanings.stars(" ".join(said.labels.get("stars", ()))) or next(
         (
@@ -445,7 +459,7 @@ def _rate(asked: _Asked) -> StepLine | None:
     return asked.told(["rate", asked.one.id, str(stars), *filter(None, [text])], "★" * stars)
 
 
-_LINES: Final[dict[str, Callable[[_Asked], StepLine | None]]] = {
+_LINES: Final[dict[str, Callable[[_StepSaid], StepLine | None]]] = {
     "say": _say,
     "ask": _say,
     "supply": _supply,

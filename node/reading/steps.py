@@ -28,7 +28,7 @@ from passby.protocol.language import say
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-    from passby.node.reading.choices import Around
+    from passby.node.reading.choices import Situation
     from passby.node.reading.meant import Meant
     from passby.node.reading.subjects import Subject
 
@@ -48,6 +48,7 @@ JOINTS_MAX: Final = 5
 _AND: Final = "and|but|then|also|plus|und|aber|dann|außerdem|en|maar|et|mais|y|pero"
 _JOINT: Final = re.compile(rf"(?i)(?:[,;.!?]? (?:(?:{_AND}),? )+|[,;.!?] | [-–] )")
 _TELLING: Final = words("tell say write message ask sag sage schreib schreibe frag frage zeg vraag")
+_DUTCH: Final = words("het een ik jij hij zij voor van heeft heb mag niet ook mijn nee")
 _HIM: Final = known.HIM | words("them ihnen to that dass")
 _ALL: Final = r"\b(?:both|all|every(?:thing|body|one)|beiden?|alle[ns]?|allebei)\b"
 _EVERY: Final = re.compile(rf"(?i)(?<!\bis )(?<!'s )(?<!\bist ){_ALL}(?! good| right| klar| gut)")
@@ -84,7 +85,7 @@ class Part(NamedTuple):
         return {"words": self.words, "sure": self.is_sure, "choices": lines}
 
 
-def steps_in(text: str, around: Around) -> list[Part]:
+def steps_in(text: str, around: Situation) -> list[Part]:
     """Return the parts of a sentence, in the order in which they are to be done."""
     if len(text) > SENTENCE_MAX:
         return []
@@ -108,7 +109,7 @@ _LISTED: Final = re.compile(
 )
 
 
-def _for_each(text: str, around: Around) -> list[Part]:
+def _for_each(text: str, around: Situation) -> list[Part]:
     """Return a step for each of several people: "tell Bo and Cem that I am ill"; else none."""
     listed = _LISTED.search(text)
     if listed is None:
@@ -150,6 +151,7 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
             part.is_sure
             and best.told.is_words
             and best.subject
+            and ": " not in part.words
             and (part.said.names(best.subject.name) or first in _ASKING - {*commands})
         )
         return parts if part.said.people and (is_step or is_named) else []
@@ -163,7 +165,16 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
         return []
     if found.is_sure and command and best.told.is_words and command in _LOOKING:
         return []
-    is_same = (is_lot or best.subject is None) and best.told.line[:1] == [command] and found.is_sure
+    if (
+        is_lot
+        and best.step != "supply"
+        and found.is_sure
+        and found.step[:1] == tuple(best.told.line[:1]) != ()
+    ):
+        return []  # a phrase says more than the reader
+    is_weak = best.said < _SAID_SURE and best.told.is_sure and not best.told.is_words
+    is_open = is_lot or best.subject is None or (is_weak and best.step != "cancel")
+    is_same = is_open and best.told.line[:1] == [command] and found.is_sure
     if (
         is_same
         and not part.said.things[1:]
@@ -184,11 +195,13 @@ def _is_told(text: str) -> bool:
     return first in _TELLING and not (rest[1:2] == ["to"] and rest[0] in known.YES | known.NO)
 
 
-def _parted(text: str, around: Around, before: Subject | None, joints: int) -> list[Part]:
+def _parted(text: str, around: Situation, before: Subject | None, joints: int) -> list[Part]:
     said = clause_of(text, around.home)
     if said is None:
         return []
     for number, joint in enumerate(list(_JOINT.finditer(text))[:joints], 1):
+        if joint[0].strip(" ,") == "en" and not said.has(_DUTCH):
+            continue  # in French and Spanish it means "in"
         first = clause_of(text[: joint.start()], around.home)
         if (
             first is None
@@ -209,7 +222,7 @@ def _parted(text: str, around: Around, before: Subject | None, joints: int) -> l
     return [_part(said, around, before)]
 
 
-def _completed(first: Clause, rest: str, around: Around) -> tuple[str, bool]:
+def _completed(first: Clause, rest: str, around: Situation) -> tuple[str, bool]:
     """Return a part with what it leaves out of the one before, and whether that is the verb.
 
     "I'll take the lamp and *the toaster*" has no verb, "Bo came and *paid*" no person.
@@ -232,7 +245,7 @@ def _completed(first: Clause, rest: str, around: Around) -> tuple[str, bool]:
 _BETWEEN: Final = words("of to for from too at von auf fur auch van naar voor ook")
 
 
-def _part(said: Clause, around: Around, before: Subject | None) -> Part:
+def _part(said: Clause, around: Situation, before: Subject | None) -> Part:
     """Return what one clause may mean."""
     if _is_told(said.text) and (told := _told(said, around, before)):
         return told
@@ -243,7 +256,10 @@ def _part(said: Clause, around: Around, before: Subject | None) -> Part:
         is_one = False  # it may be passby that is asked
     if best.subject is None and all(one.told.is_words and not said.people for one in rivals):
         return Part(said, [best], is_sure=True)
-    is_said = best.said >= _SAID_SURE or best.told.is_words or best.step in ("counter", "agree")
+    is_said = best.said >= _SAID_SURE or best.step in ("counter", "agree")
+    if best.told.is_words and best.subject:  # words need somebody whom they are for
+        is_called = said.people or said.time or said.bare[0] in _OPENING or before
+        is_said = bool(is_called or best.subject.is_unanswered or said.names(best.subject.name))
     if not rivals and best.likely >= LIKELY_MIN and best.told.is_sure and is_said and is_one:
         return Part(said, [best], is_sure=True)
     found = [best, *rivals][:CHOICES_MAX]
@@ -254,7 +270,10 @@ def _part(said: Clause, around: Around, before: Subject | None) -> Part:
     return Part(said, _with_words(found, said, around), is_sure=False)
 
 
-def _with_words(found: list[StepChoice], said: Clause, around: Around) -> list[StepChoice]:
+_OPENING: Final = known.YES | known.NO | known.SORRY | known.THANKS
+
+
+def _with_words(found: list[StepChoice], said: Clause, around: Situation) -> list[StepChoice]:
     """Return steps that may not be meant, and beside them the mere words."""
     about = next((one.subject for one in found if one.subject and one.subject.who), None)
     if about is None or any(one.told.is_words for one in found):
@@ -264,7 +283,7 @@ def _with_words(found: list[StepChoice], said: Clause, around: Around) -> list[S
     return [*found, StepChoice(told.line[0], about, 0, 0, told)]
 
 
-def _told(said: Clause, around: Around, before: Subject | None) -> Part | None:
+def _told(said: Clause, around: Situation, before: Subject | None) -> Part | None:
     """Return what "tell Bo …" may mean: a step for which he waits, or only those words."""
     _, *rest = said.text.split()
     people = said.people or frozenset([before.who] if before else [])
@@ -302,7 +321,7 @@ _ANSWERING: Final = words("accept decline agree later take counter refuse bid")
 """Steps to which the other side can say yes; to mere words they cannot."""
 
 
-def _is_today(said: Clause, around: Around) -> bool:
+def _is_today(said: Clause, around: Situation) -> bool:
     found = when(said.time, around.now)
     today = around.now.today().isoformat()
     return found is None or all(
@@ -310,7 +329,7 @@ def _is_today(said: Clause, around: Around) -> bool:
     )
 
 
-def _is_step(part: Part, around: Around) -> bool:
+def _is_step(part: Part, around: Situation) -> bool:
     """Tell whether a part says something to do by itself, and is no reason or greeting."""
     best = part.found[0]
     if best.subject is not None:
@@ -332,6 +351,8 @@ def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
     if _is_told(first.words):  # all the rest is the message, but for an order
         return second.said.bare[0] in _ORDERS and not other.told.is_words
     is_new = bool(second.said.things or second.said.people - first.said.people)
+    if not is_new and one.step in ("cancel", "nobody_came") and other.step in ("resume", "repeat"):
+        return False  # what is called off is on offer again by that
     if one.subject is None or other.subject is None:
         is_said = is_new or (other.subject is None and other.step in _ASKED)
         is_apart = not is_comma or other.step == "rate" or second.said.bare[0] in _ORDERS
@@ -372,7 +393,7 @@ def _is_one(one: StepChoice, other: StepChoice) -> bool:
 _ORDERS: Final = words("offer bid buy accept decline give sell lend rate cancel pause biete kauf")
 
 
-def _with_code(parts: list[Part], text: str, code: list[str], around: Around) -> list[Part]:
+def _with_code(parts: list[Part], text: str, code: list[str], around: Situation) -> list[Part]:
     """Return the parts with the four words at the step that they are for."""
     if not any(part.is_sure and part.found[0].step in _AT_DOOR for part in parts):
         said = clause_of(text or code[0], around.home)
@@ -401,7 +422,7 @@ def _coded(one: StepChoice, code: list[str]) -> StepChoice:
     return one._replace(told=one.told._replace(line=[*one.told.line, "--code", " ".join(code)]))
 
 
-def _in_full(part: Part, parts: list[Part], around: Around) -> Iterator[Part]:
+def _in_full(part: Part, parts: list[Part], around: Situation) -> Iterator[Part]:
     """Yield a part; for "both" one for each, and before stars that the thing has come."""
     best, said = part.found[0], part.said
     is_answer = said.deeds["accept"] + said.deeds["decline"] > _TOLD and not _is_told(said.text)
@@ -418,7 +439,7 @@ def _in_full(part: Part, parts: list[Part], around: Around) -> Iterator[Part]:
     yield part
 
 
-def _to_everybody(said: Clause, around: Around) -> list[StepChoice]:
+def _to_everybody(said: Clause, around: Situation) -> list[StepChoice]:
     """Return a yes, or a no, to each who waits for one; nothing where that is not plainly said."""
     but = _EXCEPT.search(said.text)
     rest = clause_of(said.text[: but.start(1)], around.home) if but else said

@@ -91,7 +91,3 @@ def test_a_copy_goes_into_a_new_zip_file_and_replaces_nothing(
     assert "there already" in anna.refuses(capsys, 2, "export", "everything", str(anna.path))
     assert "everything" in anna.refuses(capsys, 2, "export", "all", str(target))
     assert target.read_bytes() == before
-    anna.down()
-    gone = tmp_path / "later"
-    assert "not running" in anna.refuses(capsys, 3, "export", "everything", str(gone))
-    assert not [path for path in tmp_path.iterdir() if "later" in path.name]

@@ -13,7 +13,7 @@ from passby.geo.words.meaning import shipped_names
 from passby.node.cli import COMMANDS, UNLISTED
 from passby.node.formats.instants import to_ms
 from passby.node.formats.moments import Now
-from passby.node.reading.choices import Around
+from passby.node.reading.choices import Situation
 from passby.node.reading.meant import meant
 from passby.node.reading.reader import KnownHere
 from passby.node.reading.steps import beside, steps_in
@@ -66,11 +66,11 @@ HOME = KnownHere(
     people=frozenset(one.who for one in THERE if one.who),
     things=frozenset(one.name for one in THERE if one.kind == "own"),
 )
-AROUND = Around(THERE, shipped_names().same, NOW, HOME)
+AROUND = Situation(THERE, shipped_names().same, NOW, HOME)
 KNOWN = {*COMMANDS, *UNLISTED}
 
 
-def meaning(text: str, around: Around = AROUND) -> str:
+def meaning(text: str, around: Situation = AROUND) -> str:
     """Return the lines of a sentence, without the words that go along."""
     found = meant(text.split(), KNOWN, NOW, HOME)
     parts = beside(found, steps_in(text, around), KNOWN)
