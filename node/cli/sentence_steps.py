@@ -105,7 +105,7 @@ def _line(
         if line[0] not in _SHOWN_BY_THEMSELVES:
             agree(f"passby {shlex.join(error.line)}?")
     if session.can_ask and not is_seen and (along := words_along(line)) != words_along(options):
-        session.note(say("These words go with it: “{text}”", text=clean(along)))
+        click.echo(say("These words go with it: “{text}”", text=clean(along)))
     ctx = click.get_current_context()
     assert isinstance(ctx.command, click.Group)
     command = ctx.command.get_command(ctx, line[0])

@@ -254,7 +254,9 @@ def _part(said: Clause, around: Situation, before: Subject | None) -> Part:
     is_one = len(said.people) <= 1  # what is said of a second person must not get lost
     if best.step == "say" and said.is_question and not (said.people or said.things or before):
         is_one = False  # it may be passby that is asked
-    if best.subject is None and all(one.told.is_words and not said.people for one in rivals):
+    # Of a step that is clearly said and cannot be taken, its command says why not.
+    is_alone = not said.people or (best.step == "nobody_came" and best.said >= SAID_MIN)
+    if best.subject is None and all(one.told.is_words and is_alone for one in rivals):
         return Part(said, [best], is_sure=True)
     is_said = best.said >= _SAID_SURE or best.step in ("counter", "agree")
     if best.told.is_words and best.subject:  # words need somebody whom they are for
@@ -275,7 +277,10 @@ _OPENING: Final = known.YES | known.NO | known.SORRY | known.THANKS
 
 def _with_words(found: list[StepChoice], said: Clause, around: Situation) -> list[StepChoice]:
     """Return steps that may not be meant, and beside them the mere words."""
-    about = next((one.subject for one in found if one.subject and one.subject.who), None)
+    subjects = [one.subject for one in found if one.subject]
+    names = {one.name for one in subjects}
+    asking = [one for one in around.subjects if one.is_unanswered and one.name in names]
+    about = next((one for one in (*subjects, *asking) if one.who), None)
     if about is None or any(one.told.is_words for one in found):
         return found
     told = line_for("say", about, said, around.now, around.home)

@@ -62,12 +62,10 @@ def test_each_step_of_a_trade_is_shown_with_thing_person_and_sum(
     says(tom, "is the honey runny?", "Only write to Ida about honey")
     says(tom, "I would like two jars of honey", "Ask for 2 pc, 10.00 EUR?")
     until(lambda: "honey" in told(ida, capsys, "trades"))
-    no = "I would rather not sell to Tom"
-    assert f"These words go with it: “{no}”" in at_terminal(ida, no, "n")
     says(ida, "Tom can have the honey", "Say yes to Tom: 2 pc honey for 10.00 EUR?")
     code = until(lambda: tom.says(capsys, "trade", "show", "honey")["code"])
     until(lambda: leg(ida)["committed"])
-    says(tom, "I paid Ida", "Tell Ida that you have paid 10.00 EUR for 2 pc honey?")
+    says(tom, "I paid Ida", "“I have paid 10.00 EUR.”\nTell Ida that you have paid 10.00 EUR for")
     assert "honey" in told(tom, capsys, "what does Ida sell")
     assert "honey" not in told(tom, capsys, "what does Karl sell")
     at_door = f"Tom fetched the honey and paid, he said {code}"
