@@ -181,8 +181,8 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if is_told and step in _AWAITED:
         return 0
     is_waiting = one.steps & _AWAITED and not is_told
-    if step == "got_paid" and said.bare[0] in known.HIM:
-        shares = shares | {"paid": 1}  # "he paid cash"
+    if step == "got_paid" and said.bare[0] in known.HIM | (set() if said.people else {"paid"}):
+        shares = shares | {"paid": 1}  # "he paid cash", "paid the sled"
     if step == "say" and one.is_unanswered and not (is_waiting or is_other):
         shares = shares | _SAID_BY["reply"]  # a yes or no to their question
     if step == "receive" and said.amounts and said.has(known.ONLY):

@@ -436,7 +436,8 @@ def _state(asked: _StepSaid) -> StepLine | None:
 def _refund(asked: _StepSaid) -> StepLine:
     said = asked.said
     price = asked.money(said.prices[0]).split() if said.prices else []
-    why = " ".join(said.labels.get("why", ()))
+    described = (one for one in said.things if " " in one and one not in asked.one.name)
+    why = " ".join(said.labels.get("why") or described)  # "for the missing egg"
     line = ["refund", asked.one.id, *price, *([f"--reason={why}"] if why else [])]
     return asked.told(line, say("{price} back", price=" ".join(price)).strip())
 
