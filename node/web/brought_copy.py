@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import NamedTuple
 
+import msgspec
 import trio
 from mnemonic import Mnemonic
 
@@ -27,7 +28,7 @@ class BroughtCopy(NamedTuple):
 
     Attributes:
         words: the 24 that have opened it.
-        unwritten: the same if nobody had to type them, and so they may be on no paper; else "".
+        unwritten: the same if the file or this home had them, as on no paper yet; else "".
     """
 
     backup: Backup
@@ -90,8 +91,7 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Brough
             say("This file is no copy of a home."),
             say("Look for one whose name ends in “.backup”."),
         )
-    typed = form.get("words", "").strip()
-    said = typed_words(within or typed or kept)
+    said = typed_words(within or form.get("words", "").strip() or kept)
     root, peers = root_from_words(said), list[str]()
     if keeper:
         fetched = await trio.to_thread.run_sync(fetch_backup_from, keeper, root)
@@ -100,4 +100,7 @@ async def opened(file: bytes, form: Mapping[str, str], kept: str = "") -> Brough
     backup = replace(backup, peers=(*peers, *backup.peers))
     for part in parts("restored"):
         backup = part.restored(backup)
-    return BroughtCopy(backup, root, said, "" if typed else said)
+    if within:  # it needs no words, so anybody may have sent it
+        config = msgspec.structs.replace(backup.config, notify_command=None, stock_folder=None)
+        backup = replace(backup, config=config)
+    return BroughtCopy(backup, root, said, said if within or said == kept else "")

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 import trio
 from starlette.responses import Response
 
+from passby.geo.lots import Side
 from passby.node.clock import machine_clock
 from passby.node.home.folder import Home
 from passby.node.home.passes import Passes
 from passby.node.home.restore import prepare
-from passby.node.web.brought_copy import opened, typed_words
+from passby.node.network.to_call import to_call
+from passby.node.web.brought_copy import BroughtCopy, opened, typed_words
 from passby.node.web.security import keep_pass
 from passby.node.web.serving import RESTORE
 from passby.node.web.visit import Path, Visit
@@ -36,26 +39,43 @@ async def restore(visit: Visit) -> Response:
     """Have the node begin anew as the home of a copy, and let this browser in there."""
     _refuse_for_guests(visit)
     brought = await opened(visit.copy, visit.form, _kept_words(visit))
+    home, back = Home(visit.node.home), brought.told(visit.now_ms)
+    if is_same := _is_left_here(visit, brought):
+        back["device"] = visit.node.health.identity()["author"]
+    # Made first: a home that is prepared takes this one's place at whichever start comes next.
+    response = await visit.page("restored", back=back, is_same=is_same)
+    # The copy may be older than every neighbour.
+    backup = replace(brought.backup, peers=(*brought.backup.peers, *to_call(home)))
     async with _RESTORING:
         new = await trio.to_thread.run_sync(
-            prepare,
-            *(Home(visit.node.home), brought.backup, brought.root, visit.now_ms, brought.unwritten),
+            prepare, home, backup, brought.root, visit.now_ms, brought.unwritten
         )
+        visit.node.start_again()
         given = Passes(new.passes_path, machine_clock).give(
             name=visit.holder.name, user=visit.holder.user
         )
-        back = brought.told(visit.now_ms)
-        is_same = back["device"] == visit.node.health.identity()["author"]
-        response = await visit.page("restored", back=back, is_same=is_same)
         is_secure = visit.request.scope["scheme"] == "https"
         keep_pass(response, new.ledger_key().public, given, is_secure=is_secure)
-        visit.node.start_again()
     return _not_kept(response)
 
 
-def _refuse_for_guests(visit: Visit) -> None:
+def _is_left_here(visit: Visit, brought: BroughtCopy) -> bool:
+    """Tell whether offers and trades stay behind on this device, and not on that of the copy."""
+    node, of = visit.node.participant, brought.backup.device
+    if brought.root.public.hex() != visit.node.health.identity()["root"]:
+        return False
+    is_busy = bool(node.market.own(*Side) or node.desk.open_trades())
+    return of == node.chains.author or of in node.chains.sealed or is_busy
+
+
+def _refuse_if_hosted(visit: Visit) -> None:
+    """Ask no guest for the 24 words in a form: their host would read them."""
     if visit.is_hosted:
         raise UsageError(say("There is no such page here."))
+
+
+def _refuse_for_guests(visit: Visit) -> None:
+    _refuse_if_hosted(visit)
     if visit.node.settings.guests != "off":
         raise RefusedError(
             say("Guests live on this node, so no copy can take its place."),
@@ -68,6 +88,7 @@ async def lost(visit: Visit) -> Response:
 
     Who has just restored a copy brings the words along, in the form alone.
     """
+    _refuse_if_hosted(visit)
     device = visit.part("device")
     with trio.move_on_after(NEWEST_AWAITED_S if visit.refused is None else 0):
         while _may_hear_more(visit, device):  # noqa: ASYNC110 - many parts have a say in it
@@ -86,6 +107,7 @@ def _may_hear_more(visit: Visit, device: str) -> bool:
 
 async def take_over(visit: Visit) -> Response:
     """Block a lost device as it was shown, and list again what it had on offer."""
+    _refuse_if_hosted(visit)
     left = visit.node.losses.left(visit.part("device"))
     if not left["sealed"]:
         root = _own_root(visit)

@@ -15,7 +15,7 @@ from passby.node.home.config import Config
 from passby.node.home.create import create_home
 from passby.node.home.folder import Home
 from passby.node.home.restore import prepare, take_prepared
-from passby.node.web.brought_copy import typed_words
+from passby.node.web.brought_copy import opened, typed_words
 from passby.protocol.errors import DamagedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey, root_from_words
 
@@ -93,6 +93,37 @@ def test_a_damaged_backup_leaves_nothing_behind(
     with pytest.raises(DamagedError):
         damaged.restore(tmp_path / "new", root, 0)
     assert backup.restore(tmp_path / "new", root, 0)[0].config().name == "Anna"
+
+
+def test_an_own_copy_leaves_photos_and_box_keys_and_the_machine_as_they_are(
+    tmp_path: Path, anna: tuple[Backup, SigningKey]
+) -> None:
+    backup, root = anna
+    home, _ = backup.restore(tmp_path / "second", root, 0, WORDS)
+    home.pictures_path.mkdir()
+    for name in ("a.small.own", "b.small"):
+        (home.pictures_path / name).write_text(name)
+    box = home.box_seed
+    config = Config(name="Anna", cell=CELL, notify_command="ring", metrics="127.0.0.1:3")
+    prepare(home, replace(backup, config=config), root, 0, WORDS)
+    take_prepared(home)
+    assert list(home.path.rglob("unwritten")) == [home.unwritten_path]
+    assert [photo.name for photo in home.pictures_path.iterdir()] == ["a.small.own"]
+    assert list(home.former_box_seeds) == [box, *backup.boxes]
+    assert (home.config().notify_command, home.config().metrics) == (None, "off")
+
+
+async def test_a_file_that_opens_itself_runs_nothing_and_its_words_are_kept(
+    tmp_path: Path,
+) -> None:
+    config = Config(name="Eve", cell=CELL, notify_command="ring")
+    home, words = create_home(tmp_path / "eve", config, now_ms=0)
+    sealed = Backup.of(home, (), 0).seal()
+    brought = await opened(f"passby words 1\n{words}\n".encode() + sealed, {"words": "forgot"})
+    assert (brought.backup.config.notify_command, brought.unwritten) == (None, words)
+    brought = await opened(sealed, {"words": words})
+    assert (brought.backup.config.notify_command, brought.unwritten) == ("ring", "")
+    assert (await opened(sealed, {"words": words}, kept=words)).unwritten == words
 
 
 def test_words_are_read_as_people_copy_them() -> None:

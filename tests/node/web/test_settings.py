@@ -9,10 +9,12 @@ from pathlib import Path
 
 import pytest
 from tests.node.web.asking import ask, entered
+from tests.node.web.browsers import Browser
 from tests.node.web.every_state import listed, lot, neighbours
 from tests.node.web.with_words import living
 from tests.shell import run_passby
 
+from passby.node.home.backup import Backup
 from passby.node.lab.demo.street import Household, wait_for
 
 
@@ -90,6 +92,24 @@ def test_export_needs_no_running_node(anna: Household, tmp_path: Path) -> None:
     assert json.loads(whole.stdout)["counts"] == json.loads(counts)["counts"]
     assert anna.home.daemon_pid() is None
     assert not anna.home.socket_path.exists()
+
+
+def test_a_copy_that_comes_back_twice_loses_no_offer(tmp_path: Path) -> None:
+    with living(tmp_path, "Eva") as (eva, words):
+        copy = Backup.of(eva.home, (), 0).seal()
+        listed(eva, lot("Ladder"))
+        for _ in range(2):
+            browser, before = Browser(eva), eva.get("/v1/id")["author"]
+            origin = f"http://{eva.get('/v1/passes')['address']}"
+            assert browser.get("/node/restore").status == 200
+            back = browser.post_file("/node/restore", "copy", copy, words=words)
+            lost = f"/node/lost/{before}"
+            assert f'action="{lost}"' in back.page
+            page = ask(origin, lost, Cookie=back.cookie).page
+            (entries,) = re.findall(r'name="entries" value="(\d+)"', page)
+            sent = {"words": words, "entries": entries}
+            done = ask(origin, f"{lost}/take-over", sent, Cookie=back.cookie)
+            assert "Up again: Ladder." in done.page
 
 
 def test_a_new_home_becomes_the_lost_one_whose_copy_a_neighbour_keeps(tmp_path: Path) -> None:
