@@ -7,21 +7,21 @@ import re
 import shutil
 from contextlib import suppress
 from functools import lru_cache
-from importlib.metadata import version
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import trio
 
 from passby.node.home.files import unwritable
+from passby.node.version import own_version
 from passby.protocol.errors import RefusedError
 from passby.protocol.language import say
 
-PACKAGES_MAX: Final = 4
-"""Packages in one invitation, whose message has a line for each: two systems on two processors."""
+PACKAGES_MAX: Final = 12
+"""Packages in one invitation, whose message has a line for each: all of one release."""
 
-_NAME: Final = re.compile(r"passby_([0-9][A-Za-z0-9.+~]*)_([A-Za-z0-9._-]{1,60})\.deb")
-"""passby_VERSION_SYSTEM_PROCESSOR.deb"""
+_NAME: Final = re.compile(r"passby_[0-9][A-Za-z0-9.+~]{0,45}_[A-Za-z0-9._-]{1,60}\.(?:deb|pyz)")
+"""passby_VERSION_SYSTEM_PROCESSOR, as `scripts/release.py` calls them."""
 
 
 class Package(NamedTuple):
@@ -40,22 +40,26 @@ class Packages:
         self.folder = folder
 
     async def handed_out(self) -> list[Package]:
-        """Return the packages, the latest to come first."""
+        """Return the packages that came last, by their names."""
         return await trio.to_thread.run_sync(self._read)
 
     def _read(self) -> list[Package]:
-        found = []
+        there, found = [], []
         for path in _packages_in(self.folder):
-            with suppress(OSError):  # gone meanwhile, or not ours to read
+            with suppress(OSError):  # gone meanwhile
                 seen = path.stat()
-                found.append((seen.st_mtime_ns, _package(path, seen.st_size, seen.st_mtime_ns)))
-        return [package for _, package in sorted(found, reverse=True)[:PACKAGES_MAX]]
+                there.append((seen.st_mtime_ns, path, seen.st_size))
+        # Only these are read: of more, each visit would have all read anew.
+        for changed_ns, path, size in sorted(there, reverse=True)[:PACKAGES_MAX]:
+            with suppress(OSError):  # not ours to read
+                found.append(_package(path, size, changed_ns))
+        return sorted(found)
 
     def at_hand(self) -> list[Path]:
         """Return packages of this version where a build, apt or a browser leaves them."""
         built = Path(__file__).resolve().parents[3] / "dist"
         places = (built, Path("/var/cache/apt/archives"), Path.home() / "Downloads")
-        own = f"passby_{version('passby')}_"
+        own = f"passby_{own_version()}_"
         found = (path for place in places for path in _packages_in(place))
         new = (path for path in found if not (self.folder / path.name).exists())
         return [path for path in new if path.name.startswith(own)][:PACKAGES_MAX]
@@ -104,7 +108,7 @@ def _packages_in(folder: Path) -> list[Path]:
 @lru_cache(maxsize=2 * PACKAGES_MAX)
 def _package(path: Path, size: int, _changed_ns: int) -> Package:
     """Read a package once for as long as it stays the same: it has some hundred megabytes."""
-    system = path.stem.split("_", 2)[2].replace("_", ", ")
+    system = path.stem.split("_", 2)[2].replace("_", ", ", 1)
     return Package(path.name, system, size, _sha256(path))
 
 

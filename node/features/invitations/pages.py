@@ -19,7 +19,7 @@ from passby.node.api.service import Service
 from passby.node.features.invitations import Invitations
 from passby.node.formats.json_value import Json
 from passby.node.formats.times import local_zone
-from passby.node.network.request import Bucket
+from passby.node.network.request import Buckets
 from passby.node.web import houses
 from passby.node.web.shared import SHARED_AT_ONCE, SHARED_PER_MINUTE
 from passby.node.web.thing_view import thing_view
@@ -29,6 +29,11 @@ from passby.protocol.language import say
 
 OFFERS_SHOWN: Final = 6
 """Offers on an invitation: three rows on a phone, and then the ways in."""
+DOWNLOADS_PER_HOUR: Final = 6
+"""Packages that one invitation gets, also at once: a wrong one, and some that break off. Links are
+passed on, and each download holds the line of a home for minutes."""
+OPENED_MAX: Final = 256
+"""Invitations of which it is remembered how often they were opened: more than a street has."""
 
 _PRIVATE: Final = {"Cache-Control": "no-store", "X-Robots-Tag": "noindex"}
 _Answer = Callable[[Request], Awaitable[Response]]
@@ -40,22 +45,29 @@ class InvitationPages:
     def __init__(self, node: Service, templates: Environment) -> None:
         self._node = node
         self._templates = templates
-        self._rate = Bucket(SHARED_PER_MINUTE / 60, SHARED_AT_ONCE, time.monotonic())
+        self._rates = Buckets[str](SHARED_PER_MINUTE / 60, SHARED_AT_ONCE, OPENED_MAX)
+        self._downloads = Buckets[str](DOWNLOADS_PER_HOUR / 3600, DOWNLOADS_PER_HOUR, OPENED_MAX)
 
     def paths(self, _holder: object) -> dict[str, _Answer]:
         """Return what answers at each path."""
         return {"/hello/{node}/{key}": self._answer, "/hello/{node}/{key}/{file}": self._answer}
 
     async def _answer(self, request: Request) -> Response:
-        found = await self._node.feature(Invitations).opened(request.path_params["key"])
+        key, name = request.path_params["key"], request.path_params.get("file")
+        found = await self._node.feature(Invitations).opened(key)
         is_hosted = host_origin_in(request.headers) is not None
         if found["link"] is None:
             return self._page("invitation_over", 404, is_hosted=is_hosted)
-        if not self._rate.take(time.monotonic()):
+        if not self._rates.take(key, time.monotonic()):
             message = say("That was too much at once. Try it again in a minute.")
             return self._page("error", 429, message=message, hint="")
-        if name := request.path_params.get("file"):
-            return await self._file(name, found)
+        if any(one["name"] == name for one in found["packages"]):
+            if request.method == "HEAD" or self._downloads.take(key, time.monotonic()):
+                return _download(self._node, str(name))
+            message = say("This link has fetched passby often enough for now.")
+            return self._page("error", 429, message=message, hint=say("Try it again in an hour."))
+        if name:
+            return await self._picture(name)
         now_ms, zone, offers = time.time_ns() // 1_000_000, local_zone(), await self._offers()
         is_guest = is_hosted and self._node.config().guests == "off"
         return self._page(
@@ -73,13 +85,11 @@ class InvitationPages:
         resting = {one["id"] for one in book["paused"]}
         return [lot for lot in book["lots"] if lot["remaining"] and lot["id"] not in resting]
 
-    async def _file(self, name: str, found: Json) -> Response:
-        """Return the owner's house, a package, or the photo of an offer that the page shows."""
+    async def _picture(self, name: str) -> Response:
+        """Return the owner's house, or the photo of an offer that the page shows."""
         if name == "house.svg":
             key = self._node.participant.chains.author.hex()[:16].encode()
             return Response(houses.house(key), 200, _PRIVATE, "image/svg+xml")
-        if any(one["name"] == name for one in found["packages"]):
-            return _download(self._node, name)
         for lot in await self._offers():
             if lot["pictures"] and name == f"{lot['id']}.jpg":
                 try:
@@ -96,7 +106,8 @@ class InvitationPages:
 
 def _download(node: Service, name: str) -> Response:
     path = node.feature(Invitations).packages.folder / name
-    return FileResponse(path, 200, _PRIVATE, "application/vnd.debian.binary-package", filename=name)
+    kind = "vnd.debian.binary-package" if path.suffix == ".deb" else "octet-stream"
+    return FileResponse(path, 200, _PRIVATE, f"application/{kind}", filename=name)
 
 
 async def _invitation(visit: Visit) -> dict[str, Any]:
@@ -122,8 +133,9 @@ async def hand_out(visit: Visit) -> Response:
     packages, chosen = visit.node.feature(Invitations).packages, visit.form.get("package")
     if not chosen:
         packages.drop()
-    elif found := [path for path in packages.at_hand() if str(path) == chosen]:
-        await trio.to_thread.run_sync(packages.take, found[0])
+    for path in await trio.to_thread.run_sync(packages.at_hand):
+        if str(path) == chosen:
+            await trio.to_thread.run_sync(packages.take, path)
     return visit.go("/invite#ways")
 
 

@@ -15,9 +15,11 @@ from tests.node.web.asking import Answer, ask
 from tests.node.web.browsers import Browser, listed, words
 
 from passby.node.features.invitations.packages import Packages
+from passby.node.features.invitations.pages import DOWNLOADS_PER_HOUR
 from passby.node.home.config import with_value
 from passby.node.lab.demo.street import wait_for
 from passby.node.trust.invite_link import Invite
+from passby.node.version import own_version
 from passby.protocol.errors import RefusedError
 
 NAME: Final = "passby_0.1.0_debian12_amd64.deb"
@@ -66,6 +68,9 @@ def test_the_page_shows_offers_and_hands_out_the_package_that_the_message_names(
     assert opened(ada, f"{made['page']}/{NAME}").page == data.decode()
     assert owner.get(f"/invite/package/{NAME}").page == data.decode()
     assert opened(ada, f"{made['page']}/notes.txt").status == 404
+    more = [opened(ada, f"{made['page']}/{NAME}").status for _ in range(DOWNLOADS_PER_HOUR)]
+    assert more[-2:] == [200, 429]
+    assert opened(ada, f"{ada.get('/v1/invitation')['page']}/{NAME}").status == 200
     owner.post("/invite/package")
     assert opened(ada, f"{made['page']}/{NAME}").status == 404
 
@@ -88,6 +93,10 @@ def test_an_invitation_gives_one_place_whatever_its_guest_is_called(ada: Operato
     (name,) = ada.guests.names()
     assert re.fullmatch("Invited [0-9a-f]+", name)
 
+    # No form of hers takes the 24 words, or a whole backup.
+    assert ask(door(ada), "/node/restore", {}, Cookie=cleo.cookie, **LED).status == 403
+    assert "no such page" in ask(door(ada), "/node/lost/ab", Cookie=cleo.cookie, **LED).page
+
     # She invites, too: to the door that is open to all, and not to her own node.
     shown = ask(door(ada), "/invite", Cookie=cleo.cookie, **LED).page
     (hers,) = re.findall(r'href="(https://elm.example/hello/[^"]+)"', shown)
@@ -104,6 +113,22 @@ def test_a_neighbour_who_takes_guests_is_named_by_an_address_with_https(ada: Ope
         assert ada.get("/v1/invitation")["street"] == "https://oak.example/come"
     owner.post("/invite/street", street="")
     assert ada.get("/v1/invitation")["street"] is None
+
+
+async def test_all_that_a_release_builds_is_found_and_handed_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "Downloads").mkdir()
+    systems = ("macos_x86_64.pyz", "ubuntu24.04_arm64.deb")
+    for system in systems:
+        (tmp_path / "Downloads" / f"passby_{own_version()}_{system}").write_text(system)
+    packages = Packages(tmp_path / "packages")
+    for path in packages.at_hand():
+        if path.is_relative_to(tmp_path):
+            packages.take(path)
+    shown = [one.system for one in await packages.handed_out()]
+    assert shown == ["macos, x86_64", "ubuntu24.04, arm64"]
 
 
 def test_a_package_that_is_not_what_its_checksum_says_is_not_handed_out(tmp_path: Path) -> None:
