@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Sequence
 
@@ -22,6 +23,7 @@ from passby.protocol.limits import SEQ_MAX
 from passby.protocol.turns import Mark, MarkKind
 from passby.protocol.types import PLACED_TYPES
 
+_WHOLE_KEY = re.compile("[0-9a-f]{64}")
 _NOTES: dict[InviteAnswer | None, str] = {
     InviteAnswer.WELCOME: "You trust each other now, and all can read that you know each other.",
     InviteAnswer.OVER: "The invite is too old: ask for a new one.",
@@ -209,7 +211,10 @@ class PeopleApi(NodePart):
     def reputation(self, author: str = "") -> Json:
         """Return how far an author is trusted, and the trades that this rests on."""
         node = self._node
-        found = node.reputations.of(node.names.find(author, node.chains.heads))
+        # Pages name whole keys, and a search by name reads those of all authors.
+        key = bytes.fromhex(author) if _WHOLE_KEY.fullmatch(author) else b""
+        heads = node.chains.heads
+        found = node.reputations.of(key if key in heads else node.names.find(author, heads))
         return {
             "author": found.author.hex(),
             "name": node.names.of(found.author),

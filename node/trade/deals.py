@@ -269,12 +269,12 @@ def _first_listed(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
 
 
 def said_paid_ms(talk: Messenger, chains: Chains, debt: Debt) -> int | None:
-    """Return when whoever owes this has last said that it is paid; None if they have not."""
+    """Return when whoever owes this has last said that all of it is paid; else None."""
     said = [
         message.at_ms
         for message in (held.message for held in talk.about(debt.trade))
         if isinstance(message.body, MessageText)
-        and message.body.paid_minor is not None
+        and (message.body.paid_minor or 0) >= debt.minor
         and speaks_for(chains, message.author, {debt.debtor})
     ]
     return None if debt.is_refund else max(said, default=None)

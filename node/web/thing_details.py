@@ -89,8 +89,6 @@ def _says(state: LampState, number: int, name: str) -> str:
     match state:
         case "false":
             return say("{who}’s book is proven false.", who=name)
-        case "asking":
-            return say("Your neighbours are looking into {who}’s book.", who=name)
         case "lit":
             return say_number(
                 number,
@@ -98,8 +96,8 @@ def _says(state: LampState, number: int, name: str) -> str:
                 "{number} neighbours have seen the same book of {who}’s as you.",
                 who=name,
             )
-        case "dim":
-            return say("No neighbour has compared {who}’s book with yours yet.", who=name)
+        case "asking" | "dim":  # no page shows such a lamp
+            return ""
 
 
 def _means(state: LampState, name: str) -> tuple[str, ...]:
@@ -109,16 +107,9 @@ def _means(state: LampState, name: str) -> tuple[str, ...]:
             say("Two of its lines contradict each other, and {who} has signed both.", who=name),
             say("Do not pay before you have the thing in your hands."),
         )
-    book = say("All that {who} promises and hands over stands in a signed book.", who=name)
-    if state == "lit":
-        twice = say("To sell a thing twice takes two. These neighbours have the same one as you:")
-        return (book, twice)
-    if state == "asking":
-        return (book,)
     return (
-        book,
-        say("Neighbours whom you trust can compare it when their computers are on."),
-        say("It says nothing against {who}. Have a look at the thing, and pay then.", who=name),
+        say("All that {who} promises and hands over stands in a signed book.", who=name),
+        say("To sell a thing twice takes two. These neighbours have the same one as you:"),
     )
 
 

@@ -25,8 +25,11 @@ async def away(visit: Visit) -> Response:
     """Show the switch, and what is agreed and does not wait."""
     trades = visit.node.trading.trades(state="open")["trades"]
     days = await visit.node.feature(AwaySwitch).show()
+    # Offered since, of a device that sleeps, or more than can be paused.
+    book = await visit.node.lots.book(own=True, limit=1) if days["away"] else {"lots": []}
     return await visit.page(
         "away",
+        is_any_up=bool(book["lots"]),
         days=days,
         says=_says(visit, days),
         is_back=visit.query.get("done") == "back" and not days["from_ms"],

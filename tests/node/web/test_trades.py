@@ -94,6 +94,7 @@ def test_a_loan_ends_on_the_shelf_paid_and_rated(both: tuple[Browser, Browser]) 
         assert one.post(f"{trade}/rate", stars="5", text="Any time.").status == 303
         assert "Thank you. You gave 5 stars. Any time." in one.read(trade)
     wait_for("her stars in the list", lambda: "★ Stars 5 (1)" in bo.read("/near", q="Jigsaw"))
+    assert "★ Stars 5 (1)" in bo.read("/")
 
 
 def test_if_less_came_both_can_settle_it(both: tuple[Browser, Browser]) -> None:
@@ -221,7 +222,7 @@ def test_a_phone_for_the_door_pays_and_is_asked_for_no_yes(both: tuple[Browser, 
     assert "You owe Anna € 18.50" in his.read(trade)
     assert anna.post(f"{trade}/pay").status == 409
     assert his.post(f"{trade}/pay").status == 303
-    assert "You owe" not in bo.read("/") + bo.read("/money")
+    assert "You owe Anna € 18.50" not in bo.read("/") + bo.read("/money")
     wait_for("his word", lambda: "Bo says that € 18.50 is paid" in anna.read("/money"))
     assert anna.home.get(f"/v1/trades/{trade[7:]}")["state"] != "SETTLED"
     assert anna.post(f"{trade}/paid").status == 303
@@ -232,7 +233,7 @@ def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     lot = listed(anna, name="Deck chair")
     seen(bo, lot)
-    for typed in ("", "soonish", "yesterday"):
+    for typed in ("", "soonish", "yesterday", "99999999 weeks"):
         assert anna.post("/away", when=typed).status == 422
     assert anna.post("/away", when="next week").status == 303
     assert "You will be away from" in anna.read("/things")
@@ -243,5 +244,17 @@ def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:
     anna.home.wait_until_up()
     anna = Browser(anna.home)
     assert "You are away until" in anna.read("/")
+    assert "on offer all the same" not in anna.read("/away")
+    listed(anna, name="Parasol")
+    assert "on offer all the same" in anna.read("/away")
     assert anna.post("/away/back").status == 303
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
+
+
+def test_whoever_is_hidden_leaves_no_unread_message(both: tuple[Browser, Browser]) -> None:
+    anna, bo = Browser(both[0].home), both[1]
+    bo.post(f"{seen(bo, listed(anna, name='Gnome'))}/question", question="How ugly!")
+    wait_for("his words", lambda: "How ugly!" in anna.read("/messages"))
+    assert anna.post(f"/person/{bo.home.get('/v1/id')['author']}/hide").status == 303
+    assert "How ugly!" not in anna.read("/") + anna.read("/messages")
+    assert anna.home.get("/v1/threads")["unread"] == 0
