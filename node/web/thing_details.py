@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from datetime import tzinfo
+from decimal import Decimal
 from typing import Any, Final, Literal, NamedTuple
 
 import trio
@@ -22,6 +23,7 @@ LAMP_WITHIN_S: Final = 0.5
 
 # The lamp beside a thing and a trade: whether neighbours have seen the same book of its owner.
 
+_THOUSAND: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
 LampState = Literal["lit", "dim", "asking", "false"]
 _ASKING: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
 
@@ -157,13 +159,21 @@ class Left(NamedTuple):
 
 
 class HowMuch(NamedTuple):
-    """The field for an amount: its bounds, its unit, and what stands in it at first."""
+    """The field for an amount: its bounds, its unit, and what stands in it at first.
+
+    The numbers are of the lot's own unit; with `in_thousands` people type kg for g, and l for ml.
+    """
 
     least: int
     most: int
     step: int
     unit: str
     usual: int
+    in_thousands: bool = False
+
+    def shown(self, amount: int) -> str:
+        """Return one of the numbers as it stands in the field."""
+        return f"{Decimal(amount) / 1000:f}" if self.in_thousands else str(amount)
 
 
 def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
@@ -232,7 +242,9 @@ def how_much(lot: dict[str, Any]) -> HowMuch | None:
         return None
     is_counted = lot["unit"] in {Unit.PIECE.value, Unit.SEAT.value}
     priced = lot["price"]["per_amount"]
-    usual = max(least, min(priced, most)) if is_counted else most
+    usual = max(least, min(priced, most)) if is_counted or priced > 1 else most
+    if most >= 2000 and lot["unit"] in _THOUSAND:  # less is asked for in g or ml
+        return HowMuch(least, most, step, _THOUSAND[lot["unit"]], usual, in_thousands=True)
     unit = "" if is_counted else SYMBOL.get(Unit(lot["unit"]), "")
     return HowMuch(least, most, step, unit, usual)
 

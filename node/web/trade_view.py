@@ -231,6 +231,7 @@ class TradeView(NamedTuple):
         owes: what this person has to pay, now or at the door; "" for nothing.
         has_paid: they have said that it is paid.
         beside: what they may do though it is their turn to pay: bring back what was lent.
+        asks_day: the other day that waits for this person's yes; "" for none.
     """
 
     id: str
@@ -260,6 +261,7 @@ class TradeView(NamedTuple):
     owes: str = ""
     has_paid: bool = False
     beside: Turn | None = None
+    asks_day: str = ""
 
 
 def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
@@ -275,7 +277,7 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
         other_key, other = partner_in(trade)
         others = [one for one in parties_of(trade) if one.author != _me(trade)]
     turn, beside = _turn(trade, leg, other, is_giver=is_giver, now_ms=now_ms, zone=zone), None
-    owed = _debts(trade, to_you=False)
+    owed, day = _debts(trade, to_you=False), trade["day_asked"]
     due = [one for one in owed if one["due"] and not one["said_paid_ms"]]
     if due and (turn is None or not turn.is_awaited):
         turn, beside = Turn("pay", words.owing(due), ""), turn
@@ -307,6 +309,7 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
         owes=words.sum_of(owed),
         has_paid=any(one["said_paid_ms"] for one in owed),
         beside=beside,
+        asks_day=words.due(day["until_ms"], now_ms, zone) if day and not day["said"] else "",
     )
 
 

@@ -5,17 +5,20 @@ Browsers send the form while somebody types, and again with its button. Both rea
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any, Final, NamedTuple
 
 from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.formats.amounts import parse_amount
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.market.listing import UNSAID
 from passby.node.web import words
 from passby.node.web.thing_details import facts_of
 from passby.node.web.thing_view import ThingView, thing_view
 from passby.node.web.visit import Visit, shown_error
-from passby.protocol.errors import LocalError
+from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.language import say
 
 _READ: Final = ("amount", "price", "until", "window", "place", "measure")
@@ -68,9 +71,30 @@ async def understood(
         lot["text"] = text
     if pictures := typed.get("pictures", "").split():
         lot["pictures"] = pictures
+    if side == "offer":
+        faults = {**faults, **_bounded(lot, typed)}
     if lot["name"].partition(" ")[0].islower():  # and no "iPhone"
         lot["name"] = lot["name"][:1].upper() + lot["name"][1:]
     return _shown(visit, typed, lot, found, faults, usual)
+
+
+def _bounded(lot: dict[str, Any], typed: Mapping[str, str]) -> dict[str, dict[str, Any]]:
+    """Put into an offer how much one person gets, and for how long; return what is wrong."""
+    faults = {}
+    if share := typed.get("share", "").strip():
+        lot["per_person"] = None
+        with suppress(UsageError):
+            found = parse_amount(share)
+            lot["per_person"] = found.value if found.unit.value == lot["unit"] else None
+        if not lot["per_person"]:
+            whole = words.amount(lot["amount"], lot["unit"])
+            faults["share"] = {"message": say("Say which part of {whole}.", whole=whole)}
+    if lot.get("lent_s") and (days := typed.get("days", "").strip()):
+        if re.fullmatch("[1-9][0-9]{0,2}", days):
+            lot["lent_s"] = int(days) * 24 * 3600
+        else:
+            faults["days"] = {"message": say("Give a number of days, from 1 to 999.")}
+    return faults
 
 
 def _shown(
@@ -116,6 +140,7 @@ def _hint(field: str) -> str:
         "price": say("Write it like this: 4 euro, 2 euro each, 5 euro for all"),
         "until": say("Write it like this: saturday, 2 weeks, 24 December"),
         "window": say("Write it like this: today 18:00-20:00, saturday 9:00-12:00"),
+        "share": say("Write it like this: 3, a dozen, 200 ml"),
         "place": say("Name a town, a quarter or a postcode."),
     }
     return hints.get(field, "")

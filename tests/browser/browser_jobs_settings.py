@@ -141,7 +141,7 @@ def test_a_phone_is_let_in_and_shut_out_again(
 
 def saved_copy(page: Page, folder: Path) -> Path:
     """Save a copy on "This node"; the page says so by itself."""
-    missing = page.get_by_role("heading", name="There is no new copy of this")
+    missing = page.get_by_role("heading", name="Your things and messages have no new copy")
     expect(missing).to_be_visible()
     with page.expect_download() as download:
         page.get_by_role("link", name="Save a copy now").click()

@@ -68,7 +68,9 @@ def _balance(debts: list[dict[str, Any]]) -> str:
         return owing(to_you or by_you)
     if to_you:
         return say("Neighbours owe you {money}", money=sum_of(to_you))
-    return say("You owe {money}", money=sum_of(by_you)) if by_you else say("Nothing is left to pay")
+    if by_you:
+        return say("You owe {money}", money=sum_of(by_you))
+    return say("Nothing is due yet") if len(due) < len(debts) else say("Nothing is left to pay")
 
 
 def _debt(debt: dict[str, Any]) -> MoneyLine:

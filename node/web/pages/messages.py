@@ -118,11 +118,13 @@ async def _shown(visit: Visit, opened: dict[str, Any] | None) -> Response:
     text = visit.query.get("q", "").strip() or None
     found = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
     hidden = (visit.node.people.vouches()["blocked"] or ()) if found["threads"] else ()
-    threads = [_line(visit, each) for each in found["threads"] if each["other"] not in hidden]
+    # Of somebody who is hidden, only what an open trade needs counts as unread.
+    heard = (each for each in found["threads"] if each["unread"] or each["other"] not in hidden)
+    threads = [_line(visit, each) for each in heard]
     # A wide screen has room for the first one beside the list. A phone has not: it stays unread.
     ids = sorted((one["id"] for one in threads), key=lambda one: one != visit.query.get("beside"))
     shown = opened or (visit.node.threads.one(ids[0]) if ids else None)
-    trade = _asking(visit, shown["trade"]) if shown and shown["trade"] else None
+    trade = _open_trade(visit, shown["trade"]) if shown and shown["trade"] else None
     return await visit.page(
         "messages",
         threads=threads,
@@ -135,18 +137,20 @@ async def _shown(visit: Visit, opened: dict[str, Any] | None) -> Response:
     )
 
 
-def _asking(visit: Visit, trade_id: str) -> TradeView | None:
-    """Return a trade if it waits for this person's yes or no."""
+def _open_trade(visit: Visit, trade_id: str) -> TradeView | None:
+    """Return a trade if it waits for this person's yes or no, also to another day."""
     found = visit.node.trading.trades(state="open")["trades"]
     views = (trade_view(one, visit.now_ms, visit.zone) for one in found if one["id"] == trade_id)
-    return next((one for one in views if one.turn and one.turn.kind == "answer"), None)
+    return next(
+        (one for one in views if one.asks_day or (one.turn and one.turn.kind == "answer")), None
+    )
 
 
 def _line(visit: Visit, found: dict[str, Any]) -> dict[str, Any]:
     """Return what a list shows of a conversation."""
     last, name = found["last"], found["name"] or say("Something")
     other = found["other_name"] or say("a neighbour")
-    said = line_of(last, other, name) if last else ""
+    said = line_of(last, other, name) if last and last["kind"] not in _ELSEWHERE else ""
     if not said:
         said = other
     elif last["kind"] not in {"quote", "bid"}:  # these name who says it

@@ -94,6 +94,7 @@ async def node(visit: Visit) -> Response:
         this_pass=visit.holder.id,
         devices=[one for one in devices if not one["here"]],
         copy=words.ago(copied_ms, visit.now_ms, visit.zone) if copied_ms else "",
+        is_just_copied=not visit.is_hosted and visit.now_ms - (copied_ms or 0) < _HOUR_MS,
         has_words=visit.node.own_home.words()["kept"],
         keepers=[one["name"] or say("a neighbour") for one in kept],
         settings=_settings(visit),

@@ -308,6 +308,8 @@ def _state(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone
     until = words.until(lot["until_ms"], now_ms, zone)
     if lot["side"] == "request":
         return say("You ask for it {until}.", until=until)
+    if lot["lent_s"]:
+        return say("Neighbours can borrow it {until}.", until=until)
     return say("Neighbours can have it {until}.", until=until)
 
 

@@ -11,7 +11,7 @@ from passby.node.formats.json_value import Json
 from passby.node.trust.invite_link import Invite, shown_seal
 from passby.node.web import qr_code
 from passby.node.web.houses import STREET_MAX
-from passby.node.web.limits import SHOWN_NEAR, SHOWN_OWN, SHOWN_THREADS
+from passby.node.web.limits import SHOWN_NEAR, SHOWN_OWN
 from passby.node.web.thing_details import judged, trust_of
 from passby.node.web.thing_view import thing_view
 from passby.node.web.visit import Path, Visit
@@ -261,9 +261,6 @@ async def _hide(visit: Visit, author: str) -> None:
         if trade["taker"] == author and trade["state"] == "PROPOSED":
             with suppress(LocalError):  # it has ended meanwhile, or another device sees to it
                 await visit.ask(visit.node.trading.step, trade["id"], "cancel")
-    for thread in visit.node.threads.all(limit=SHOWN_THREADS)["threads"]:
-        if thread["other"] == author and thread["unread"]:  # no list shows it any more
-            await visit.node.threads.read(thread["id"])
     hidden = await visit.ask(visit.node.peering.change, who=author)
     for device in hidden["vouched"]:
         await visit.ask(visit.node.people.vouch, author=device, stands=False)

@@ -76,7 +76,7 @@ async def ask(visit: Visit) -> Response:
     """Ask for it: at its price now; or name the price of the time at which one would come."""
     lot = visit.node.lots.lot(visit.part("id"))
     amount, shown = _amount(visit, lot), lot_in(visit.form)
-    seen = {} if shown is None else {"seen": shown.seen(visit.form.get("amount", ""))}
+    seen = {} if shown is None else {"seen": shown.seen(_typed_amount(visit))}
     text = visit.form.get("text", "").strip() or None
     come = visit.form.get("come", "")
     come_ms = int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0
@@ -118,11 +118,19 @@ def _amount(visit: Visit, lot: dict[str, Any]) -> int:
     """Return how much is asked for."""
     if (much := how_much(lot)) is None:
         return int(lot["remaining"])
-    typed = visit.form.get("amount", str(much.usual)).strip()
+    typed = _typed_amount(visit, str(much.usual))
     if not typed.isascii() or not typed.isdigit() or not much.least <= int(typed[:16]) <= much.most:
         least, most = (words.amount(each, lot["unit"]) for each in (much.least, much.most))
         raise UsageError(say("You can have {least} to {most} of it.", least=least, most=most))
     return int(typed)
+
+
+def _typed_amount(visit: Visit, otherwise: str = "") -> str:
+    """Return the amount in the form, in the lot's own unit: "1500" for 1.5 kg."""
+    if "thousands" not in visit.form:
+        return visit.form.get("amount", otherwise).strip()
+    found = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
+    return f"{found[1]}{found[2] or '':0<3}" if found else ""
 
 
 def _until(visit: Visit, typed: str) -> int:

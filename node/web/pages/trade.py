@@ -63,9 +63,7 @@ async def trade(visit: Visit) -> Response:
     lacks_place = found["state"] in {"RESERVED", "CONFIRMED"} and not places
     lacks_place = lacks_place and (len(found["legs"]) == 1 or hands is not None)
     is_at_home = view.is_giver if hands is None else found["role"] != "carrier"
-    asked = found["day_asked"]
-    is_asked = asked is not None and not asked["said"]
-    asked_later = words.due(asked["until_ms"], visit.now_ms, visit.zone) if is_asked else ""
+    has_come = hands is None and all(leg["received"] and not leg["lent_s"] for leg in found["legs"])
     return await visit.page(
         "trade",
         here=view.path,
@@ -73,7 +71,7 @@ async def trade(visit: Visit) -> Response:
         got=await visit.beside("trade", trade=found),
         lamp=await _lamp(visit, found, view),
         talk=await talk_of(visit, await talk_in(visit, found, view)),
-        doors=_doors(found, places) if view.is_open or view.is_out else [],
+        doors=_doors(found, places) if view.is_out or (view.is_open and not has_come) else [],
         hands=hands,
         is_told_where=lacks_place and not is_at_home,
         tells_where=lacks_place and is_at_home and not visit.own_place(),
@@ -92,7 +90,6 @@ async def trade(visit: Visit) -> Response:
         can_rate=found["fulfilled"] and not mine,
         mine=mine[0] if mine else None,
         theirs=[one for one in found["ratings"] if one["author"] in view.other_keys],
-        asked_later=asked_later,
     )
 
 

@@ -45,4 +45,4 @@ def test_findings_come_by_weight_and_what_is_well_is_named() -> None:
     assert found[0].detail == "so it is · do this"
     assert all_well(checks, found) == ["the clock", "the copies"]
     later = findings(checks, WELL, now_ms=100 * 24 * 3600 * 1000)
-    assert "There is no new copy of this" in [one.heading for one in later]
+    assert "Your things and messages have no new copy" in [one.heading for one in later]

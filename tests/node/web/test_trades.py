@@ -133,6 +133,8 @@ def test_another_day_is_chosen_before_the_yes(both: tuple[Browser, Browser]) -> 
     day = re.findall(r'name="when" value="([-\d]+)">', page)[1]
     assert anna.post(f"{trade}/another-day", when=day).status == 303
     wait_for("the day", lambda: "Anna asks for another day" in bo.read(trade))
+    assert "Anna asks for another day" in bo.read("/")
+    assert f'action="{trade}/another-day"' in bo.get("/messages").page
     assert bo.post(f"{trade}/another-day").status == 303
     assert "Anna asks for another day" not in bo.read(trade)
     wait_for("the yes", lambda: anna.home.get(f"/v1/trades/{trade[7:]}")["put_off_until_ms"])
@@ -229,6 +231,25 @@ def test_a_phone_for_the_door_pays_and_is_asked_for_no_yes(both: tuple[Browser, 
     assert "Cuckoo clock € 18.50 from Bo" in anna.read("/money")
 
 
+def test_the_form_sets_a_share_and_days_and_kilos_are_asked_for_in_kilos(
+    both: tuple[Browser, Browser],
+) -> None:
+    anna, bo = both
+    form = {"what": "plums", "amount": "10 kg", "way": "sell", "price": "2 euro per kg"}
+    assert "Say which part of 10 kg." in anna.post("/offer", **form, share="3").page
+    path = anna.post("/offer", **form, share="2.5 kg").goes_to.partition("?")[0]
+    lot = path.rpartition("/")[2]
+    assert 'max="2.5" step="0.001" value="1"' in bo.get(seen(bo, lot)).page
+    for typed in ("2.501", "", "1e3"):
+        assert bo.post(f"{path}/ask", thousands=typed).status == 422
+    assert "1.5 kg, € 3" in anna.read(_asked(anna, bo, lot, thousands="1.5"))
+
+    assert anna.post("/offer", what="sander", way="lend", days="0").status == 422
+    path = anna.post("/offer", what="sander", way="lend", days="3").goes_to.partition("?")[0]
+    assert "Neighbours can borrow it" in anna.read(path)
+    assert "To borrow, for 3 days" in anna.read(path, **{"as": "stranger"})
+
+
 def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:
     anna, bo = both
     lot = listed(anna, name="Deck chair")
@@ -251,10 +272,14 @@ def test_days_away_outlast_a_power_cut(both: tuple[Browser, Browser]) -> None:
     assert anna.home.get(f"/v1/lots/{lot}")["remaining"] == 1
 
 
-def test_whoever_is_hidden_leaves_no_unread_message(both: tuple[Browser, Browser]) -> None:
+def test_what_a_hidden_neighbour_says_in_an_open_trade_can_be_read(
+    both: tuple[Browser, Browser],
+) -> None:
     anna, bo = Browser(both[0].home), both[1]
-    bo.post(f"{seen(bo, listed(anna, name='Gnome'))}/question", question="How ugly!")
+    trade = _agreed(anna, bo, listed(anna, name="Gnome"))
+    bo.post(f"{trade}/say", text="How ugly!")
     wait_for("his words", lambda: "How ugly!" in anna.read("/messages"))
     assert anna.post(f"/person/{bo.home.get('/v1/id')['author']}/hide").status == 303
+    assert "How ugly!" in anna.read("/messages")
+    anna.get(trade)
     assert "How ugly!" not in anna.read("/") + anna.read("/messages")
-    assert anna.home.get("/v1/threads")["unread"] == 0
