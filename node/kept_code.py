@@ -31,7 +31,7 @@ KEPT: Final = (
     *("passby", "PIL", "anyio", "cryptography", "h11", "http_ece", "httpcore", "ifaddr"),
     *("iso4217", "jeepney", "jinja2", "markupsafe", "msgspec", "paho", "py_vapid"),
     *("segno", "starlette", "stdnum", "zxingcpp"),
-    *("dns", "h2", "hpack", "hypercorn", "hyperframe", "libp2p", "multiaddr", "priority", "psutil"),
+    *("h2", "hpack", "hypercorn", "hyperframe", "libp2p", "multiaddr", "priority", "wsproto"),
 )
 """passby, and the libraries of which a node does not load all when it starts. numpy is left out:
 it is larger than all these, and only learning needs more of it, once a day. So is what reads keys

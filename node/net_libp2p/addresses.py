@@ -204,6 +204,24 @@ def _set_flags(sock: Any) -> None:
         sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
 
 
+async def _resolve(address: Multiaddr, **_: object) -> list[Multiaddr]:
+    """Return where a host's name leads, as the system tells it.
+
+    libp2p asks name servers alone, which know neither /etc/hosts nor names like pi.local.
+    """
+    _root, kind, host, _tcp, port = str(address).split("/")[:5]
+    family = {"dns4": socket.AF_INET, "dns6": socket.AF_INET6}.get(kind, socket.AF_UNSPEC)
+    found = await trio.socket.getaddrinfo(host, int(port), family, socket.SOCK_STREAM)
+    return [
+        Multiaddr(f"/{'ip4' if its == socket.AF_INET else 'ip6'}/{at[0]}/tcp/{port}")
+        for its, *_, at in found
+    ]
+
+
+tcp.DNSResolver = lambda: None
+tcp.resolve_multiaddr_with_retry = _resolve
+# Its own loads psutil, of which nothing is used.
+tcp.extract_ip_from_multiaddr = lambda address: _host_and_port(address)[1]
 tcp._set_reuse_flags = _set_flags
 tcp.TrioTCPStream = SeenTcpStream
 

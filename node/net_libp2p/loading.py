@@ -17,8 +17,6 @@ _LATE: Final = (
     # Of peers whose keys are of another kind than those of passby's nodes.
     "libp2p.crypto.rsa",
     "libp2p.crypto.secp256k1",
-    # Of addresses with a host's name.
-    "multiaddr.resolvers",
     # Of what passby never switches on.
     "libp2p.discovery.bootstrap.bootstrap",
     "libp2p.discovery.mdns.mdns",
@@ -30,6 +28,7 @@ _LATE: Final = (
     "libp2p.transport.quic.stream",
     "cryptography.x509",
     "cryptography.x509.oid",
+    "multiaddr.resolvers",
     "multiaddr.utils",
     "prometheus_client",
     "psutil",
@@ -41,7 +40,7 @@ with stand_ins(*_LATE):
     import_module("libp2p.host.basic_host")
     import_module("libp2p.transport.tcp.tcp")
     _swarm = import_module("libp2p.network.swarm")
-# Each swarm makes one and never asks it; a dial makes its own.
+# Each swarm makes one and never asks it.
 vars(_swarm)["DNSResolver"] = lambda: None
 # The package's `__init__` calls this, which would cut libp2p's log off from ours whenever it runs.
 _logging = import_module("libp2p.utils.logging")
