@@ -7,6 +7,7 @@ one, a moment later.
 from __future__ import annotations
 
 import sys
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib import import_module
@@ -64,15 +65,25 @@ def open_package(name: str) -> None:
     if spec is None or spec.loader is None:
         raise ModuleNotFoundError(f"No module named {name!r}", name=name)
     package, run = module_from_spec(spec), spec.loader.exec_module
+    running, begun = threading.RLock(), list[str]()
 
     def first_asked(asked: str) -> Any:
         if asked.startswith("__") and asked not in ("__all__", "__version__"):
             raise AttributeError(asked)
         if not asked.startswith("__") and find_spec(f"{name}.{asked}") is not None:
             return import_module(f"{name}.{asked}")
-        del package.__getattr__
-        run(package)
-        return getattr(package, asked)
+        # Another thread waits until all is there; after a failure the next to ask tries again.
+        with running:
+            if not begun:
+                begun.append(name)
+                try:
+                    run(package)
+                except BaseException:
+                    begun.clear()
+                    raise
+        if asked not in vars(package):
+            raise AttributeError(f"module {name!r} has no attribute {asked!r}")
+        return vars(package)[asked]
 
     vars(package)["__getattr__"] = first_asked
     sys.modules[name] = package

@@ -14,8 +14,12 @@ with loading_little():
 from libp2p.crypto.ed25519 import create_new_key_pair
 from passby.node.net_libp2p.guards import new_host
 
+import numpy
+
 new_host(create_new_key_pair())
+assert numpy.unique([1, 1]).tolist() == [1]
 print(*sys.modules)
+assert numpy.ma.is_masked(numpy.ma.masked_equal([1, 2], 1))
 
 # A peer may have a key of another kind.
 from libp2p.crypto import secp256k1
@@ -38,6 +42,7 @@ NOT_LOADED = {
     *("Crypto", "OpenSSL", "aioquic", "coincurve", "dateutil", "dns", "fastecdsa", "grpc"),
     *("httpx", "prometheus_client", "pygments", "pytest", "requests", "rich", "scipy"),
     *("trio_websocket", "wsproto", "zeroconf", "libp2p.bitswap", "libp2p.kad_dht"),
+    *("h2", "numpy.ma.core", "psutil"),
 }
 
 
