@@ -20,6 +20,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import textwrap
 import tomllib
 import zipfile
 from collections.abc import Iterable, Iterator
@@ -49,13 +50,17 @@ MACOS: Final = (14, 0)
 
 NOT_CALLED: Final = {
     *("fastecdsa", "grpcio", "lru-dict", "markdown-it-py", "mypy-protobuf", "pip", "pygments"),
-    *("rpcudp", "types-requests"),
+    *("miniupnpc", "rpcudp", "types-requests"),
 }
 """What libraries ask for, for parts that passby never loads. The first has no wheels."""
+WAL_FAULT: Final = (
+    "It uses the system's SQLite, which up to 3.51.2 can in rare cases\n"
+    "damage a database: see sqlite.org/wal.html, on the WAL-reset bug."
+)
+"""What a package says of itself that brings no SQLite."""
 OPTIONAL: Final = {
     "coincurve": "peers with secp256k1 keys cannot connect; no node of passby has one",
-    "miniupnpc": "routers are asked for a port by PCP and NAT-PMP, but not by UPnP",
-    "pysqlite3": "the system's SQLite is used",
+    "pysqlite3": WAL_FAULT,
 }
 """Left out where there is no wheel, and what that means."""
 NOT_PACKED: Final = re.compile(
@@ -216,7 +221,7 @@ Priority: optional
 Description: buy, sell, lend and give in your neighbourhood, with nobody in the middle
  Everyone runs a node. Type "passby start", or choose passby in the menu: it
  opens in the browser.
-"""
+{remark}"""
 _SCRIPTS: Final = {
     "usr/bin/passby": f'exec {_HOME}/bin/python3 -P -m passby.node.cli "$@"',
     # Whoever runs passby cannot write there, and would compile it all anew at each start.
@@ -226,7 +231,12 @@ _SCRIPTS: Final = {
 }
 
 
-def debian_package(target: Target, parts: Iterable[Path], version: str, out: Path) -> Path:
+def remark(parts: Iterable[Path]) -> str:
+    """Return the lines that whoever installs these unpacked wheels must be told."""
+    return "" if any(part.name.startswith("pysqlite3-") for part in parts) else f"{WAL_FAULT}\n"
+
+
+def debian_package(target: Target, parts: list[Path], version: str, out: Path) -> Path:
     """Build a package of unpacked wheels: a virtual environment of the system's Python."""
     architecture = ARCHITECTURES[target.machine]
     path = out / f"passby_{version}_{DISTROS[target.minor]}_{architecture}.deb"
@@ -252,6 +262,7 @@ def debian_package(target: Target, parts: Iterable[Path], version: str, out: Pat
                 kib=sum(file.lstat().st_size for file in home.rglob("*")) // 1024,
                 minor=target.minor,
                 later=target.minor + 1,
+                remark=textwrap.indent(remark(parts), " "),
             ),
             **{name: f"#!/bin/sh\n{line}\n" for name, line in _SCRIPTS.items()},
         }
@@ -277,6 +288,7 @@ def self_installing(parts: dict[Target, list[Path]], version: str, out: Path) ->
         packed.writestr("about", f"{version}\n{system}\n{machine}\n{NOT_COMPILED}")
         for target, folders in parts.items():
             packed.writestr(f"3.{target.minor}", "\n".join(folder.name for folder in folders))
+            packed.writestr(f"remark-3.{target.minor}", remark(folders))
         for folder in sorted({folder for folders in parts.values() for folder in folders}):
             for file in sorted(filter(Path.is_file, folder.rglob("*"))):
                 packed.write(file, file.relative_to(folder.parent))
@@ -306,7 +318,7 @@ def packages(out: Path, *, only_here: bool) -> Iterator[Path]:
                 print(f"not built: {where} must compile {needed}; run `make release` there")
                 continue
             for one in lacking:
-                print(f"{where} goes without {one}: {OPTIONAL[one]}")
+                print(f"{where} goes without {one}: {' '.join(OPTIONAL[one].split())}")
             wheels = (own, *filter(None, target.wheels().values()))
             parts = [unpacked(wheel, scratch) for wheel in wheels]
             ready.setdefault(target[:2], {})[target] = parts

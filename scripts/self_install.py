@@ -1,8 +1,8 @@
 """Install passby for this user, and start it: `python3 passby_VERSION_SYSTEM_MACHINE.pyz`.
 
 This is the `__main__.py` of that file. Beside it lie a folder for each library, a list of folders
-for each Python ("3.12"), and "about": version, system, machine, and what is not compiled. It all
-goes to ~/.local/lib/passby, and the command to ~/.local/bin; to remove passby, remove these two.
+and a remark for each Python ("3.12"), and "about": version, system, machine, and what is not
+compiled. It goes to ~/.local/lib/passby, the command to ~/.local/bin/passby: all there is of it.
 Arguments go on to passby. It runs on Python 3.9, too, which macOS brings, to say what it needs.
 """
 
@@ -68,6 +68,7 @@ def main() -> None:
         if not (there.exists() and Path(runs[0]).exists()):
             print(f"Installing passby {version} in {home} ...", file=sys.stderr, flush=True)
             install(packed, python, home, not_compiled)
+            sys.stderr.write(packed.read(f"remark-{python}").decode())
             print(f"From now on, type: {command}", file=sys.stderr, flush=True)
         command.parent.mkdir(parents=True, exist_ok=True)
         command.unlink(missing_ok=True)  # it may be a link to another program's file

@@ -26,7 +26,7 @@ def parts(folder: Path, version: str) -> list[Path]:
 def test_all_that_is_packed_is_pinned_and_nothing_needs_gmp(system: tuple[str, str]) -> None:
     needs = Target(*system, 11).needs()
     assert {"libp2p", "noiseprotocol", "trio"} <= needs <= release.pinned().keys()
-    assert not {"fastecdsa", "scipy", "pytest"} & needs
+    assert not {"fastecdsa", "miniupnpc", "scipy", "pytest"} & needs
     assert ("pysqlite3" in needs) == (system[0] == "linux")
 
 
@@ -40,7 +40,9 @@ def test_one_file_installs_starts_and_is_replaced_by_a_newer_one(tmp_path: Path)
         return done.stdout.strip(), done.stderr
 
     old, new = (release.self_installing({HERE: parts(tmp_path, v)}, v, tmp_path) for v in "12")
-    assert ran(sys.executable, old)[0] == "1 start"
+    said, remarks = ran(sys.executable, old)
+    assert said == "1 start"
+    assert release.WAL_FAULT in remarks
     assert ran(sys.executable, old, "open") == ("1 open", "")
     assert ran(sys.executable, new)[0] == "2 start"
     assert ran(home / ".local/bin/passby", "down")[0] == "2 down"
@@ -57,4 +59,6 @@ def test_a_debian_package_says_what_it_is_for(tmp_path: Path) -> None:
     assert path.name == "passby_1.0+5.gab_debian13_arm64.deb"
     fields, files = (subprocess.getoutput(f"dpkg-deb -{how} '{path}'") for how in "fc")  # noqa: S605 - ours
     assert "python3 (>= 3.13), python3 (<< 3.14)" in fields
+    assert "WAL-reset bug" in fields
+    assert not release.remark([Path("pysqlite3-0.6.1-cp313")])
     assert "/usr/lib/passby/lib/python3.13/site-packages/passby/node/cli.py" in files
