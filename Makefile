@@ -36,13 +36,16 @@ test: .venv/.installed ## run the tests; T="tests/ledger -k fork" runs some
 browser: .venv/.installed ## try the pages in Chromium, which it installs if it may
 	@sh scripts/browser.sh $(T)
 
-# What needs no running node, but for the two slowest files.
+# The core, without the files that take seconds each: about 100 s of a core in all.
+SLOW := protocol/trade_model protocol/trade_order protocol/stock_replay ledger/audit ledger/bundle \
+	ledger/checkpoint ledger/claims ledger/proof ledger/proof_model ledger/retention \
+	ledger/store_checkpoints ledger/stores_agree ledger/sync_order ledger/witness geo/book \
+	geo/place_names geo/words/meaning
 QUICK := tests/protocol tests/ledger tests/geo tests/test_house.py tests/test_former_names.py \
-	tests/node/formats tests/node/home tests/node/features/imports tests/node/features/reports \
-	tests/node/web/test_templates.py \
-	--ignore=tests/ledger/test_retention.py --ignore=tests/geo/test_book.py
+	tests/node/formats tests/node/home \
+	$(foreach one,$(SLOW),--ignore=tests/$(dir $(one))test_$(notdir $(one)).py)
 
-quick: .venv/.installed ## answer within a minute: the tests that need no running node
+quick: .venv/.installed ## answer within a minute: the quick tests of the core
 	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest -n 2 $(QUICK)
 
 check: .venv/.installed ## lint, format, types, import contracts; lines that came and went
