@@ -153,14 +153,14 @@ class ListedWays:
         self._thing = (np.cumsum(line_ends) - line_ends).astype(np.int32)
         cells = np.cumsum(cell_ends) - cell_ends
         self._language = (cells - cells[np.searchsorted(self._thing, self._thing)]).astype(np.uint8)
-        self._place = (numbers - np.searchsorted(cells, cells)).astype(np.int32)
+        self._place = (numbers - np.searchsorted(cells, cells)).astype(np.int16)
 
         spelt = Spelt.of(text.replace("|", "\n").replace(",", "\n"))
         self._names = spelt.stems
         breaks = np.flatnonzero(np.frombuffer(spelt.stems.encode(), np.uint8) == ord("\n"))
         self._ends = np.append(breaks, len(spelt.stems)).astype(np.int32)
         keys = spelt.stems.replace(" ", "").split("\n")
-        numbered = {key: at for at, key in enumerate(dict.fromkeys(keys))}
+        numbered = {key: at for at, key in enumerate(dict.fromkeys([*filter(None, keys), ""]))}
         owned = np.fromiter(map(numbered.__getitem__, keys), np.int32, len(keys))
         self._order = np.argsort(owned, kind="stable").astype(np.int32)
         self._starts = np.searchsorted(owned[self._order], np.arange(len(numbered) + 1)).astype(
@@ -168,9 +168,8 @@ class ListedWays:
         )
         spellings = spelt.written.replace(" ", "").split("\n")
         self._spellings = PackedWords(spellings)
-        self._written = np.fromiter(map(hash, spellings), np.int64, len(keys))
         self._number = WordNumbers(list(numbered))
-        self.near = NearNames(list(filter(None, numbered)))
+        self.near = NearNames(list(numbered)[:-1], self._number.words)
         del keys, spellings, numbered  # what follows uses their room
 
         self._count_words(spelt.stems)
@@ -223,10 +222,9 @@ class ListedWays:
         if number is None:
             return []
         ways = self._order[self._starts[number] : self._starts[number + 1]].tolist()
-        exact = hash(written)
         ranked = sorted(
             (
-                self._written[way] != exact,
+                self._spellings[way] != written,
                 int(self._place[way]),
                 int(self._language[way]),
                 int(self._thing[way]),

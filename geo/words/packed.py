@@ -27,12 +27,12 @@ class PackedWords:
 class WordNumbers:
     """The number of each of some different words, as a `dict` would tell it; "" has none.
 
-    It is a hash table with linear probing, at most a third full.
+    It is a hash table with linear probing, at most half full.
     """
 
     def __init__(self, words: Sequence[str]) -> None:
-        self._words = PackedWords(words)
-        self._mask = mask = (1 << (3 * len(words)).bit_length()) - 1
+        self.words = PackedWords(words)
+        self._mask = mask = (1 << (2 * len(words)).bit_length()) - 1
         self._slots = slots = array("i", [-1]) * (mask + 1)
         for number, word in enumerate(words):
             if word:
@@ -45,7 +45,7 @@ class WordNumbers:
         """Return the number of a word; None if it is not among them."""
         slot = hash(word) & self._mask
         while (number := self._slots[slot]) >= 0:
-            if self._words[number] == word:
+            if self.words[number] == word:
                 return number
             slot = (slot + 1) & self._mask
         return None

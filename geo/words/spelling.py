@@ -202,10 +202,11 @@ class NearNames:
 
     Args:
         keys: names in small ASCII letters and digits, none of them empty.
+        packed: begins with the same, where somebody holds them already.
     """
 
-    def __init__(self, keys: list[str]) -> None:
-        self._keys = PackedWords(keys)
+    def __init__(self, keys: list[str], packed: PackedWords | None = None) -> None:
+        self._keys = packed or PackedWords(keys)
         groups, owners = _groups("\n".join(keys))
         order = np.argsort(groups, kind="stable")
         self._owners = owners[order].astype(np.min_scalar_type(len(keys)))

@@ -146,12 +146,11 @@ class Commands(SpokenCommand, click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Explain the commands of every day in a sentence each, and name all others."""
+        del ctx
         column = max(len(name) for names in DAILY.values() for name in names)
         for task, names in DAILY.items():
             with formatter.section(task):
-                formatter.write_dl(
-                    [(f"{name:<{column}}", _first_sentence(self, ctx, name)) for name in names]
-                )
+                formatter.write_dl([(f"{name:<{column}}", _first_sentence(name)) for name in names])
         with formatter.section(say("More commands")):
             formatter.write_dl([(say(task), " ".join(names)) for task, names in FURTHER.items()])
 
@@ -312,9 +311,12 @@ BINDING: Final = frozenset(
 """Commands by which somebody agrees to something: no word may be left over in what they take."""
 
 
-def _first_sentence(commands: Commands, ctx: click.Context, name: str) -> str:
-    command = commands.get_command(ctx, name)
-    assert command is not None, name
+def _first_sentence(name: str) -> str:
+    # To import the commands would take as long as all the rest of the help.
+    source = Path(__file__).with_name(f"{COMMANDS[name]}.py").read_text("utf-8")
+    written = re.search(rf'(?s)\ndef {name}_command\(.*?:\n    """(.*?)"""', source)
+    assert written is not None, name
+    command = click.Command(name, help=written[1])
     # Far more than a line: a sentence that is too long wraps, and a test finds it.
     with translated(command):
         return command.get_short_help_str(limit=1000)

@@ -10,6 +10,7 @@ import ctypes
 import hashlib
 import logging
 import re
+import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cache, partial
 from importlib.resources import files
@@ -66,6 +67,13 @@ OTHER: Final = "other"
 """The category of a name that says nothing."""
 _NO_WAY: Final = re.compile(r"[,|\n\r\v\f\x1c-\x1e\x85\u2028\u2029]")
 """What ends a name, or its line, in the list."""
+_reading: Final = threading.Lock()
+
+
+def listed_names() -> ThingNames:
+    """Return the shipped names; of two threads that read them at once, each would keep its own."""
+    with _reading:
+        return shipped_names()
 
 
 class Meanings:
@@ -108,7 +116,7 @@ class Meanings:
         kept = [line for line in self.lines() if _key(line.partition(": ")[2]) != wanted]
         self._file.write((*kept, f"{category}: {' '.join(name.split())}")[-LEARNT_MAX:])
         self._own, self._kinds = None, {}
-        return shipped_names().meaning(name).thing is None
+        return listed_names().meaning(name).thing is None
 
     def asked(self, category: str) -> AskedCategory:
         """Return what is meant by who writes only a category."""
@@ -184,7 +192,7 @@ class _OwnNames(NamedTuple):
 
     @classmethod
     def of(cls, lines: tuple[str, ...]) -> _OwnNames:
-        shipped = shipped_names()
+        shipped = listed_names()
         categories, own = dict[str, str](), list[ThingLine]()
         for line in lines:
             category, _, name = line.partition(": ")
@@ -210,7 +218,7 @@ def _thing_lines(name: str, category: str) -> list[ThingLine]:
 def _thing_in(category: str) -> str | None:
     """Return the thing that a category is called after, as "tools/drill" is."""
     _, inner, last = category.rpartition(SEPARATOR)
-    meaning = shipped_names().meaning(last.replace("-", " ")) if inner else None
+    meaning = listed_names().meaning(last.replace("-", " ")) if inner else None
     return meaning.thing if meaning is not None and meaning.likeness >= SURE else None
 
 
@@ -220,7 +228,7 @@ def _asked(said: Offer | Request) -> tuple[Side, str, str]:
 
 def category_of_name(name: str) -> str:
     """Return the category of a name by the shipped list, OTHER where nothing tells it."""
-    return shipped_names().meaning(name).category or OTHER
+    return listed_names().meaning(name).category or OTHER
 
 
 def _key(name: str) -> str:

@@ -7,8 +7,8 @@ from datetime import tzinfo
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from passby.geo.words.meaning import shipped_names
 from passby.node.formats.word_tables import lines_of, tables
+from passby.node.market.meanings import listed_names
 from passby.node.web import words
 from passby.protocol.language import say
 from passby.protocol.picture import HASH_BYTES
@@ -66,7 +66,7 @@ def drawing_of(lot: dict[str, Any]) -> str:
     """Return the name of the drawing that shows a lot, whatever language it is called in."""
     if (lot.get("category") or "").partition("/")[0] in {"rides", "carriage"}:
         return "ride"
-    return _drawing(shipped_names().meaning(lot.get("name") or "").thing or "")
+    return _drawing(listed_names().meaning(lot.get("name") or "").thing or "")
 
 
 @cache  # the list of things is its bound
