@@ -192,6 +192,8 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if step == "edit" and _is_definite(said):
         shares = shares | _SAID_BY["mine"]
     chance = sum(said.deeds[deed] * share for deed, share in shares.items())
+    if step == "later" and said.bare[0] in known.YES and not (is_named or one.is_unanswered):
+        chance /= _MORE**2  # a yes is for who waits for one, and its time goes along
     is_spoken_to = said.people or said.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
     return max(chance, _SPOKEN) if step in ("say", "ask") and (is_spoken_to or is_named) else chance
 
