@@ -6,15 +6,17 @@ it names. The calls are those of WANIPConnection:1, in SOAP as UPnP Device Archi
 
 from __future__ import annotations
 
+import io
 import logging
 import re
 import socket
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from http.client import HTTPException, HTTPResponse
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 from urllib.parse import urljoin, urlsplit
 
 import trio
@@ -39,7 +41,7 @@ UPNP_ANSWER_MAX: Final = 2048
 UPNP_TEXT_MAX: Final = 128 * 1024
 """Bytes that are read of a description or an answer: a large router describes itself in ten kB."""
 UPNP_CALL_S: Final = 5
-"""For each step of one request."""
+"""To reach the router, and again for all of its answer."""
 SERVICES_TRIED_MAX: Final = 4
 """A router has a service for each kind of line that it knows, of which one is connected."""
 PORTS_TRIED_MAX: Final = 8
@@ -221,9 +223,31 @@ def _ask(url: str, body: str, headers: dict[str, str]) -> str:
         with socket.create_connection((host, port), UPNP_CALL_S) as link:
             # In one piece, which http.client does not do: some routers read only the first.
             link.sendall("\r\n".join([*lines, "", body]).encode())
-            with HTTPResponse(link) as answer:
+            with HTTPResponse(cast(socket.socket, _Answer(link))) as answer:
                 answer.begin()
                 return answer.read(UPNP_TEXT_MAX).decode(errors="replace")
-    except (OSError, HTTPException, ValueError) as error:
+    except (OSError, HTTPException, ValueError, OverflowError) as error:
         log.debug("the router does not answer by UPnP: %s", error)
         return ""
+
+
+class _Answer(io.RawIOBase):
+    """What a router sends, within a size and a time: `http.client` alone keeps to neither."""
+
+    def __init__(self, link: socket.socket) -> None:
+        self._link, self._left, self._ends_s = link, UPNP_TEXT_MAX, time.monotonic() + UPNP_CALL_S
+
+    def makefile(self, _mode: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, into: Any) -> int:
+        left_s = self._ends_s - time.monotonic()
+        if left_s <= 0 or not self._left:
+            return 0
+        self._link.settimeout(left_s)
+        count = self._link.recv_into(into, min(len(into), self._left))
+        self._left -= count
+        return count

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import socket
 import threading
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from ipaddress import ip_address
 
@@ -10,7 +12,7 @@ import pytest
 
 from passby.node.network.subnets import Router
 from passby.node.router.opened import NotOpened, WantedPort
-from passby.node.router.upnp import _open
+from passby.node.router.upnp import UPNP_TEXT_MAX, _open
 
 HERE = ip_address("127.0.0.1")
 DEVICE = "<device><deviceType>urn:schemas-upnp-org:device:{}:1</deviceType>{}</device>"
@@ -54,3 +56,31 @@ def test_a_router_cannot_have_another_machine_asked(control: str, *, is_asked: b
         assert _open(where, WantedPort(Router(HERE), HERE, 4411), 4411) is NotOpened.REFUSED
         server.shutdown()
     assert bool(asked) == is_asked
+
+
+@pytest.mark.parametrize(
+    ("first", "again"),
+    [
+        (b"", b"HTTP/1.1 100 Continue\r\n\r\n"),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n-1\r\n", b"a"),
+        (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n-" + 20 * b"f" + b"\r\n", b"a"),
+    ],
+)
+def test_of_an_answer_without_end_only_so_much_is_read(first: bytes, again: bytes) -> None:
+    is_read_whole: list[bool] = []
+
+    def answer() -> None:
+        with server.accept()[0] as link, suppress(OSError):
+            link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+            link.sendall(first)
+            for _ in range(256):
+                link.sendall(again * (UPNP_TEXT_MAX // len(again)))
+            is_read_whole.append(True)
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        router = threading.Thread(target=answer)
+        router.start()
+        where = f"http://127.0.0.1:{server.getsockname()[1]}/device.xml"
+        assert _open(where, WantedPort(Router(HERE), HERE, 4411), 4411) is NotOpened.REFUSED
+        router.join()
+    assert not is_read_whole
