@@ -13,6 +13,7 @@ from passby.node.cli import show
 from passby.node.cli.command import Session, clean
 from passby.node.cli.lot_lines import named, price_of
 from passby.node.features.imports.readers import TableLots
+from passby.node.features.imports.readers.draft import photo_file
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
 
@@ -68,7 +69,8 @@ def agree_to_folder(session: Session, folder: Path) -> None:
         if found.doubt:
             session.note(_held_back(file, found.doubt))
         elif found.rows:
-            lines += _first_lines(file, [lot for _, lot in found.rows], len(found.bad))
+            lots = [lot | {"photos": found.photos.get(key, ())} for key, lot in found.rows]
+            lines += _first_lines(file, [lot for lot in lots if lot["amount"]], len(found.bad))
     if lines:
         _confirm(lines, "")
 
@@ -83,7 +85,7 @@ def _confirm(lines: Sequence[str], doubt: str) -> None:
 
 
 def _first_lines(file: Path, lots: Sequence[dict[str, Any]], unread: int) -> list[str]:
-    """Return the first lots of a file with their texts, and how many more there are."""
+    """Return the first lots of a file with their texts, how many more there are, and its photos."""
     lines = [say("Your neighbours would see this of {file}:", file=clean(file.name))]
     for lot in lots[:FIRST_SHOWN]:
         lines.append(f"  {lot_line(lot)}")
@@ -91,6 +93,13 @@ def _first_lines(file: Path, lots: Sequence[dict[str, Any]], unread: int) -> lis
             lines.append(f"    {clean(text[:_TEXT_SHOWN])}{'…' * (len(text) > _TEXT_SHOWN)}")
     if len(lots) > FIRST_SHOWN:
         lines.append(say("  ... and {more:,} more.", more=len(lots) - FIRST_SHOWN))
+    # Also of rows that are not shown: a table from somebody else may name any photo beside it.
+    names = dict.fromkeys(name for lot in lots for name in lot.get("photos", ()))
+    if photos := [clean(name) for name in names if photo_file(file, name)]:
+        first = ", ".join(photos[:FIRST_SHOWN]) + ", …" * (len(photos) > FIRST_SHOWN)
+        lines.append(
+            say("With photos from its folder ({count:,}): {names}", count=len(photos), names=first)
+        )
     if unread:
         lines.append(say("Rows that cannot be read, and are left out: {count:,}", count=unread))
     return lines

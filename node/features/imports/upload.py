@@ -117,7 +117,8 @@ class Upload:
             rows = self._checked([*head, *islice(rows, STOCK_ROWS_MAX + 1 - len(head))])
         if agree is not None and not self._is_known:
             rows = list(rows)
-            agree([lot for _, _, lot in rows if lot["amount"]], len(self.bad))
+            shown = (lot | {"photos": self._named.get(line, ())} for line, _, lot in rows)
+            agree([lot for lot in shown if lot["amount"]], len(self.bad))
         for part in _parts(map(self._with_photos, rows)):
             self._send(part)
             advance(part[-1][0] - self._line)

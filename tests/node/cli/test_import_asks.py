@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import csv
 import io
+import sqlite3
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 from PIL import Image
 from tests.node.cli.neighbours import Capture, Neighbour
@@ -15,6 +18,12 @@ from tests.node.cli.neighbours import Capture, Neighbour
 from passby.node.cli import run
 from passby.node.cli.command import Session
 from passby.node.cli.files import taken_photos
+from passby.node.features.imports import STOCK_ROWS_MAX
+from passby.node.features.imports.readers.grid import GridRow
+from passby.node.features.imports.readers.rows import RowReader
+from passby.node.features.imports.upload import BATCH
+from passby.node.features.sensors.sensors import SensorSaid
+from passby.protocol.keys import SigningKey
 
 BANK = "Datum;Naam;Rekening;Af Bij;Bedrag (EUR)\n20261201;Employer;NL00BANK0123456789;Bij;2500,00\n"
 OFFERS = (
@@ -203,3 +212,63 @@ def test_workouts_in_a_file_each_add_up_to_a_habit(
     assert learnt("--forget", "--learn", tmp_path / "3.gpx") == []
     assert learnt("--forget") == []
     assert learnt("--learn", tmp_path / "1.gpx", tmp_path / "2.gpx") == []
+
+
+def test_the_question_names_the_photos_that_would_go_with_it_and_none_from_elsewhere(
+    fresh: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    folder = tmp_path / "shop"
+    folder.mkdir()
+    for file in (folder / "own.png", tmp_path / "private.png"):
+        Image.new("RGB", (60, 40), "red").save(file)
+    (folder / "link.png").symlink_to(tmp_path / "private.png")
+    (folder / "circle.png").symlink_to("circle.png")
+    names = ("../private.png", tmp_path / "private.png", "..\\private.png", "link.png")
+    names += ("circle.png", "own.png")
+    rows = (f"Vase {at},2 EUR,{name}\n" for at, name in enumerate(names))
+    (folder / "vases.csv").write_text("name,price,photo\n" + "".join(rows))
+    for words in (("watch", str(folder)), ("import", str(folder / "vases.csv"))):
+        assert "from its folder (1): own.png\n" in asked(fresh, capsys, "n\n", *words)
+    assert "5 photos were left out" in asked(fresh, capsys, "y\n", *words)
+    lots = own(fresh, capsys).items()
+    assert [name for name, lot in lots if "Vase" in name and lot["pictures"]] == ["Vase 5"]
+    fresh.says(capsys, "import", "--undo")
+    assert "Publish it?" in asked(fresh, capsys, "n\n", *words)  # taken back, it is new again
+
+
+def test_a_table_that_has_no_room_is_said_to_before_it_is_read(
+    anna: Neighbour, capsys: Capture, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "nails.csv"
+    file.write_text("name,price\nTack,1 EUR\n")
+    anna.says(capsys, "import", str(file))
+    file.write_text("name,price\n" + "".join(f"Nail {at},1 EUR\n" for at in range(STOCK_ROWS_MAX)))
+    read = RowReader.read
+
+    def until_broken_off(reader: RowReader, row: GridRow) -> object:
+        if row.line > 2 * BATCH:
+            raise KeyboardInterrupt
+        return read(reader, row)
+
+    monkeypatch.setattr(RowReader, "read", until_broken_off)
+    assert "this file has about 15,000." in asked(anna, capsys, "", "import", str(file))
+    anna.says(capsys, "import", "--undo")
+
+
+def test_a_sensor_that_is_renamed_keeps_its_thing_and_its_key(
+    anna: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    def said(*words: str) -> tuple[str, bool, bytes | None]:
+        anna.says(capsys, "sensor", "add", "shelf", *words)
+        with closing(sqlite3.connect(anna.path / "series.db")) as db:
+            (raw,) = db.execute("SELECT said FROM sensors").fetchone()
+        kept = msgspec.msgpack.decode(raw, type=SensorSaid)
+        return kept.title, kept.thing is not None, kept.key
+
+    (tmp_path / "things.csv").write_text("name,amount\nVinegar,1 l\n")
+    anna.says(capsys, "thing", "import", str(tmp_path / "things.csv"))
+    key = SigningKey(bytes(32)).public
+    said("--measures", "level", "--thing", "vinegar", "--key", key.hex())
+    assert said("--name", "Jar") == ("Jar", True, key)
+    assert said("--thing", "") == ("Jar", False, key)
+    assert said("--key", "") == ("Jar", False, None)

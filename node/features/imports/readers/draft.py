@@ -427,5 +427,5 @@ def photo_file(table: Path, name: str) -> Path | None:
     try:
         file = (folder / name.replace("\\", "/")).resolve()
         return file if file.is_relative_to(folder) and file.is_file() else None
-    except (OSError, ValueError):  # no file can have such a name
+    except (OSError, ValueError, RuntimeError):  # no file can have the name; links in a circle
         return None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import dropwhile
 from typing import Final
 
@@ -12,6 +12,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
 _LOTS: Final = {"day", "thing", "kind", "amount", "price"}
+_OF_OFFERS: Final = {"left", "fits", "step", "per_person", "per_day", "lend", "swap", "photo"}
 _PRIVATE: Final = ({"thing", "trade", "currency"}, {"thing", "lies in", "serial number", "id"})
 """Titles of trades and money, and of what somebody has."""
 _MEANT: Final = {"thing": "name", "kind": "category", "left": "amount"}
@@ -27,17 +28,21 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
         sample: its first rows.
     """
     called = {row.line: [cell.strip().casefold() for cell in row.cells] for row in sample}
-    line, titles = next((one for one in called.items() if "thing" in one[1]), (0, []))
+    found = (one for one in called.items() if "thing" in one[1] or "state" in one[1])
+    line, titles = next(found, (0, []))
     if set(titles) == _LOTS | {"unit"}:
         raise UsageError(
             "These are your wishes, which nobody else hears of.",
             "Save each again with `passby wish save`.",
         )
-    if not (_LOTS | {"id"}).issubset(titles):
+    if not ((_LOTS | {"id"}).issubset(titles) or _has_states(titles, called.values())):
         private = say("This is your own record of things or trades, and no list of offers.")
         return grid, private if any(known <= set(titles) for known in _PRIVATE) else ""
-    side = "offer" if "left" in titles else "request"
-    past = {"day", "state", "amount"} if side == "offer" else {"day", "state"}
+    if not {"thing", "name"}.intersection(titles):
+        raise UsageError(say('This table has lost its column "thing", which has the names.'))
+    is_offered = _OF_OFFERS.intersection(titles) or ("state" in titles and "margin" not in titles)
+    side = "offer" if is_offered else "request"
+    past = {"day", "state", "amount"} if "left" in titles else {"day", "state"}
     kept = [title for title in titles if title not in past]
 
     def rows() -> Iterator[GridRow | BadRow]:
@@ -53,3 +58,12 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
                 yield GridRow(row.line, [*(said.get(title, "") for title in kept), side])
 
     return grid._replace(rows=rows), ""
+
+
+def _has_states(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> bool:
+    """Tell whether a table says what is closed as a copy does, whichever columns it has lost."""
+    if "state" not in titles or not {"day", "thing", "left"}.intersection(titles):
+        return False
+    at = titles.index("state")
+    states = {row[at] for row in rows if at < len(row) and row[at].strip("-: ")} - {"state"}
+    return bool(states) and states <= {"open", "closed"}

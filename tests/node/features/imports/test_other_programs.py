@@ -19,6 +19,7 @@ from passby.node.features.imports.readers.csvfile import read_csv
 from passby.node.features.imports.watched_folder import WatchedFolders
 from passby.node.home.config import Config
 from passby.protocol.errors import UsageError
+from passby.protocol.payloads import Offer
 
 BANK = "Date,Description,Debit,Price,Balance\n01/09/2026,Chemist,x,25.50,100.00\n"
 
@@ -182,3 +183,23 @@ async def test_a_watched_bank_statement_waits_and_ends_nothing(tmp_path: Path) -
         await shop.look()
         assert shop.on_offer() == {"Eggs": 1}
     assert ["bank statement" in why for why in waiting] == [True]
+
+
+def test_an_own_copy_offers_nothing_closed_whichever_column_it_has_lost(tmp_path: Path) -> None:
+    titles = ["day", "thing", "kind", "amount", "left", "unit", "price", "text", "state", "id"]
+    rows = [
+        ["2026-01-01", name, "tools", "3", "3", "pc", "1 EUR", "Good", state, 64 * mark]
+        for name, state, mark in (("Saw", "closed", "a"), ("Drill", "open", "b"))
+    ]
+
+    def without(*lost: str, called: str = "thing") -> list[tuple[str, bool]]:
+        kept = [at for at, title in enumerate(titles) if title not in lost]
+        text = "\n".join(",".join(row[at] for at in kept) for row in (titles, *rows))
+        lots = read(tmp_path, text.replace("thing", called))
+        return [(told(one), isinstance(getattr(one, "payload", None), Offer)) for one in lots]
+
+    for lost in ("day", "kind", "amount", "left", "unit", "text", "id"):
+        assert without(lost) == [("Drill: 3 for 300", True)], lost
+    assert without("day", "kind", "id", called="Name") == [("Drill: 3 for 300", True)]
+    with pytest.raises(UsageError, match='lost its column "thing"'):
+        without("thing")
