@@ -5,15 +5,16 @@ services:
     image: passby
     init: true
     restart: unless-stopped
+    # If no home can be made, it says why and stays, unhealthy: else it would begin again for ever.
+    command: ["start-container", "--stay"]
     # The machine's own network: on another, no neighbour at home is found, the router opens no port,
     # and the pages, which are for this machine alone, open nowhere. Docker Desktop gives it only
     # with "Enable host networking" in its settings.
     network_mode: host
     environment:
-      # The file .env has them. The first two are read at the first start, when the home is made;
-      # without them the container would end and begin again for ever, where nobody sees it.
-      PASSBY_NAME: ${PASSBY_NAME:?write the name that neighbours see into .env}
-      PASSBY_PLACE: ${PASSBY_PLACE:?write a town, a postcode or latitude,longitude into .env}
+      # The file .env has them. The first two are read at the first start, when the home is made.
+      PASSBY_NAME: ${PASSBY_NAME:-}
+      PASSBY_PLACE: ${PASSBY_PLACE:-}
       TZ: ${TZ:-UTC}
     # As in the Dockerfile: Podman's own format of images keeps no HEALTHCHECK.
     healthcheck:
