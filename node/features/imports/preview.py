@@ -33,7 +33,7 @@ def agree_to_file(
     file: Path,
     table: TableLots | None,
     lots: Sequence[dict[str, Any]],
-    unread: int,
+    unread: Sequence[tuple[int, str]],
 ) -> None:
     """Return once the person has seen the first lots of a file, and has said yes.
 
@@ -41,13 +41,14 @@ def agree_to_file(
         RefusedError: it does not look like goods, and nobody can be asked or nothing be shown.
     """
     doubt = table.doubt if table else ""
-    if doubt and not (session.can_ask and lots):
+    lines = _first_lines(file, lots, unread)
+    if doubt and not (session.can_ask and lines):
         line = session.line(f"import {shlex.quote(str(file))} --dry-run")
         hint = say("See what it would offer: {line}\nIf that is right, use --yes.", line=line)
         raise RefusedError(_held_back(file, doubt), hint)
-    if lots:
+    if lines:
         read = [say("Read as {understood}.", understood=clean(table.understood))] if table else []
-        _confirm([*_first_lines(file, lots, unread), *read], doubt)
+        _confirm([*lines, *read], doubt)
 
 
 def agree_to_folder(session: Session, folder: Path) -> None:
@@ -68,9 +69,9 @@ def agree_to_folder(session: Session, folder: Path) -> None:
             continue
         if found.doubt:
             session.note(_held_back(file, found.doubt))
-        elif found.rows:
+        else:
             lots = [lot | {"photos": found.photos.get(key, ())} for key, lot in found.rows]
-            lines += _first_lines(file, [lot for lot in lots if lot["amount"]], len(found.bad))
+            lines += _first_lines(file, lots, [(row.line, row.reason) for row in found.bad])
     if lines:
         _confirm(lines, "")
 
@@ -84,8 +85,16 @@ def _confirm(lines: Sequence[str], doubt: str) -> None:
     click.confirm(say("Neighbours keep copies of what you publish. Publish it?"), abort=True)
 
 
-def _first_lines(file: Path, lots: Sequence[dict[str, Any]], unread: int) -> list[str]:
-    """Return the first lots of a file with their texts, how many more there are, and its photos."""
+def _first_lines(
+    file: Path, every: Sequence[dict[str, Any]], unread: Sequence[tuple[int, str]]
+) -> list[str]:
+    """Return the first lots of a file with their texts, its photos, and what stays out.
+
+    There is no line if it would publish nothing.
+    """
+    lots = [lot for lot in every if lot["amount"]]
+    if not lots:
+        return []
     lines = [say("Your neighbours would see this of {file}:", file=clean(file.name))]
     for lot in lots[:FIRST_SHOWN]:
         lines.append(f"  {lot_line(lot)}")
@@ -100,6 +109,12 @@ def _first_lines(file: Path, lots: Sequence[dict[str, Any]], unread: int) -> lis
         lines.append(
             say("With photos from its folder ({count:,}): {names}", count=len(photos), names=first)
         )
+    if gone := len(every) - len(lots):
+        lines.append(say("Sold out or hidden, and left out: {count:,}", count=gone))
     if unread:
-        lines.append(say("Rows that cannot be read, and are left out: {count:,}", count=unread))
+        lines.append(
+            say("Rows that cannot be read, and are left out: {count:,}", count=len(unread))
+        )
+    for line, reason in unread[:FIRST_SHOWN]:
+        lines.append("  " + say("line {line}: {reason}", line=line, reason=clean(reason)))
     return lines

@@ -240,10 +240,12 @@ def is_open(chains: Chains, record: Record, now_ms: int) -> bool:
     return bool(stock.remaining or stock.reserved or put_by(chains, entry.author, stock))
 
 
-def says_same(record: Record, draft: Draft) -> bool:
-    """Tell whether a lot says what a draft would, its place and what is left of it aside."""
+def says_same(record: Record, draft: Draft, row: Json | None = None) -> bool:
+    """Tell whether a lot says what a draft would; of its place only if the `row` names one."""
     said, wanted = said_in(record), _offered(draft)
     if said is None or said.category != wanted.category or _digest(said) != _digest(wanted):
+        return False
+    if row and row.keys() & _PLACES and not _meet(said.cell, wanted.cell):
         return False
     photos = wanted.pictures if isinstance(wanted, Offer) else ()
     return not photos or (isinstance(said, Offer) and said.pictures == photos)

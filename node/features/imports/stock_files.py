@@ -353,7 +353,7 @@ class StockFiles:
         if old is None or is_over:
             return RowPlan("listed", new, [*closing, draft])
         left = self.left(old.lot)
-        if old.digest != new.digest:
+        if old.digest != new.digest and not self._is_export(row, draft, old.lot):
             return self._replaced(old, row, draft, new)
         now, wanted = msgspec.structs.replace(old, amount=new.amount), left
         moved: list[Draft] = []
@@ -408,7 +408,7 @@ class StockFiles:
             stock = self._node.chains.reader.lot(record.entry.id)
             if stock is None or not stock.closed:
                 amount = new.amount if stock is None else stock.remaining + stock.reserved
-                digest = new.digest if says_same(record, draft) else ""
+                digest = new.digest if says_same(record, draft, row) else ""
                 return ListedRow(record.entry.id, digest, amount, cell_until(record)[1])
         return self._alike(place, row, draft, new, book)
 
@@ -428,6 +428,11 @@ class StockFiles:
                     amount = new.amount if new.amount in others or not others else others[0]
                     return ListedRow(record.entry.id, new.digest, amount, until_ms)
         return None
+
+    def _is_export(self, row: Json, draft: Draft, lot: bytes) -> bool:
+        """Tell whether a row says in the words of an export what another file has said of a lot."""
+        record = self._exported(row)
+        return record is not None and record.entry.id == lot and says_same(record, draft, row)
 
     def _exported(self, row: Json) -> Record | None:
         """Return the own lot from which `passby export` made a row, as it stands now."""

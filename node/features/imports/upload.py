@@ -100,12 +100,12 @@ class Upload:
         drafts: Iterable[LotDraft | BadRow],
         first: int,
         advance: Callable[[int], None],
-        agree: Callable[[list[dict[str, Any]], int], None] | None = None,
+        agree: Callable[[list[dict[str, Any]], list[tuple[int, str]]], None] | None = None,
     ) -> None:
         """Send what is read from the line `first` on; nothing if there is too much of it.
 
-        `agree` is called before that with the lots and how many rows cannot be read, unless most
-        of them were imported before.
+        `agree` is called before that with the lots, and with line and reason of the rows that
+        cannot be read; unless most lots were imported before.
         """
         self._is_part = first > 1
         rows: Iterable[Row] = self._rows(drafts, first)
@@ -117,8 +117,8 @@ class Upload:
             rows = self._checked([*head, *islice(rows, STOCK_ROWS_MAX + 1 - len(head))])
         if agree is not None and not self._is_known:
             rows = list(rows)
-            shown = (lot | {"photos": self._named.get(line, ())} for line, _, lot in rows)
-            agree([lot for lot in shown if lot["amount"]], len(self.bad))
+            lots = [lot | {"photos": self._named.get(line, ())} for line, _, lot in rows]
+            agree(lots, [(line, reason) for line, reason, _ in self.bad])
         for part in _parts(map(self._with_photos, rows)):
             self._send(part)
             advance(part[-1][0] - self._line)
@@ -340,7 +340,7 @@ class Upload:
         note, done = self._session.note, self._done
         if self._begun["follows"]:
             names = ", ".join(clean(Path(one).name) for one in self._begun["follows"])
-            note(say("This file follows {names}.", names=names))
+            note(say("This file has the things of {names}, and counts from now on.", names=names))
         if done["listed"] > UNVOUCHED_ENTRIES and not self._is_dry:
             note(
                 say(
@@ -394,7 +394,9 @@ class Upload:
             good = say("{new:,} added, {changed:,} changed", new=done["listed"], changed=changed)
         else:
             good = say("{taken:,} added", taken=self.taken)
-        return good + (say(", {gone:,} sold out", gone=done["gone"]) if done["gone"] else "")
+        return good + (
+            say(", {gone:,} sold out or hidden", gone=done["gone"]) if done["gone"] else ""
+        )
 
 
 def _shown_line(one: dict[str, Any]) -> str:

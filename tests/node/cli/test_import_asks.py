@@ -272,3 +272,21 @@ def test_a_sensor_that_is_renamed_keeps_its_thing_and_its_key(
     assert said("--name", "Jar") == ("Jar", True, key)
     assert said("--thing", "") == ("Jar", False, key)
     assert said("--key", "") == ("Jar", False, None)
+
+
+def test_the_question_says_what_stays_out_and_an_export_of_it_changes_nothing(
+    fresh: Neighbour, capsys: Capture, tmp_path: Path
+) -> None:
+    file, copy = tmp_path / "shop.csv", tmp_path / "copy.csv"
+    file.write_text("name,amount,price\nMug,4,8 EUR\nCup,0,2 EUR\nJug,1,\n")
+    shown = asked(fresh, capsys, "y\n", "import", str(file)).partition("Publish it?")[0]
+    assert "hidden, and left out: 1\n" in shown
+    assert "\n  line 4: " in shown
+    mug = own(fresh, capsys)["Mug"]
+    title, *rows = fresh.shows(capsys, "export", "--csv").splitlines()
+    copy.write_text("\n".join([title, *(row for row in rows if ",Mug," in row)]))
+    for table in (copy, copy, file):
+        fresh.code("import", str(table))
+        assert own(fresh, capsys)["Mug"]["entry"] == mug["entry"]
+    copy.write_text(copy.read_text().replace(",52.3", ",52.4"))
+    assert fresh.says(capsys, "import", str(copy))["changed"] == 1

@@ -52,7 +52,7 @@ def test_a_shop_lives_with_its_files(anna: Neighbour, capsys: Capture, tmp_path:
     assert "changed: White kite, 4 pc, 6.00 EUR each" in plan
     assert "would end: Pink kite" in plan
     shown = told(anna, capsys, "import", *str(tuesday).split())
-    assert "follows products of monday.csv" in shown
+    assert "has the things of products of monday.csv" in shown
     assert "has them no more, 1 lot" in shown
     assert "Top" in shown
     after = {"Black kite": (5, 700), "White kite": (4, 600), "Yoyo": (2, 300), "Top": (1, 100)}

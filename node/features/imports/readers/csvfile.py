@@ -149,7 +149,10 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
     try:
         layout = layout_of(heading, goods, columns.names, columns.constants, path)
     except UsageError as error:
-        raise UsageError(error.message, f"{doubt}\n{error.hint}".lstrip()) from None
+        if not doubt:
+            raise
+        hint = say("{doubt} Only if it is goods after all:", doubt=doubt)
+        raise UsageError(error.message, f"{hint}\n{error.hint}") from None
     most = IMPORT_ROWS_MAX if reading.rows_max is None else reading.rows_max
     cells, mistyped, count = _compared(grid, heading, layout, most)
     if count > most:

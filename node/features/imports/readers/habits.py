@@ -53,9 +53,13 @@ def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabit
     """
     amounts = cells.get("amount", ())
     own = mark_of(amounts) or _mark_of_thousandths(amounts)
-    mark = mark_of([*cells.get("price", ()), *cells.get("sale_price", ())]) or own or known.mark
+    shown = mark_of([*cells.get("price", ()), *cells.get("sale_price", ())]) or own
+    mark = shown or known.mark
     first = month_first_of([*cells.get("until", ()), *cells.get("best_before", ())])
-    money = Habits(mark, known.month_first if first is None else first, known.has_gaps)
+    if first is None:
+        # Nobody who writes 3,50 begins a date with its month.
+        first = False if shown == "," and known.month_first is None else known.month_first
+    money = Habits(mark, first, known.has_gaps)
     days = frozenset(
         field
         for field in ("until", "best_before")

@@ -54,7 +54,10 @@ def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
     dates = [title for title, below in filled if _is_most(_CELLS["days"], below)]
     # In whatever language, or without titles: banks begin with the day.
     is_journal = bool(dates) and _is_most(_CELLS["days"], filled[0][1]) and not dates[0].fields
-    is_unknown = not of_goods and not (points["appointments"] or points["readings"])
+    # A household's book names things as well, but does not count them.
+    is_counted = any(field == "amount" for title, _ in filled for field, _ in title.fields)
+    is_unknown = not (of_goods if is_counted else of_goods - {"name"})
+    is_unknown &= not (points["appointments"] or points["readings"])
     points["payments"] += is_journal and is_unknown
     for kind in ("payments", "appointments", "readings"):
         points[kind] += is_journal or any(_speaks_for("days", title, ()) for title in dates)

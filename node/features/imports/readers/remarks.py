@@ -21,6 +21,12 @@ _TO: Final = words("""
 """What may follow it: to whom, or until when. "Sold in pairs" tells something else."""
 _FOR: Final = words("for fur voor pour para a par by")
 """What may follow only "reserved": what is sold "by weight" is there."""
+_WHOM_OR_WHEN: Final = re.compile(
+    r"\b(?i:vend(?:ue?|id[oa])s?|sold)\s+"
+    r"(?:[aàAÀ]\s+(?:M[\s.]|MME\b|(?!L[ae]\b)[A-ZÀ-Ý][a-zß-ÿ]|(?:une?|una|m[ai]|mon)\s)"
+    r"|(?i:le|el|on)\s+[0-9]{1,2}[ ./-]\w)"
+)
+"""Behind words that tell how a thing is sold, too: "vendu à Mme Petit", but "vendu à la pièce"."""
 _ASIDE: Final = ("reserv", "gereserv", "vergeb", "weg")
 _END: Final = re.compile(r"[-–—:,;(/!.]")
 _IN_NAME: Final = re.compile(
@@ -55,7 +61,9 @@ def says_taken(cell: str) -> bool:
         return True
     if not found or found[0] not in TAKEN or (found[0] == "reserve" and "é" not in cell.lower()):
         return False  # a wine may be a reserve
-    return len(found) == 1 or found[1] in _TO or (found[1] in _FOR and found[0].startswith(_ASIDE))
+    if len(found) == 1 or found[1] in _TO or _WHOM_OR_WHEN.search(cell):
+        return True
+    return found[1] in _FOR and found[0].startswith(_ASIDE)
 
 
 def without_remark(name: str) -> tuple[str, bool]:

@@ -235,14 +235,19 @@ def _without_currency(plain: str, words: list[str]) -> tuple[list[str], str]:
         low = code.lower()
         if len(words) > 1 and low in words and low not in _COMMON and _is_currency(code):
             codes.append(low)
-    signs = [word for word in words if word in CURRENCIES and word not in UNSURE]
+    signs = [word for word in words if word in _SIGNS]
     signs = [word for word in words if word in _CENT_WORDS] or signs
     if not codes and not signs:
         return words, ""
     rest = [word for word in words if word not in codes and word not in signs and word != "in"]
-    return rest, codes[0].upper() if codes else signs[0]
+    return rest, codes[0].upper() if codes else _SIGNS.get(signs[0], signs[0])
 
 
+_SIGNS: Final = {
+    word if word.isascii() else "".join(folded(word)): word
+    for word in sorted(CURRENCIES.keys() - UNSURE, reverse=True)
+}
+"""Words for currencies as they stand among a title's words, to how they are written: "zl", "zł"."""
 _CENT_WORDS: Final = frozenset(word for word in CENTS if len(word) > 2)
 
 

@@ -45,6 +45,8 @@ def told(row: LotDraft | BadRow) -> str:
         ("payments", "Dátum,Partner,Egyenleg\n2026.04.19.,Patika,2345.56\n"),
         ("payments", "Date,Description,Category,Cost,Ann,Bo\n2026-01-02,Brunch,Food,45,20,-20\n"),
         ("payments", "Name,ISIN,No. of shares,Price,Fee\nAcme,XX0000000000,2,49.96,1\n"),
+        ("payments", "Datum;Bezeichnung;Kategorie;Betrag\n02.01.2026;Miete;Wohnen;800,00\n"),
+        ("", "Datum;Artikel;Menge;Betrag\n02.01.2026;Eier;12;0,30\n"),
         ("orders", "Order Date,Order ID,Title,Price,Ship to\n01/29/26,1-2,Soap,$10.00,Ann\n"),
         ("people", "Name,Given Name,Phone 1 - Value\nAnn Lee,Ann,+31 20 000 0000\n"),
         ("people", "Név,Szám,Levél\nAnn Lee,+31 20 000 0000,ann@example.org\n"),
@@ -203,3 +205,31 @@ def test_an_own_copy_offers_nothing_closed_whichever_column_it_has_lost(tmp_path
     assert without("day", "kind", "id", called="Name") == [("Drill: 3 for 300", True)]
     with pytest.raises(UsageError, match='lost its column "thing"'):
         without("thing")
+
+
+def test_what_is_sold_to_somebody_is_gone_and_what_is_sold_by_the_piece_is_there(
+    tmp_path: Path,
+) -> None:
+    gone = ("VENDU à Mme Petit", "vendue à un voisin", "Vendido a Juan", "sold on 3 May")
+    there = ("vendu à la pièce", "VENDU A LA PIECE", "Vendido a granel", "vendu le kilo")
+    rows = "".join(f"Lampe;15,00 €;{remark}\n" for remark in (*gone, *there))
+    found = read(tmp_path, f"Désignation;Prix;Remarques\n{rows}")
+    assert list(map(told, found)) == 4 * ["gone"] + 4 * ["Lampe: 1 for 1500"]
+
+
+def test_beside_a_decimal_comma_a_date_begins_with_its_day(tmp_path: Path) -> None:
+    (jam,) = read(tmp_path, "Nom;Prix;À consommer avant\nConfiture;3,50 €;03/04/2031\n")
+    (same,) = read(tmp_path, "Nom;Prix;À consommer avant\nConfiture;3,50 €;2031-04-03\n")
+    assert isinstance(jam, LotDraft)
+    assert jam == same
+    (open_to_doubt,) = read(tmp_path, "name,price,best before\nJam,3.50,03/04/2031\n")
+    assert isinstance(open_to_doubt, BadRow)
+
+
+@pytest.mark.parametrize(("sign", "code"), [("zł", "PLN"), ("Kč", "CZK"), ("złotych", "PLN")])
+def test_a_currency_in_a_title_counts_with_its_accents(
+    tmp_path: Path, sign: str, code: str
+) -> None:
+    (lot,) = read(tmp_path, f"Produkt;Cena ({sign})\nPierogi;18\n")
+    assert isinstance(lot, LotDraft)
+    assert lot.payload.price.currency == code
