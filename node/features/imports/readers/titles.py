@@ -235,15 +235,15 @@ def _without_currency(plain: str, words: list[str]) -> tuple[list[str], str]:
         low = code.lower()
         if len(words) > 1 and low in words and low not in _COMMON and _is_currency(code):
             codes.append(low)
-    signs = [word for word in words if word in _SIGNS]
+    signs = [word for word in words if word in _MONEY_WORDS]
     signs = [word for word in words if word in _CENT_WORDS] or signs
     if not codes and not signs:
         return words, ""
     rest = [word for word in words if word not in codes and word not in signs and word != "in"]
-    return rest, codes[0].upper() if codes else _SIGNS.get(signs[0], signs[0])
+    return rest, codes[0].upper() if codes else _MONEY_WORDS.get(signs[0], signs[0])
 
 
-_SIGNS: Final = {
+_MONEY_WORDS: Final = {
     word if word.isascii() else "".join(folded(word)): word
     for word in sorted(CURRENCIES.keys() - UNSURE, reverse=True)
 }
