@@ -378,12 +378,9 @@ def _named(text: str, around: _Around) -> list[Place]:
 
 def _villages(text: str, around: _Around) -> list[Place]:
     """Return the places of any size with that name, anywhere."""
-    # Most tables cannot have it, which shows without folding them.
-    spelt = {form.encode() for form in (text.lower(), *_spellings(text))}
-    names = [
-        name for name in all_countries() if any(form in text_of(name).lower() for form in spelt)
-    ]
-    return around.likeliest(_in_tables(text, [PlaceTable(name) for name in names]))
+    spelt = _spellings(text)
+    tables = (one for one in map(PlaceTable, all_countries()) if any(map(one.lines_with, spelt)))
+    return around.likeliest(_in_tables(text, list(tables)))
 
 
 def _in_tables(text: str, tables: Sequence[PlaceTable], *, within: bool = False) -> list[Place]:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
+import subprocess
 import tomllib
+from pathlib import Path
 
 from tests.container.image import ROOT, left_out, steps
 
@@ -43,5 +46,27 @@ def test_compose_says_itself_what_an_engine_would_not() -> None:
     assert f'test: ["CMD", {command}' in compose
     for name, value in re.findall(r"--([a-z-]+)=(\w+)", options):
         assert f"{name.replace('-', '_')}: {value}" in compose
-    needed = re.findall(r"\$\{\w+:\?", (ROOT / "scripts/container.sh").read_text("utf-8"))
-    assert [one for one in needed if one in compose] == ["${PASSBY_NAME:?", "${PASSBY_PLACE:?"]
+
+
+def test_only_a_new_home_needs_a_name_and_without_one_the_container_stays(tmp_path: Path) -> None:
+    compose = (ROOT / "compose.yaml").read_text("utf-8")
+    assert ":?" not in compose
+    (_, *words) = json.loads(re.findall(r"command: (.*)", compose)[0])
+    for program in ("passby", "sleep"):  # each only says how it was called
+        (tmp_path / program).write_text(f'#!/bin/sh\necho {program} "$@"\n')
+        (tmp_path / program).chmod(0o755)
+
+    def start(*words: str) -> tuple[bool, str, bool]:
+        done = subprocess.run(
+            ["/bin/sh", ROOT / "scripts/container.sh", *words],
+            env={"PATH": str(tmp_path), "PASSBY_HOME": str(tmp_path), "PASSBY_NAME": ""},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        return done.returncode == 0, done.stdout, "PASSBY_NAME: is missing" in done.stderr
+
+    assert start() == (False, "", True)
+    assert start(*words) == (True, "sleep infinity\n", True)
+    (tmp_path / "config.toml").touch()
+    assert start(*words) == (True, "passby up\n", False)

@@ -15,6 +15,7 @@ from tests.node.street import street
 
 from passby.geo.kinds import kind_of
 from passby.geo.lots import Side
+from passby.geo.places.names import find_place
 from passby.geo.places.near import fold
 from passby.geo.words.meaning import shipped_names
 from passby.geo.words.spelling import stem, words
@@ -89,3 +90,7 @@ async def test_a_person_is_found_without_accents_unless_another_is_called_just_s
         assert [names.find(typed, keys) for typed in ("SOREN", "zoe\u0308", "zoe")] == keys
         with pytest.raises(RefusedError, match="2 authors"):
             names.find("Zoé", keys)
+
+
+def test_a_village_abroad_is_found_without_its_accents() -> None:
+    assert find_place("Glogoczow", (52.375, 4.884)).name.startswith("Głogoczów")
