@@ -2,6 +2,9 @@
 
 A code can be copied and a file passed around, but a hand-over cannot: so the way that a thing came
 decides. No claim is proven false by this. It only tells a buyer that both cannot be right.
+
+Keys cost nothing, so anybody can stage a hand-over or be a maker. Therefore whether a claim stands
+depends on what it shows itself: what others make up does not take that away.
 """
 
 from __future__ import annotations
@@ -10,7 +13,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from passby.ledger.thing_history import CheckedHistory, ThingHistory
-from passby.protocol.life import Happened, LifeStep
+from passby.protocol.life import DESCRIBING, Happened, LifeStep
 from passby.protocol.product import Product
 from passby.protocol.short_code import MINT_BYTES, read_short_code
 
@@ -25,6 +28,8 @@ class Claim(NamedTuple):
         product: what it is said to be.
         numbered: mint and serial number, as its maker has signed them; None if none has.
         copy_of: see `copy_of`.
+        is_from_maker: hand-overs lead back to the maker who has signed its serial number, and it
+            left there with that number.
     """
 
     thing: bytes
@@ -35,11 +40,22 @@ class Claim(NamedTuple):
     product: Product | None
     numbered: tuple[bytes, str | None] | None
     copy_of: bytes | None
+    is_from_maker: bool
 
-    @property
-    def is_from_maker(self) -> bool:
-        """Whether hand-overs lead back to the maker who has signed its serial number."""
-        return bool(self.numbered and self.product and self.product.maker == self.first_owner)
+
+def left_its_maker(steps: Sequence[LifeStep], first_owner: bytes | None) -> bool:
+    """Tell whether a thing's title begins with its maker, who gave it the number that it has now.
+
+    Who has bought one jar can describe it anew, with the code of another.
+    """
+    given = now = None
+    has_left = False
+    for step in steps:
+        has_left = has_left or step.event.kind is Happened.RECEIVED
+        if step.event.kind in DESCRIBING and isinstance(said := step.said, Product):
+            now = said.maker, said.gtin, said.batch, said.serial, said.minted, said.code
+            given = given if has_left else now
+    return now is not None and now == given and now[0] == first_owner
 
 
 def copy_of(steps: Sequence[LifeStep]) -> bytes | None:
@@ -53,16 +69,18 @@ def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
     if checked.serial_is_true and (product := life.product):
         mint = product.minted.mint if product.minted else read_short_code(product.code or b"")[0]
         numbered = (product.maker or b"") + mint[:MINT_BYTES], product.serial
+    first_owner = checked.owners[-1].thing.author
     came = (step.event for step in history.steps if step.event.kind is Happened.RECEIVED)
     return Claim(
         thing=life.thing,
         head=life.head,
         root=history.steps[0].id,
-        first_owner=checked.owners[-1].thing.author,
+        first_owner=first_owner,
         left=frozenset(event.prev or b"" for event in came) if checked.owners[1:] else frozenset(),
         product=life.product,
         numbered=numbered,
         copy_of=copy_of(history.steps),
+        is_from_maker=numbered is not None and left_its_maker(history.steps, first_owner),
     )
 
 
@@ -92,12 +110,12 @@ def _have_one_number(one: Product, other: Product) -> bool:
 
 
 def stands_against(one: Claim, rival: Claim) -> bool:
-    """Tell whether a claim shows how the thing came, as its rival does not."""
+    """Tell whether a claim shows how the thing came, so that its rival does not mark it."""
     if (one.root, one.first_owner) == (rival.root, rival.first_owner):
-        return rival.head in one.left
-    if one.numbered or rival.numbered:
-        # Anybody can hand a copy to a second key of their own; only the maker's counts.
-        return one.is_from_maker and not rival.is_from_maker
-    if (rival.copy_of is None) != (one.copy_of is None):
-        return one.copy_of is None and (rival.copy_of == one.thing or bool(one.left))
-    return bool(one.left) and not rival.left
+        return rival.left < one.left  # who had it before, whatever they have written since
+    if rival.copy_of == one.thing or one.copy_of == rival.thing:
+        return rival.copy_of == one.thing
+    if one.numbered:
+        # Only the way from the maker counts, unless that has given out the number twice.
+        return one.is_from_maker and not (rival.is_from_maker and rival.numbered == one.numbered)
+    return bool(one.left) and (one.copy_of is None or rival.copy_of is not None)

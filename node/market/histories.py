@@ -30,6 +30,8 @@ HISTORIES_FALSE_MAX: Final = 1024
 """False histories of which it is remembered who gave them; the oldest is forgotten first."""
 HISTORIES_KEPT_BYTES: Final = 32 * 2**20
 """Histories of others' things that were looked at, in memory; the oldest is forgotten first."""
+HISTORY_ASKED_BYTES: Final = 512
+"""What an own question counts for at least, also where nothing comes."""
 HISTORY_CHECKED_AT_ONCE: Final = 32 * 1024
 """Bytes of a history that is checked while all else waits, ten milliseconds; a longer one, with up
 to ten thousand signatures, is checked in a thread."""
@@ -62,6 +64,10 @@ class Histories:
     def __init__(self, network: Network, identities: PeerIdentities) -> None:
         self.own: OwnHistory = _none
         """Gives those of this home, if a feature keeps any."""
+        self.warned_of: Callable[[bytes], Awaitable[bool]] = _no
+        """Tells whether a person must look at an offer before it is bought, if a feature knows."""
+        self.bytes_asked = 0
+        """What all questions to neighbours and their answers have counted for."""
         self._network = network
         self._identities = identities
         self._kept: OrderedDict[bytes, bytes] = OrderedDict()
@@ -136,7 +142,8 @@ class Histories:
         try:
             answer = await ask(self._network, peer, THING_PROTOCOL, framed, THING_HISTORY_MAX)
         except RemoteError as error:
-            return self._refused(peer, error)
+            answer = self._refused(peer, error)
+        self.bytes_asked += max(len(answer), HISTORY_ASKED_BYTES)
         try:
             if answer:
                 history, _ = await _checked(answer)
@@ -186,6 +193,10 @@ class Histories:
 
 async def _none(_entry: bytes) -> None:
     return None
+
+
+async def _no(_lot: bytes) -> bool:
+    return False
 
 
 async def _checked(data: bytes) -> tuple[ThingHistory, CheckedHistory]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from passby.ledger.thing_claim import Claim, are_rivals, stands_against
+from passby.ledger.thing_claim import Claim, are_rivals, left_its_maker, stands_against
+from passby.protocol.life import Happened
 from passby.protocol.product import Product
 
 JAR = Product(name="Honey", batch="7", serial="1", maker=b"maker")
@@ -14,8 +16,9 @@ BIKE = Product(name="Bike", serial="WB-123")
 
 
 def claim(who: bytes, product: Product = JAR, **said: Any) -> Claim:
-    numbered = (b"mint", product.serial) if product.maker else None
-    return Claim(who, who, who, who, frozenset(), product, numbered, None)._replace(**said)
+    numbered = (product.maker, product.serial) if product.maker else None
+    is_made = product.maker == who
+    return Claim(who, who, who, who, frozenset(), product, numbered, None, is_made)._replace(**said)
 
 
 SOLD = frozenset({b"maker"})
@@ -31,6 +34,7 @@ BOUGHT = claim(b"maker", head=b"later", left=SOLD)
         (claim(b"ann"), claim(b"ben", left=frozenset({b"his second key"})), False),
         (BOUGHT, claim(b"ben", Product(name="honey", serial="1")), True),
         (BOUGHT, claim(b"maker"), True),  # who has sold it still offers it
+        (BOUGHT, claim(b"maker", head=b"written after the sale"), True),
         (BOUGHT, BOUGHT._replace(head=b"sold twice"), False),
         (claim(b"ann", BIKE), claim(b"ben", BIKE), False),
         (claim(b"ann", BIKE, left=SOLD), claim(b"ben", BIKE), True),
@@ -54,3 +58,32 @@ def test_the_way_that_a_thing_came_decides(one: Claim, other: Claim, *, stands: 
 )
 def test_other_things_with_the_same_number_and_parts_of_one_are_no_rivals(other: Claim) -> None:
     assert not are_rivals(BOUGHT, other)
+
+
+OWN_MINT = Product(name="Bike", serial="WB-123", maker=b"ben")
+
+
+@pytest.mark.parametrize(
+    ("honest", "made_up"),
+    [
+        (BOUGHT, claim(b"ben", OWN_MINT, root=b"maker")),
+        (BOUGHT, claim(b"ben", OWN_MINT, copy_of=b"maker")),
+        (claim(b"ann", BIKE, left=SOLD), claim(b"ben", OWN_MINT)),
+        (claim(b"ann", BIKE, left=SOLD), claim(b"ben", BIKE, left=frozenset({b"his second key"}))),
+    ],
+)
+def test_nothing_that_is_made_up_marks_who_shows_the_way(honest: Claim, made_up: Claim) -> None:
+    assert are_rivals(honest, made_up)
+    assert stands_against(honest, made_up)
+
+
+def test_a_jar_that_gets_the_number_of_another_has_not_come_from_its_maker() -> None:
+    def step(kind: Happened, said: Product | None = None) -> Any:
+        return SimpleNamespace(event=SimpleNamespace(kind=kind), said=said)
+
+    bought = [step(Happened.MADE, JAR), step(Happened.RECEIVED)]
+    renamed = step(Happened.DESCRIBED, Product(name="Mine", batch="7", serial="1", maker=b"maker"))
+    other = step(Happened.DESCRIBED, Product(name="Honey", batch="7", serial="2", maker=b"maker"))
+    assert left_its_maker([*bought, renamed], b"maker")
+    assert not left_its_maker([*bought, other], b"maker")
+    assert not left_its_maker(bought, b"ben")

@@ -151,15 +151,26 @@ def maker_mint(
         if keep
         else say("To offer one here: {command}", command=session.line("thing add CODE"))
     )
+    if keep and mint["count"] > _SOLD_TO_STRANGERS:
+        offer += "\n" + say(
+            "Neighbours who do not know you see only your first ten sales or so, and five more each"
+            " day. Invite your customers: {command}",
+            command=session.line("invite"),
+        )
     answer = {"id": mint["id"], "count": mint["count"], "file": str(path)}
     session.out(
         answer,
         lambda: [
             say("{count} things are numbered. Their codes are in {path}.", **answer, path=path),
+            say("Print the short code on each thing, as a QR code."),
             say("Keep that file: who has a code can say that the thing is theirs."),
             offer,
         ],
     )
+
+
+_SOLD_TO_STRANGERS: Final = 10
+"""A sale is six entries; of a stranger nodes keep 64 at first, and 32 more each day."""
 
 
 def _last_ms(typed: str) -> int:
@@ -254,12 +265,12 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     record, _ = read_record(bytes.fromhex(mint["record"]), 0)
     with writing(path), path.open("w", encoding="utf-8", newline="") as file:
         rows = csv.writer(file)
-        rows.writerow(("serial", "link", "code", "long code"))
+        rows.writerow(("serial", "link", "code", "short_code"))
         short = iter(mint.get("short", ()))
         for serial, link, code in minted_codes(record, mint["serials"]):
             # A spreadsheet keeps "12" as it is, but not "012", nor a number of many digits.
             is_kept = re.fullmatch("[1-9][0-9]{0,10}", serial)
-            rows.writerow((serial if is_kept else text_cell(serial), link, next(short, code), code))
+            rows.writerow((serial if is_kept else text_cell(serial), link, code, next(short, "")))
 
 
 def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:

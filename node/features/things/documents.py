@@ -248,7 +248,7 @@ def _is_it(thing: OwnThing, code: ScannedCode) -> bool:
     if not thing.is_here or product is None or product.gtin != code.gtin:
         return False
     if code.gtin is None:
-        return code.is_asset and product.serial == code.serial
+        return code.is_asset and code.serial is not None and product.serial == code.serial
     numbers = ((product.serial, code.serial), (product.batch, code.batch))
     return all(own is None or said is None or own == said for own, said in numbers)
 

@@ -7,18 +7,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from typing import Any
 
-from passby.ledger.thing_claim import Claim, claim_of, copy_of
+from passby.ledger.thing_claim import Claim, claim_of, copy_of, left_its_maker
 from passby.ledger.thing_history import Shown, serial_is_true, trace
 from passby.ledger.views import said_in
 from passby.node.features.things.as_json import history_json
 from passby.node.features.things.holders import Holders
+from passby.node.features.things.known_words import cautions
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.formats.json_value import Json
 from passby.node.market.offer_entries import thing_named
 from passby.node.participant import Participant
 from passby.protocol.entry import Record
 from passby.protocol.errors import RemoteError
+from passby.protocol.language import say
 from passby.protocol.life import DESCRIBING, Life, LifeStep
 from passby.protocol.maker_notice import NoticeFit, SignedNotice
 from passby.protocol.payloads import Offer
@@ -36,6 +39,30 @@ class ThingJudge:
         self._things = things
         self._recalls = recalls
         self.holders = Holders(node)
+        node.histories.warned_of = self._is_warned_of
+
+    async def _is_warned_of(self, lot: bytes) -> bool:
+        """Tell whether anything speaks against an offer, but for notices that nobody can prove."""
+        record = self._node.chains.reader.record(lot)
+        if record is None or thing_named(record) is None:
+            return False
+        found: dict[str, Any] = await self.of_offer(record)
+        recalls = [one for one in found["recalls"] if one["is_makers_word"]]
+        return bool(cautions(found | {"recalls": recalls}))
+
+    def warning(self, lot: bytes) -> str | None:
+        """Return in a word or two what is grave of an offer, as far as that is known already."""
+        one = self.holders.watched(lot)
+        claim = one and one.claim
+        recalls = self.recalls_of([claim.product]) if claim and claim.product else []
+        if any(recall["is_makers_word"] for recall in recalls):
+            return say("recalled")
+        if one and one.is_false:
+            return say("false history")
+        rivals = (
+            self.holders.rivals(claim, one.author) if one and claim and one.has_had_rival else []
+        )
+        return say("offered twice") if rivals and not rivals[0].is_outdone else None
 
     async def of_offer(self, offer: Record) -> Json:
         """Return the checked history of what is offered, if it can be had, and its recalls."""
@@ -43,7 +70,7 @@ class ThingJudge:
         # Who leaves the history out does not get rid of a recall of the bar code.
         named = [Product(name=said.name, gtin=said.gtin)] if isinstance(said, Offer) else []
         try:
-            found = entry and await self._node.histories.get(entry, offer.entry.author)
+            found = entry and await self.holders.history(entry, offer.entry.author)
         except RemoteError as error:
             return {"fault": error.detail, "recalls": self.recalls_of(named)}
         if not found:
@@ -63,7 +90,7 @@ class ThingJudge:
         shown = Shown(await self._things.shown(thing), self._node.chains.reader.person_of)
         is_true = serial_is_true(life.product, shown.by_id.values())
         first = self._first_owner(life, steps, shown)
-        is_from_maker = bool(is_true and life.product and life.product.maker == first)
+        is_from_maker = bool(is_true) and left_its_maker(steps, first)
         claim = self.holders.claim_behind(thing.published)
         return {
             "serial_is_true": is_true,
@@ -92,6 +119,7 @@ class ThingJudge:
         return {
             "level": "maker" if is_from_maker else "owners" if life.owners > 1 else "told",
             "maker_name": maker and self._node.names.of(maker),
+            "maker_is_trusted": maker is not None and self._node.circle.has(maker),
             "is_imported": copy_of(steps) is not None,
             "recalls": self.recalls_of(ever, life.opened_ms),
         }

@@ -40,6 +40,13 @@ def _cautions(found: dict[str, Any]) -> Iterator[Caution]:
             who=standing[0]["author_name"] or say("A neighbour"),
         )
         yield Caution(text, is_grave=True)
+    elif found.get("rivals") and not (found["level"] == "maker" and found["maker_is_trusted"]):
+        text = say(
+            "{who} offers the very same thing. This offer says how it came here, but that can be"
+            " staged: look at the thing itself.",
+            who=found["rivals"][0]["author_name"] or say("A neighbour"),
+        )
+        yield Caution(text, is_grave=False)
     if found.get("is_away"):
         text = say("Its history cannot be had now, so nobody has looked for recalls of it.")
         yield Caution(text, is_grave=False)
@@ -90,6 +97,10 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
                 **told,
             )
         )
+        if not found["maker_is_trusted"]:
+            yield say(
+                "Anybody can call themselves a maker, and nobody whom you trust knows this one."
+            )
     if found["owners"] > 1 and signed:
         yield say_number(
             found["owners"] - 1,
@@ -108,8 +119,8 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
         yield say("Only told: what it is, its serial number, and what happened to it.")
     else:
         yield say("Only told: what it is, and what happened to it.")
-    if any(one["is_outdone"] for one in found["rivals"]):
-        yield say("Somebody else offers the same, but only this offer shows how it came here.")
+    if found["rivals"] and not cautions({**found, "recalls": ()}):
+        yield say("Somebody else offers the same, but this offer shows its way from the maker.")
 
 
 _SYMBOLS: Final = {

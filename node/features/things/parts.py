@@ -56,6 +56,7 @@ class KeepingParts:
         service.tasks["the things that change hands"] = ChangingHands(things, node).run
         self.known = ThingJudge(node, things, recalls)
         service.tasks["the histories of what is on offer"] = self.known.holders.run
+        service.shown.warning = self.known.warning
         service.pictures.store.stay = things.photos
         service.meant.places |= {
             "owned": [lambda: owned(things), lambda: owned(things, gone=True)],

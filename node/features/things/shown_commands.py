@@ -154,6 +154,9 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
         UsageError: it is grave, and nobody can be asked.
     """
     found = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    if session.as_json:
+        # Anybody can list a rival, and must not stop programs by that: they read a lot's `warning`.
+        found["rivals"] = []
     heed(session, found, say("Do you want it all the same?"), anyway=anyway)
     for line in level_lines(found):
         session.note(line)

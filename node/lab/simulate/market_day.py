@@ -45,8 +45,8 @@ SHOWN_WITHIN_S: Final = 60.0
 _PATIENCE_S: Final = 600.0
 _SPREAD_S: Final = 10.0
 """For neighbours to know each other, and for a recall to reach all of them."""
-_BUYERS: Final = 9
-"""Homes that buy from the makers: nodes keep only so many entries of a maker who is a stranger."""
+_SOLD_ON: Final = 9
+"""Of the first so many things that were bought, all but the honey are offered again."""
 _DEGREE: Final = 3
 _DAY_MS: Final = 86_400_000
 _GOODS: Final = (
@@ -176,28 +176,31 @@ class _Day:
         *makers, copier, thief, forger, silent = await self._settle(nursery)
         bees, mill, _ = makers
         for maker, product in zip(makers, _GOODS, strict=True):
-            serials = [str(number) for number in range(1, _BUYERS + 1)]
+            serials = [str(number) for number in range(1, len(self.homes) // 3 + 4)]
             self.mints[maker] = await maker.makers.minting.mint(product, serials)
+        # A sale is six entries, and of a stranger nodes keep and pass on only 64 on the first day.
+        for home in (*self.homes, *makers, copier, thief, forger, silent):
+            for known in (*makers, forger):
+                if known is not home:
+                    await home.node.circle.vouch(known.node.chains.author, stands=True)
         note("the makers sell")
         cash, plain, *others = self.homes
         # Each maker numbers from 1, so that different things have the same number.
         bought = [
             (home, await self._buy(makers[at % 3], str(1 + at // 3), home))
-            for at, home in enumerate(others[:_BUYERS])
+            for at, home in enumerate(others)
         ]
         last, spare = self.mints[bees].serials[-1], self.mints[bees].serials[-2]
         honey = await self._buy(bees, last, silent)
         paid_cash = await cash.add(self._scanned(mill, spare))
         uncoded = await plain.add(ThingDraft(product=_GOODS[1]))
-        for home in self.homes:
-            await home.node.circle.vouch(forger.node.chains.author, stands=True)
         await forger.recall(_GOODS[1], "The mill")
         await bees.recall(_GOODS[0], "The bees")
         await trio.sleep(_SPREAD_S)
 
         note("homes sell on, and so do cheats")
         (syrup, bottle), (stool, seat) = bought[1:3]
-        honest = [(plain, uncoded), *(one for at, one in enumerate(bought) if at % 3)]
+        honest = [(plain, uncoded), *(one for at, one in enumerate(bought[:_SOLD_ON]) if at % 3)]
         lots = {home: await home.offer(thing) for home, thing in honest}
         first = await cash.offer(paid_cash)
         await self._honest(*lots.values(), first)
@@ -269,7 +272,7 @@ class _Day:
     async def _cheat(self, lot: bytes) -> None:
         seen = await self._looks(lot)
         self.found.cheats_seen += len(seen)
-        self.found.unwarned += seen.count(False)  # what is counted
+        self.found.unwarned += seen.count(False)
 
     async def _looks(self, lot: bytes) -> list[bool]:
         """Have all homes look at an offer once they have it; return who was gravely warned."""

@@ -8,6 +8,8 @@ from pathlib import Path
 
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, finds, told, until
 
+from passby.node.cli import run
+
 
 def minted(maker: Neighbour, capsys: Capture, folder: Path, line: str) -> list[dict[str, str]]:
     told(maker, capsys, f"maker mint {line} --out {folder / 'codes.csv'}")
@@ -23,8 +25,9 @@ def test_a_maker_says_how_much_and_the_code_fits_a_lid(
     first, second, *rest = minted(anna, capsys, tmp_path, line)
     assert (first["serial"], len(rest)) == ("1", 8)
     assert first["link"].endswith("?15=300331")
-    assert len(first["code"]) <= 251  # a QR code of 61 modules, of which 15 % may be spoilt
-    for code in (first["code"], second["long code"]):
+    assert len(first["short_code"]) <= 251  # a QR code of 61 modules, of which 15 % may be spoilt
+    assert "#p=" in second["code"]  # as programs and older nodes read it
+    for code in (first["short_code"], second["code"]):
         bottle = bo.says(capsys, "thing", "add", code)
         assert (bottle["product"]["name"], bottle["amount"]) == ("syrup", 500)
         assert bo.says(capsys, "thing", "split", bottle["id"], "200 ml")["amount"] == 200
@@ -52,6 +55,7 @@ def test_a_recall_is_told_before_it_is_offered_and_before_it_is_asked_for(
     assert recall in history
     assert "Signed by its maker, Anna: only that number 1 exists." in history
     assert "roven" not in history
+    assert "(recalled) " in told(anna, capsys, "find honey")
     for asking in (["buy", "honey", "--yes"], ["propose", "honey"]):
         assert recall in anna.refuses(capsys, 2, *asking)
     assert anna.says(capsys, "buy", "honey", "--yes", "--anyway")["state"] == "PROPOSED"
@@ -67,10 +71,14 @@ def test_a_copied_code_is_marked_and_its_maker_s_own_jar_is_not(
         told(one, capsys, "thing offer mustard 4 euro")
     until(lambda: "Anna offers the very same thing." in told(bo, capsys, "thing show mustard"))
     finds(anna, capsys, "mustard")
-    assert "very same thing" in anna.refuses(capsys, 2, "buy", "mustard", "--yes")
+    assert run(["buy", "mustard", "--yes", "--home", str(anna.path)]) == 2
+    assert "very same thing" in capsys.readouterr().err
+    assert "(offered twice) mustard" in told(anna, capsys, "find mustard")
     genuine = told(bo, capsys, "thing history mustard")
     assert "number 1, and that it began with them" in genuine
     assert "very same" not in genuine
+    assert told(bo, capsys, "find mustard").count("twice") == 1  # his own
+    assert anna.says(capsys, "buy", "mustard", "--yes")["state"] == "PROPOSED"  # as programs do
 
 
 def test_a_history_from_a_file_is_told_as_such(pair: Pair, capsys: Capture, tmp_path: Path) -> None:

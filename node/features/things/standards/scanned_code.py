@@ -43,7 +43,10 @@ _DAYS: Final = ("17", "15", "16", "7003")
 _MEASURES: Final = {"310": "KGM", "315": "LTR", "316": "MTQ", "311": "MTR"}
 """Net contents; the last of four digits says how many decimals there are (3.6.2)."""
 _CONTENT, _PIECES, _COUNT, _URL, _MADE = "02", "8006", "30", "8200", "11"
-_ASSETS: Final = ("8003", "8004")
+_RETURNABLE, _PART, _PART_SERIAL = "8003", "8010", "8011"
+_ASSETS: Final = (_RETURNABLE, "8004", _PART)
+_KIND_DIGITS: Final = 14
+"""Of a returnable asset's number, which all crates of one kind have (3.9.3)."""
 _HALF: Final = 50
 """A year of two digits is at most 49 years ago and at most 50 to come (7.12)."""
 
@@ -74,7 +77,7 @@ class ScannedCode(NamedTuple):
 
     @property
     def is_asset(self) -> bool:
-        """Whether it names a crate, a tool or the like by a number of its own, its `serial`."""
+        """Whether it names a crate, a tool or the like by a number that is no product's."""
         return any(ai in self.numbers for ai in _ASSETS)
 
     @property
@@ -185,10 +188,15 @@ def _unread(text: str) -> UsageError:
 def _said(numbers: dict[str, str], year: int, zone: tzinfo) -> ScannedCode:
     digits = numbers.get(GTIN) or numbers.get(_CONTENT) or numbers.get(_PIECES, "")[:14]
     if not digits and (asset := next(filter(None, map(numbers.get, _ASSETS)), None)):
-        return ScannedCode(serial=asset[:64], numbers=numbers)
+        if _PART in numbers:
+            asset = f"{asset}/{numbers[_PART_SERIAL]}" if _PART_SERIAL in numbers else None
+        elif _RETURNABLE in numbers and len(asset) <= _KIND_DIGITS:
+            asset = None
+        return ScannedCode(serial=asset and asset[:64], numbers=numbers)
     if not digits:
         raise UsageError(
-            "This code names no product.", "It may be that of a parcel. Scan the thing itself."
+            "This code names no product.",
+            "It may be that of a parcel, a place, a paper or a person. Scan the thing itself.",
         )
     ends = [_day_ms(numbers[ai], year, zone) for ai in _DAYS if ai in numbers]
     made = _day_ms(numbers[_MADE], year, zone) if _MADE in numbers else None

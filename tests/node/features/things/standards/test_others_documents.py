@@ -163,3 +163,16 @@ def test_events_stand_by_their_dates_and_units_in_words() -> None:
     events = [{"at_ms": at_ms} for at_ms in (5, 9, 7)]
     assert [one["at_ms"] for one in in_order(events)] == [5, 7, 9]
     assert measure_words(26, "CEL") == "26 °C"
+
+
+@pytest.mark.parametrize(
+    ("path", "serial"),
+    [
+        ("8003/09520123456788", None),  # all crates of a kind have it
+        ("8010/9520123ABC", None),
+        ("8010/9520123ABC/8011/123", "9520123ABC/123"),
+    ],
+)
+def test_only_the_number_of_one_crate_or_part_is_a_serial(path: str, serial: str | None) -> None:
+    code = read_code(f"https://id.gs1.org/{path}", 0, UTC)
+    assert (code.is_asset, code.serial) == (True, serial)

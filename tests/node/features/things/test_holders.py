@@ -1,0 +1,71 @@
+"""What a node fetches unasked is bounded, and a history counts only for whose it is."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from typing import Any
+
+import pytest
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Household, Street, street
+
+from passby.node.features.things import holders
+from passby.node.features.things.known import ThingJudge
+from passby.node.features.things.standards.thing_draft import ThingDraft
+from passby.protocol.product import Product
+
+BIKE: dict[str, Any] = {
+    "name": "Bike",
+    "category": "things",
+    "unit": "H87",
+    "amount": 1,
+    "price": {"minor": 100, "per_amount": 1, "currency": "EUR"},
+}
+
+
+@pytest.fixture
+async def lane() -> AsyncIterator[Street]:
+    async with street(MemoryMaker()) as here:
+        yield here
+
+
+async def published(house: Household, count: int) -> list[str]:
+    things = house.things
+    added = await things.add([ThingDraft(product=Product(name="Bike"))] * count)
+    return [(await things.publish(one)).hex() for one in added]
+
+
+def judge_of(house: Household) -> ThingJudge:
+    return ThingJudge(house.participant, house.things, house.makers.concerned.recalls)
+
+
+async def test_who_offers_the_history_of_another_is_marked_and_marks_nobody(lane: Street) -> None:
+    ann, ben, cy = await lane.settle("ann", "ben", "cy")
+    judge = judge_of(cy)
+    lane.nursery.start_soon(judge.holders.run)
+    (entry,) = await published(ann, 1)
+    honest = await ann.list(**BIKE, thing=entry)
+    await eventually(lambda: ben.has_lot(honest))
+    stolen = await ben.list(**BIKE, thing=entry, lent_s=86_400)
+    await eventually(lambda: cy.has_lot(honest) and cy.has_lot(stolen))
+    own, other = (cy.participant.chains.reader.record(lot) for lot in (honest, stolen))
+    assert own is not None
+    assert other is not None
+    assert (await judge.of_offer(other))["fault"] == "the history of somebody else's thing"
+    assert (await judge.of_offer(own))["rivals"] == []
+
+
+async def test_no_more_is_fetched_unasked_than_its_bound(
+    lane: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(holders, "UNASKED_BURST", 1)
+    monkeypatch.setattr(holders, "UNASKED_BYTES_PER_S", 1)
+    ann, ben = await lane.settle("ann", "ben")
+    known = judge_of(ben).holders
+    lots = [await ann.list(**BIKE, thing=one) for one in await published(ann, 6)]
+    await eventually(lambda: all(map(ben.has_lot, lots)))
+    for lot in lots:
+        known._watch(lot)
+    for _ in lots:
+        await known._fetch_some()
+    assert len(lots) - len(known._waiting()) == holders.ASKED_AT_ONCE
