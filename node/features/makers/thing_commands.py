@@ -46,7 +46,16 @@ def _lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
         if one["link"]:
             lines.append(f"  {clean(one['link'])}")
         lines += [line for thing in one["things"] for line in _about(session, one, thing)]
-    return lines
+    return lines + [
+        say(
+            "You still offer {name} ({warning}). To take it down: {command}",
+            name=clean(lot["name"] or "?"),
+            warning=lot["warning"],
+            command=session.line(f"close {show.short(lot['id'])}"),
+        )
+        for lot in session.get("/v1/book", own=1, side="offer")["lots"]
+        if lot.get("warning")
+    ]
 
 
 def _about(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> list[str]:

@@ -54,7 +54,8 @@ class ThingJudge:
         """Return in a word or two what is grave of an offer, as far as that is known already."""
         one = self.holders.watched(lot)
         claim = one and one.claim
-        recalls = self.recalls_of([claim.product]) if claim and claim.product else []
+        product = claim.product if claim else None
+        recalls = self.recalls_of([product]) if product and product.maker else []
         if any(recall["is_makers_word"] for recall in recalls):
             return say("recalled")
         if one and one.is_false:

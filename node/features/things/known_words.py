@@ -87,7 +87,7 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
         told = {"maker": maker, "number": product["serial"]}
         yield (
             say(
-                "Signed by its maker, {maker}: number {number}, and that it began with them.",
+                "Signed by its maker, {maker}: number {number}, and that its way began at {maker}.",
                 **told,
             )
             if found["level"] == "maker"
@@ -115,10 +115,12 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
             "Only told: its history was read from a file. Nothing shows that it is of this very"
             " thing, or who had it before."
         )
-    elif product.get("serial") and found["serial_is_true"] is None:
-        yield say("Only told: what it is, its serial number, and what happened to it.")
+    elif found["serial_is_true"]:
+        yield say("Only told: all else, as what it is like now. Nobody has checked that.")
+    elif product.get("serial"):
+        yield say("Only told: what it is, and its serial number. Nobody has checked that.")
     else:
-        yield say("Only told: what it is, and what happened to it.")
+        yield say("Only told: what it is, and what it is like. Nobody has checked that.")
     if found["rivals"] and not cautions({**found, "recalls": ()}):
         yield say("Somebody else offers the same, but this offer shows its way from the maker.")
 

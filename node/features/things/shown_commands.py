@@ -65,6 +65,12 @@ def _words_of(thing: dict[str, Any]) -> str:
     return folded(" ".join(str(one) for one in (*said, *noted) if one))
 
 
+def _is_recalled(session: Session, thing: dict[str, Any]) -> bool:
+    if not thing["amount"] or not (thing["product"] or {}).get("maker"):
+        return False
+    return any(one["is_makers_word"] for one in session.get(f"/v1/things/{thing['id']}")["recalls"])
+
+
 def _listed(
     session: Session, things: list[dict[str, Any]], found: list[dict[str, Any]], limit: int
 ) -> list[str]:
@@ -84,7 +90,7 @@ def _listed(
             much_of(one) if one["amount"] else "",
             clean(", ".join(one["notes"].get("place", ()))),
             show.until(one["best_before_ms"]) if one["amount"] else "",
-            standing(one),
+            say("recalled") if _is_recalled(session, one) else standing(one),
         ]
         for one in found[:limit]
     ]
@@ -142,7 +148,7 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
 
 
 def _checked(found: dict[str, Any]) -> list[str]:
-    owners = say_number(found["owners"], "one owner so far", "{number} owners so far")
+    owners = say_number(found["owners"], "one owner on record", "{number} owners on record")
     title = click.style(name_of(found), bold=True) + ("" if found["is_imported"] else f": {owners}")
     return [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
 

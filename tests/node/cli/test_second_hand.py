@@ -50,6 +50,8 @@ def test_a_recall_is_told_before_it_is_offered_and_before_it_is_asked_for(
     assert recall in bo.refuses(capsys, 2, "thing", "offer", "honey", "4 euro")
     lot = bo.says(capsys, "thing", "offer", "honey", "4 euro", "--anyway")
     assert lot["lot"]["text"] == recall
+    assert "recalled" in told(bo, capsys, "thing list honey")
+    until(lambda: f"close {lot['id'][:8]}" in told(bo, capsys, "thing notices"))
     finds(anna, capsys, "honey")
     history = told(anna, capsys, f"thing history {lot['id'][:8]}")
     assert recall in history
@@ -75,7 +77,7 @@ def test_a_copied_code_is_marked_and_its_maker_s_own_jar_is_not(
     assert "very same thing" in capsys.readouterr().err
     assert "(offered twice) mustard" in told(anna, capsys, "find mustard")
     genuine = told(bo, capsys, "thing history mustard")
-    assert "number 1, and that it began with them" in genuine
+    assert "number 1, and that its way began at Anna" in genuine
     assert "very same" not in genuine
     assert told(bo, capsys, "find mustard").count("twice") == 1  # his own
     assert anna.says(capsys, "buy", "mustard", "--yes")["state"] == "PROPOSED"  # as programs do
