@@ -387,6 +387,8 @@ class LotsJson(NodePart):
 
     def __init__(self, participant: Participant, pictures: Pictures | None = None) -> None:
         super().__init__(participant)
+        self.warning: Callable[[bytes], str | None] = lambda _lot: None
+        """Tells in a word what is grave of an offer, if a feature knows."""
         self.fitted: Callable[[Iterable[str]], list[str]] = lambda _: []
         """Returns the names of own things that a product fits which says so."""
         self._pictures = pictures
@@ -421,6 +423,7 @@ class LotsJson(NodePart):
             "until_ms": lot.until_ms,
             "distance_m": distance_m(node.market.home, lot.cell),
             "fits_yours": self.fitted(said.fits) if isinstance(said, Offer) else [],
+            "warning": self.warning(lot.id) if thing else None,
             "near": place_near(lot.cell),
             "way": shown_way(said),
             "thing": thing.hex() if thing else None,

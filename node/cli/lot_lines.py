@@ -21,7 +21,8 @@ def named(lot: dict[str, Any]) -> str:
     lent = f", {loan(lot)}" if lot.get("lent_s") else ""
     goes = say(", to {place}", place=show.place(lot["carry_to"])) if lot.get("carry_to") else ""
     goes = show.way(lot.get("way")) or goes
-    return clean(lot["name"] or "?") + lent + clean(goes)
+    warning = f"({lot['warning']}) " if lot.get("warning") else ""
+    return warning + clean(lot["name"] or "?") + lent + clean(goes)
 
 
 def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:

@@ -256,6 +256,7 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
     pairs = [
         ("id", identity),
         (say("wanted" if wanted else "left"), left(lot)),
+        ("!", lot.get("warning") or ""),
         ("price", price_of(lot)),
         ("fits your", clean(", ".join(lot["fits_yours"]))),
         *_said(lot),

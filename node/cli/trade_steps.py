@@ -152,6 +152,8 @@ def propose_command(
         body["handover_until_ms"] = moment_option(by)
     if quote is not None:
         body["quote"] = which(session, "quote", quote)
+        quotes = session.get("/v1/quotes")["quotes"]
+        one = one or next((q["lot"] for q in quotes if q["id"].startswith(body["quote"])), None)
     if most is not None:
         body["seen"] = at_most(session, most)
     if backup:

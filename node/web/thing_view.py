@@ -129,7 +129,7 @@ def _where(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
     """Return who has it and how far away, or until when it is there."""
     if lot["own"] or lot["other_device"]:
         return words.until(lot["until_ms"], now_ms, zone)
-    parts = [lot["author_name"], words.walk(lot["distance_m"])]
+    parts = [lot.get("warning"), lot["author_name"], words.walk(lot["distance_m"])]
     if lot.get("lent_s"):
         parts.append(say("to borrow"))
     return ", ".join(part for part in parts if part) or say("a neighbour")

@@ -91,6 +91,9 @@ class AutoBuy:
         self._desk, self._chains, self._clock = node.desk, node.chains, node.clock
         self._tell = tell
         self._buying: dict[str, _BuyingWish] = {}
+        self._histories = node.histories
+        self._warned: dict[bytes, int] = {}
+        """Lots that are recalled or in doubt, and until when they are passed over."""
         self._wakeup = trio.Event()
         wishes.on_fulfilled(lambda _wish, _match: self.look())
         node.messenger.on_heard(self._heard)
@@ -118,6 +121,7 @@ class AutoBuy:
         if self._path is not None:
             check_decided(self._path)  # nothing is to be bought twice
         self._bought.finish_interrupted()
+        self._warned = {lot: ms for lot, ms in self._warned.items() if ms > self._clock()}
         allowed = []
         for wish in self._wishes.held():
             rule = self._rule_for(wish)
@@ -155,7 +159,7 @@ class AutoBuy:
             for leg in trade.legs
         )
         # A lot is proposed for once, whatever came of it; and two wishes do not bid for the same.
-        excluded = {leg.lot for trade in trades for leg in trade.legs}
+        excluded = {leg.lot for trade in trades for leg in trade.legs} | self._warned.keys()
         for other in self._buying.values():
             if other.wish.id != wish.id:
                 excluded |= other.seeker.held.keys()
@@ -278,8 +282,13 @@ class AutoBuy:
     async def _propose(
         self, buying: _BuyingWish, match: Match, amount: int, quoted_minor: int | None
     ) -> None:
-        wish, lot, now_ms = buying.wish, match.offer.id, self._clock()
-        total = quoted_minor
+        wish, lot = buying.wish, match.offer.id
+        if await self._histories.warned_of(lot):
+            self._warned[lot] = self._clock() + BID_EVERY_S * 1000
+            self._withdraw_bid(buying, lot)
+            self.look()
+            return
+        total, now_ms = quoted_minor, self._clock()
         if total is None:
             total = match.offer.price.total_minor(amount, now_ms)
         if total > _limit_minor(wish, amount) or not self._may_spend(buying, total):
@@ -310,6 +319,8 @@ class AutoBuy:
         if self._rule_for(buying.wish) != rule:
             return False  # rules.toml has changed since
         wishes = {wish.id: wish for wish in self._wishes.held()}
+        if buying.wish.id not in wishes:
+            return False
 
         def counts(wish_id: str) -> bool:
             # Nobody knows by which rule a dropped wish bought, so it counts against each.

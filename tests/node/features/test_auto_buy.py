@@ -12,6 +12,7 @@ from msgspec import structs
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
+from passby.node.features.things.known import ThingJudge
 from passby.node.features.wishes.auto_buy import AutoBuy
 from passby.node.features.wishes.wishes import Wish, Wishes
 from passby.node.market.listing import read_listed
@@ -21,6 +22,8 @@ from passby.node.storage.held_trades import terms_in
 from passby.node.trade.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
 from passby.node.trade.rules import parse_rules
 from passby.protocol.errors import ConfigError
+from passby.protocol.maker_notice import MakerNotice, NoticeKind
+from passby.protocol.product import Product
 from passby.protocol.talk import MessageKind, QueueTotals, Quote, Seek, Status, compose
 from passby.protocol.trade import Trade, TradeState
 
@@ -452,3 +455,21 @@ async def test_bids_are_not_kept_on_disk(lane: Street, tmp_path: Path) -> None:
 def test_rules_that_would_act_without_a_bound_are_refused(text: str) -> None:
     with pytest.raises(ConfigError):
         parse_rules(text, "rules.toml")
+
+
+async def test_a_wish_passes_over_what_is_recalled(lane: Street, tmp_path: Path) -> None:
+    ann, ben = await lane.settle("ann", "ben")
+    await with_rules(ben, tmp_path, TAKE.format(per_day=1000, trades=3), ann)
+    ThingJudge(ben.participant, ben.things, ben.makers.concerned.recalls)
+    mint = await ann.makers.minting.mint(Product(name="Tea", batch="7"), ["1"])
+    (tea,) = await ann.makers.minting.make(mint, ["1"])
+    recall = MakerNotice(kind=NoticeKind.RECALL, maker="Ann", text="Glass.", batch="7")
+    await ann.makers.notify(recall, ann.clock() + 60 * MINUTE_MS)
+    recalled = await ann.list(**TEA | price(10), thing=(await ann.things.publish(tea)).hex())
+    plain = await ann.list(**TEA)
+    await eventually(lambda: ben.has_lot(recalled) and ben.has_lot(plain))
+    await eventually(lambda: ben.makers.concerned.recalls(mint.product, None))
+    wisher = Wisher(ben, tmp_path)
+    wisher.want(amount=2, **price(150))
+    await seek_until(wisher, lambda: len(wisher.taken) + len(wisher.bidding._warned) == 2)
+    assert [trade.legs[0].lot for trade in wisher.taken] == [plain]
