@@ -59,8 +59,10 @@ def last_line(
         is_named = is_named and answer.get("sure", True)
         show_first(is_needed=not is_agreed and (not is_named or "question" in answer))
         return line
-    # Nothing is begun that would stop half way.
-    if before and not (session.can_ask or (is_agreed and all(part["sure"] for part in parts))):
+    # Nothing is begun that would stop half way. "Got it and paid" only tells what is so.
+    is_news = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
+    is_clear = (is_agreed or is_news) and all(part["sure"] for part in parts)
+    if before and not (session.can_ask or is_clear):
         lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
         raise UsageError(say("Those are several steps:"), "\n".join(lines))
 

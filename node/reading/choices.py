@@ -174,7 +174,11 @@ _WORDS: Final = words("say answer none unclear")
 def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     """Return how likely the words say a step."""
     shares = _SAID_BY.get(f"{step} {one.kind}") or _SAID_BY[step]
-    is_other = said.prices or (said.things and not is_named and said.deeds["buy"] > UNNAMED)
+    is_other = (
+        said.prices
+        or said.numbers
+        or (said.things and not is_named and said.deeds["buy"] > UNNAMED)
+    )
     # "No, it has none" answers a question that came after a price, and not that price.
     is_told = one.is_unanswered and one.kind != "trade" and said.deeds["answer"] > UNNAMED
     is_told = is_told and not (said.prices or said.numbers or said.has(known.TOO_LITTLE))
@@ -192,7 +196,7 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if step == "edit" and _is_definite(said):
         shares = shares | _SAID_BY["mine"]
     chance = sum(said.deeds[deed] * share for deed, share in shares.items())
-    if step == "later" and said.bare[0] in known.YES and not (is_named or one.is_unanswered):
+    if step == "later" and said.bare[0] in known.YES and not is_named:
         chance /= _MORE**2  # a yes is for who waits for one, and its time goes along
     is_spoken_to = said.people or said.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
     return max(chance, _SPOKEN) if step in ("say", "ask") and (is_spoken_to or is_named) else chance

@@ -406,7 +406,9 @@ def _got_paid(asked: _StepSaid) -> StepLine | None:
     paid = [] if price is None else ["--paid", asked.money(price)]
     told = say("{price} has come", price=asked.money(price or asked.one.minor))
     line = ["receive", "--money", asked.one.id, *paid]
-    return asked.told(line, told, is_theirs=asked.is_their_price, is_sure=not paid)
+    return asked.told(
+        line, told, is_theirs=asked.is_their_price, is_sure=not paid or bool(said.currencies)
+    )
 
 
 def _paid(asked: _StepSaid) -> StepLine | None:

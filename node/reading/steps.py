@@ -181,7 +181,8 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
         and all(one.step == best.step or one.told.is_words for one in part.found)
     ):
         return []  # its command asks which one, by all that tells them apart
-    return [] if part.is_sure and not best.told.line else parts
+    has_line = any(one.told.line for one in (part.found[:1] if part.is_sure else part.found))
+    return parts if has_line else []
 
 
 _NO_ORDER: Final = words("give say")
@@ -405,6 +406,12 @@ def _with_code(parts: list[Part], text: str, code: list[str], around: Situation)
         assert said is not None
         only = said._replace(deeds=dict.fromkeys(said.deeds, 0.0) | dict.fromkeys(_AT_DOOR, 1.0))
         door = _part(only._replace(things=said.things if text else []), around, None)
+        if not door.is_sure and len(said.people) == 1 and door.found[0].step == "handover":
+            # Of several things for one person, the command finds the one that the words fit.
+            told = StepLine(
+                ["handover", *min(said.people).split(), *code], door.found[0].told.about
+            )
+            door = Part(said, [door.found[0]._replace(step="at_door", told=told)], is_sure=True)
         others = [part for part in parts if part.found[0].step in _AFTER or _is_apart(part, door)]
         is_all = len(said.things) <= 1 + sum(len(part.said.things) for part in others)
         parts = [door._replace(is_sure=door.is_sure and is_all), *others]

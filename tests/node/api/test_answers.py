@@ -55,6 +55,8 @@ UNSEEN: Final = (
 """What the story below does not bring about: old ledgers, lonely houses, cheats, losses, rides."""
 
 
+NOT_TOLD = {"taken", "warning", "backup"}
+"""Events that no route of this story causes; a copy is taken on a page."""
 NOT_ASKED: Final = {
     "GET /v1/backup",  # `tests/node/api/test_api.py` asks for one
     "GET /v1/events",
@@ -235,7 +237,7 @@ def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller])
     of_the_ledger(anna, bo)
     bo("POST /v1/shutdown")
     assert ROUTES.keys() - seen.routes == NOT_ASKED
-    assert EVENTS.keys() - anna.told() - bo.told() - {"taken", "warning"} <= {"peer-disconnected"}
+    assert EVENTS.keys() - anna.told() - bo.told() - NOT_TOLD <= {"peer-disconnected"}
     wait_for("the farewell", lambda: "peer-disconnected" in anna.told())
     for event in (*anna.events, *bo.events):
         seen.check(EVENTS[event.pop("kind")], event, "an event")

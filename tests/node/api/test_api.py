@@ -472,7 +472,13 @@ def test_what_can_be_done_again_without_harm_is_not_held_for_done_after_a_crash(
 
 def test_an_import_by_the_api_is_taken_back(ann: Household) -> None:
     rows = {"source": "shop.csv", "keys": ["nails"]}
-    assert ann.post("/v1/imports", rows) == {"rows": 1, "follows": [], "missing": []}
+    assert ann.post("/v1/imports", rows) == {
+        "rows": 1,
+        "follows": [],
+        "missing": [],
+        "known": False,
+        "room": 14_999,
+    }
     asked = {**rows, "lots": [lot(name="Nails")], "run": "1"}
     assert ann.post("/v1/lots", {**asked, "dry_run": True})["results"][0]["done"] == "listed"
     (listed,) = ann.post("/v1/lots", asked)["results"]

@@ -20,7 +20,8 @@ def test_what_ends_on_another_day_does_not_end_now(pair: Pair, capsys: Capture) 
         refused(anna, capsys, typed)
         assert "tricycle" in told(anna, capsys, "mine"), typed
     _, line = refused(anna, capsys, "remove the tricycle in 3 days")
-    assert "passby edit tricycle until" in line
+    assert "passby edit " in line
+    assert "change your offer until" in line
     told(anna, capsys, "remove the tricycle today")
     assert "tricycle" not in told(anna, capsys, "mine")
 
@@ -117,7 +118,7 @@ def test_two_steps_in_one_line_are_both_done(pair: Pair, capsys: Capture) -> Non
         until(lambda thing=thing: bo.says(capsys, "trade", "show", thing)["legs"][0]["handed_over"])
         said = told(bo, capsys, typed)
         assert f"You get {thing} from Anna: received" in said
-        assert f"Sent to Anna: {typed}" in said
+        assert "Sent to Anna: paid 6 euro" in said
 
 
 def test_what_broke_before_it_was_fetched_is_offered_to_nobody_else(

@@ -35,7 +35,7 @@ def test_an_offer_changes_as_people_say_it_and_keeps_its_name(pair: Pair, capsys
     assert refused(anna, capsys, "tell bo the bike is 40 now")[0].startswith("passby: There is no")
     assert "Kinderfiets" in told(anna, capsys, "show my offers")
     question, command = refused(anna, capsys, "the desk lamp is sold")
-    assert "gone" in question
+    assert "off the market" in question
     assert run(shlex.split(command)[1:]) == 0
     told(anna, capsys, "delete jam")
     told(anna, capsys, "delete Kinderfiets")
