@@ -189,6 +189,10 @@ def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
             yield found.fields["amount"], found.fields.get("unit", "piece")
 
 
+_BEING: Final = frozenset({"is", "are", "sind", "lauten", "zijn", "sont", "son"})
+"""Only behind "code" or "words" do they tell of one: "it is *worth more than that*"."""
+
+
 def without_code(text: str) -> tuple[str, list[str]]:
     """Return a sentence without the four words of a hand-over, and these; none if it has none.
 
@@ -198,7 +202,12 @@ def without_code(text: str) -> tuple[str, list[str]]:
     bare = [plain(word) for word in said]
     for at in range(len(said) - CODE_WORDS, 0, -1):
         end = at + CODE_WORDS
-        is_told = bare[at - 1] in known.TELLING and (end == len(said) or said[end - 1][-1] in ",.;")
+        is_said = set(bare[max(at - 2, 0) : at]) & (known.TELLING - _BEING)
+        is_told = (
+            bare[at - 1] in known.TELLING
+            and is_said
+            and (end == len(said) or said[end - 1][-1] in ",.;")
+        )
         is_last = end == len(said) and said[at - 1][-1] in ",:"
         if not (is_told or is_last) or not is_code(bare[at:end]):
             continue

@@ -252,7 +252,7 @@ class Visitor:
         fields: dict[str, str] = {}
         for one in form.fields:
             if one.kind in {"checkbox", "radio"}:
-                if one.is_on or (one.kind == "radio" and one.name not in fields):
+                if one.is_on or one.is_needed or (one.kind == "radio" and one.name not in fields):
                     fields[one.name] = one.value
             elif one.kind != "file":
                 fields[one.name] = typed.get(one.name, one.value)
