@@ -189,6 +189,7 @@ def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
             yield found.fields["amount"], found.fields.get("unit", "piece")
 
 
+_TO_ME: Final = frozenset({"me", "us", "mir", "uns"})
 _BEING: Final = frozenset({"is", "are", "sind", "lauten", "zijn", "sont", "son"})
 """Only behind "code" or "words" do they tell of one: "it is *worth more than that*"."""
 
@@ -204,7 +205,7 @@ def without_code(text: str) -> tuple[str, list[str]]:
         end = at + CODE_WORDS
         is_said = set(bare[max(at - 2, 0) : at]) & (known.TELLING - _BEING)
         is_told = (
-            bare[at - 1] in known.TELLING
+            bare[at - 1] in known.TELLING | _TO_ME
             and is_said
             and (end == len(said) or said[end - 1][-1] in ",.;")
         )

@@ -147,12 +147,13 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
         return parts  # a command would take the name for who is meant
     if _is_told(part.words):
         is_step = not part.is_sure and best.step in _ANSWERING
+        is_traded = first in _ASKING and best.subject and best.subject.kind == "trade"
         is_named = (
             part.is_sure
             and best.told.is_words
             and best.subject
             and ": " not in part.words
-            and (part.said.names(best.subject.name) or first in _ASKING - {*commands})
+            and (part.said.names(best.subject.name) or first in _ASKING - {*commands} or is_traded)
         )
         return parts if part.said.people and (is_step or is_named) else []
     if "--code" in best.told.line:
@@ -228,6 +229,15 @@ def _completed(first: Clause, rest: str, around: Situation) -> tuple[str, bool]:
 
     "I'll take the lamp and *the toaster*" has no verb, "Bo came and *paid*" no person.
     """
+    denied, _, thing = rest.partition(" ")
+    if (
+        plain(denied) in _NOT
+        and first.things
+        and len(first.people) == 1
+        and first.deeds["accept"] > SAID_MIN
+        and plain(thing.partition(" ")[0]) in ARTICLES
+    ):
+        return f"no to {min(first.people)} for {thing}", False  # "the balls, but not the mat"
     named = [*first.labels.get("amount", ()), *first.labels.get("thing", ())]
     verb = first.text[: min((first.text.find(one) for one in named), default=0)].split()
     while verb and plain(verb[-1]) in ARTICLES:
@@ -243,6 +253,7 @@ def _completed(first: Clause, rest: str, around: Situation) -> tuple[str, bool]:
     ) in known.PAYING else rest, False
 
 
+_NOT: Final = words("not nicht niet")
 _BETWEEN: Final = words("of to for from too at von auf fur auch van naar voor ook")
 
 

@@ -342,7 +342,7 @@ def test_a_dry_run_needs_no_daemon_and_names_bad_rows_by_line(
     assert run(words) == 0
     shown = capsys.readouterr()
     assert shown.err.startswith("line 3: ")
-    assert "new: nuts, 1 pc, 1.00 EUR each" in shown.out
+    assert "new: nuts, 1 pc, 1.00 EUR\n" in shown.out
     assert "2 can be read, 1 skipped" in shown.out
     assert run([*words, "--json"]) == 0
     bad, summary = map(json.loads, capsys.readouterr().out.splitlines())
