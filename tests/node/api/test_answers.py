@@ -39,6 +39,12 @@ UNSEEN: Final = (
     "POST /v1/lots.results.place",
     "POST /v1/notify/test.told.",
     "POST /v1/things/documents.refused.",
+    "Mint.short",  # these and the next: `tests/node/cli/test_second_hand.py`
+    "Product.code",
+    "Product.content",
+    "Product.use_by",
+    "Thing.is_away",
+    "Thing.rivals.",
     "Product.minted",
     "Reading.",  # `tests/node/reading` has each field
     "Status.backup.kept.",
@@ -246,7 +252,8 @@ def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller])
     only_taken = ("Listing", "Part", "RidePlan", "Seen")
     taken = {field for field in known if field.split(".")[0] in only_taken}
     left = known - taken - seen.fields
-    assert not {field for field in left if not field.startswith((*UNSEEN, *NOT_ASKED))}
+    never = {field for field in left if not field.startswith((*UNSEEN, *NOT_ASKED))}
+    assert not never, " ".join(sorted(never))
 
 
 def of_node(bo: Caller) -> None:
