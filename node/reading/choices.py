@@ -196,6 +196,8 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if step == "edit" and _is_definite(said):
         shares = shares | _SAID_BY["mine"]
     chance = sum(said.deeds[deed] * share for deed, share in shares.items())
+    if step == "code" and not is_named:
+        chance /= _MORE**2  # "got it" is rather said of what was handed over
     if step == "later" and said.bare[0] in known.YES and not is_named:
         chance /= _MORE**2  # a yes is for who waits for one, and its time goes along
     is_spoken_to = said.people or said.bare[0] in known.YES | known.NO | known.SORRY | known.THANKS
