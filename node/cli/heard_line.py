@@ -138,7 +138,19 @@ def _moment(typed: str) -> Now:
 
 
 _BESIDE = frozenset(
-    {"do", "words", "unused", "line", "sure", "lot", "every_s", "notes", "understood", "steps"}
+    {
+        "do",
+        "words",
+        "unused",
+        "line",
+        "sure",
+        "lot",
+        "every_s",
+        "notes",
+        "understood",
+        "steps",
+        "besides",
+    }
 )
 
 

@@ -17,7 +17,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterable
     from pathlib import Path
 
     from passby.node.cli.command import Session
@@ -57,7 +57,10 @@ def last_line(
         line, first = _line(session, words, options, line_to_run), words[0].casefold()
         is_named = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
         is_named = is_named and answer.get("sure", True)
-        show_first(is_needed=not is_agreed and (not is_named or "question" in answer))
+        is_whole = not _tell_left_out(session, answer.get("besides", ()), line)
+        show_first(
+            is_needed=not is_agreed and not (is_named and is_whole and "question" not in answer)
+        )
         return line
     # Nothing is begun that would stop half way. "Got it and paid" only tells what is so.
     is_news = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
@@ -78,6 +81,7 @@ def last_line(
             session.note(say("Nothing is recorded by this. So it stands:"))
         # What is chosen from a list has been seen there, unless its words are still to be read.
         is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
+        _tell_left_out(session, [one for one in answer["besides"] if one in part["words"]], line)
         show_first(is_needed=not (is_seen or is_agreed))
         return _line(session, line, options, line_to_run, is_seen=is_seen)
 
@@ -87,6 +91,14 @@ def last_line(
 
 
 _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
+
+
+def _tell_left_out(session: Session, besides: Iterable[str], line: list[str]) -> bool:
+    """Show at a terminal what was taken for a reason and goes nowhere; tell if there is any."""
+    left = [one for one in besides if session.can_ask and one not in " ".join(line)]
+    if left:
+        click.echo(say("Nothing is done about these words: “{text}”", text=clean(", ".join(left))))
+    return bool(left)
 
 
 def _line(

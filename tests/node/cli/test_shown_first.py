@@ -56,7 +56,8 @@ def test_each_step_of_a_trade_is_shown_with_thing_person_and_sum(
         return who.says(capsys, "trade", "show", "honey")["legs"][0]
 
     says(ida, "I have 6 jars of honey, 4 euro a jar", "Offer to all neighbours: honey, 6 pc, 4.00")
-    says(ida, "the honey costs 5 euro now", "to “honey, 6 pc, 5.00 EUR each")
+    dearer = "the honey costs 5 euro now, the bees had a bad year"
+    says(ida, dearer, "Nothing is done about these words: “the bees had a bad year”")
     finds(tom, capsys, "honey")
     until(lambda: "5.00 EUR" in told(tom, capsys, "book honey"))
     says(tom, "is the honey runny?", "Only write to Ida about honey")
