@@ -17,7 +17,7 @@ UNSEEN = {
     "empty": {"talk.json", "rules.toml"},
     "value": {
         *("policy.txt", "queue.json", "rules.toml", "unwritten"),  # holds no value that is damaged
-        *("facts.json", "names.json", "shared.json"),  # any text may stand there
+        *("facts.json", "names.json", "shared.json", "street-host.json"),  # any text may be there
         *("copied.json", "street.json", "keys/witness.key"),  # any number may
     },
     "cut": {"copied.json", "street.json", "head.guard", "witness.guard"},

@@ -82,6 +82,8 @@ _OTHERS: Final = {
     "phones.json": '{"key":"","phones":[]}',
     "shared.json": '["' + "ab" * 32 + '"]',
     "known.json": '{"peers":[]}',
+    "away.json": '{"from_ms":0,"until_ms":0,"lots":{}}',
+    "street-host.json": '"https://street.example"',
     "standing.json": '{"scores":[],"bans":[]}',
     "pooled.json": '{"season":1,"homes":{}}',
     "taken.json": '[{"wish":"ab","trade":"' + "A" * 43 + '="}]',

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 from string import Formatter
 
@@ -66,10 +67,13 @@ def test_a_language_that_nobody_has_written_is_english() -> None:
     assert [catalogue(tag) for tag in ("en-GB", "tlh", "", "../de")] == [None] * 4
 
 
+all_texts = cache(texts.all_texts)  # it parses all of the source
+
+
 def test_every_text_has_a_german_one_with_the_same_values() -> None:
     held = texts.read(GERMAN)
     faults = []
-    for text in texts.all_texts():
+    for text in all_texts():
         ours = (text,) if isinstance(text, str) else text
         known = held.get(ours[0])
         theirs = known.string if known is not None and known.string else ()
@@ -109,7 +113,7 @@ def test_whoever_makes_a_home_in_german_goes_on_in_german(tmp_path: Path) -> Non
 
 
 def test_labels_are_found_wherever_commands_stand() -> None:
-    places = texts.all_texts()
+    places = all_texts()
     for label, folder in (
         ("Wish {id}", "node/features/wishes"),
         ("lies in", "node/features/things"),
