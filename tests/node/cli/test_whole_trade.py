@@ -112,7 +112,7 @@ def test_another_day_is_agreed_on_and_whoever_calls_off_is_seen_by_both(
     until(lambda: f"you: {yes} (to move it to" in anna.shows(capsys, "trade", "list"))
     shown = anna.shows(capsys, "trade", "show", mark)
     assert "another day  Bo asks for" in shown
-    assert re.search(r"Can we meet by .+ instead\? I have a cold", shown)
+    assert re.search(r"Can we meet .+ instead\? I have a cold", shown)
     assert f"to agree     {yes}" in shown
     assert f"To agree: `{yes}`" in anna.refuses(capsys, 4, "accept", mark)
     assert "as all agreed" in anna.shows(capsys, "later", mark)
