@@ -114,6 +114,9 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
                 told = told._replace(is_sure=False)
             waits = step in _AWAITED or (step == "later" and one.day_ms is not None) / 2
             more = (one.is_unanswered + (one is last)) / 2 if told.is_words else waits
+            is_early = step in ("got_paid", "paid") and "cancel" in one.steps
+            if is_early and not (before or names[one.name] or told.is_theirs):
+                more -= 1  # money is rather for what was handed over
             likely = chance * fit * person * _MORE ** (told.is_theirs + more)
             (messages if told.is_words else found).append(
                 StepChoice(step, one, likely, chance, told)

@@ -458,6 +458,10 @@ def _rate(asked: _StepSaid) -> StepLine | None:
         return None
     stars = found.fields["stars"]
     told = (*said.labels.get("text", ()), *said.labels.get("why", ()))
+    if not told:  # what stands between commas by itself: "thanks Bo, lovely, 5 stars"
+        named = [one for label, some in said.labels.items() if label for one in some]
+        apart = (one.strip(" .!") for one in said.text.split(",")) if "," in said.text else ()
+        told = tuple(one for one in apart if one and not any(name in one for name in named))
     text = ", ".join(one for one in told if plain(one) not in known.THANKS)
     return asked.told(["rate", asked.one.id, str(stars), *filter(None, [text])], "★" * stars)
 
