@@ -20,6 +20,7 @@ from passby.node.features.sensors.parts import LearntWays, make_parts
 from passby.node.features.sensors.sensors import Sensors
 from passby.node.features.sensors.sources import SensorSources
 from passby.node.features.things import Keeping
+from passby.node.features.things.known import ThingJudge
 from passby.node.features.things.own_things import OwnThings
 from passby.node.features.wishes import WishList
 from passby.node.features.wishes.auto_buy import AutoBuy
@@ -114,13 +115,13 @@ def make_auto_buy(home: Home, service: Service) -> AutoBuy:
 
 
 def recalls_of(node: Participant, life: Life) -> list[Json]:
-    """Return the recalls that are about a thing with this life, the latest first."""
+    """Return the recalls that are about a thing with this life, the most urgent first."""
     # Who knows the makers of the things here also holds notices against things.
     contact = getattr(node.maker_notices.held.is_known, "__self__", None)
     if not isinstance(contact, MakerContact):
         contact = MakerContact(node, OwnThings(None, node.chains))
-    keeping = SimpleNamespace(recalls=contact.concerned.recalls)
-    return Keeping.recalls_of(cast("Keeping", keeping), life)
+    judge = cast("ThingJudge", SimpleNamespace(_recalls=contact.concerned.recalls))
+    return ThingJudge.recalls_of(judge, filter(None, [life.product]), life.opened_ms)
 
 
 def tell_mailbox(book: NoticeBook, node: Participant, gone: str, now_at: str | None) -> None:
