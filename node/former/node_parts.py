@@ -27,6 +27,7 @@ from passby.node.features.wishes.auto_buy import AutoBuy
 from passby.node.formats.json_value import Json
 from passby.node.home.config import Config
 from passby.node.home.folder import Home
+from passby.node.language.catalogue import HomeLanguage
 from passby.node.notices.notice_book import Notice, NoticeBook, notice_id, shortened
 from passby.node.participant import Participant
 from passby.protocol.language import say
@@ -97,6 +98,7 @@ def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) ->
         participant=node,
         home=home.path,
         config=lambda: config,
+        spoken=HomeLanguage(config.language),
         feature=features.__getitem__,
         notices=NoticeBook(None, node.clock),  # whoever calls this tells the person
         at_end=[],
