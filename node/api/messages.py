@@ -311,9 +311,9 @@ class NewsApi(RunningPart):
         }
 
     @route("POST /v1/news/seen")
-    async def see(self) -> Json:
-        """Note that the person has looked at the news."""
-        await self._running.notices.see()
+    async def see(self, shown: list[str] | None = None) -> Json:
+        """Note that the person has looked at the news; what came after those `shown` stays new."""
+        await self._running.notices.see(shown)
         return {"seen_ms": self._running.notices.seen_ms}
 
     @route("GET /v1/notify")

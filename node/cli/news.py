@@ -20,7 +20,7 @@ def news_command(session: Session) -> None:
     """Show what is new since you last looked, your turn first."""
     news = session.get("/v1/news")
     session.out(news, lambda: [*_lines(session, news), *_offer_lines(session, news["seen_ms"])])
-    session.post("/v1/news/seen")
+    session.post("/v1/news/seen", {"shown": [notice["id"] for notice in news["notices"]]})
 
 
 def _lines(session: Session, news: dict[str, Any]) -> list[str]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import takewhile
 from pathlib import Path
 from typing import Final, Literal
 
@@ -252,10 +253,17 @@ class NoticeBook:
             raise
         return taken
 
-    async def see(self) -> None:
-        """Note that the person has looked: there is no need to tell it any more."""
-        self._is_saved, self.seen_ms = False, self._clock()
-        self._mark_told(list(self._notices.values()))
+    async def see(self, shown: Collection[str] | None = None) -> None:
+        """Note that the person has looked: there is no need to tell it any more.
+
+        Args:
+            shown: ids of the latest notices, as they were shown; what came since stays new.
+        """
+        latest = self.latest()
+        since = [] if shown is None else list(takewhile(lambda one: one.id not in shown, latest))
+        self._is_saved = False
+        self.seen_ms = min([self._clock(), *(one.at_ms - 1 for one in since)])
+        self._mark_told(latest[len(since) :])
         await self.save()
 
     async def see_about(self, who: str, lot: str) -> None:

@@ -311,11 +311,12 @@ async def all_of_it_comes_by_sync(lane: Lane, dora: FormerNode) -> None:
     """Have a node of before come when all is said, so that no gossip brings it."""
     ann = lane.ann.participant
     link = ann.joining.invite(ann.location_privacy.topic, "Ann").link()
+    entries = ann.chains.reader.counts().entries + (await dora.get("/v1/status"))["entries"]
     await dora.post("/v1/join", address=link)
-    entries = ann.chains.reader.counts().entries
 
     def has_all() -> bool:
-        return bool(dora.client.call("GET", "/v1/status")["entries"] > entries)
+        # Each of the two vouches for the other.
+        return bool(dora.client.call("GET", "/v1/status")["entries"] >= entries + 2)
 
     await dora.until(has_all)
     (seen,) = (await dora.get("/v1/peers"))["peers"]

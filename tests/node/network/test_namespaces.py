@@ -89,6 +89,15 @@ async def main(name):
             print("directly")
         except LocalError:
             print("not directly")
+        while not os.path.exists("reach"):  # the relay dials back for one at a time
+            await trio.sleep(0.05)
+        # Before the circuit: to punch, a node calls the relay from the port that listens, and that
+        # the relay gets in there then says nothing of strangers.
+        await network.connect(address("relay"))
+        for _ in range(REACH_BURST):  # on a busy machine, as a node does it, again
+            found = await reach.ask()
+            if found.reached:
+                break
         circuit = f"{address('relay')}/p2p-circuit/p2p/{address('hidden').rpartition('/')[2]}"
         while True:
             try:
@@ -99,13 +108,7 @@ async def main(name):
         stream = await network.open_stream(peer, ECHO)
         await stream.send_all(b"through the relay")
         print((await stream.receive_some()).decode())
-        for _ in range(REACH_BURST):  # on a busy machine, as a node does it, again
-            found = await reach.ask()
-            if found.reached:
-                break
         print(found.reached, found.address)
-        while not os.path.exists("reach"):
-            await trio.sleep(0.05)
 
 trio.run(main, sys.argv[1])
 """

@@ -125,6 +125,18 @@ async def test_several_are_told_in_one_and_none_twice_also_after_a_restart(
     assert len(NoticeBook(path, machine_clock).latest()) == 7
 
 
+@pytest.mark.parametrize("before", [0, 2])
+async def test_what_comes_while_somebody_reads_the_news_stays_new(before: int) -> None:
+    book = NoticeBook(None, machine_clock)
+    for number in range(before):
+        book.add(notice(f"Shown {number}"))
+    shown = [one.id for one in book.latest()]
+    book.add(notice("Since"))
+    await book.see(shown)
+    assert book.unseen()[0].text == "Since"
+    assert [one.text for one in await book.take()] == ["Since"]
+
+
 async def test_who_has_looked_or_wants_silence_is_not_told(tmp_path: Path, script: Path) -> None:
     book = NoticeBook(None, machine_clock)
     book.add(notice("Seen"))
