@@ -92,7 +92,7 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
     names = {name: _names(said, stems, name, around) for name in there}
     last = max((one for one in around.subjects if one.is_unanswered), key=_at, default=None)
     best = max(names.values(), default=0)
-    found = [_alone(said, around, is_there=best >= NEARLY and _is_definite(said))]
+    found = _alone(said, around, is_there=best >= NEARLY and _is_definite(said))
     asked_for = {one.name for one in around.subjects if one.steps & _AWAITED}
     messages: list[StepChoice] = []
     for one in _worth_a_look(said, around.subjects, names):
@@ -155,8 +155,11 @@ def _is_same(one: StepChoice, other: StepChoice) -> bool:
     return bool(one.told.line) and one.told.line == other.told.line
 
 
-def _alone(said: Clause, around: Situation, *, is_there: bool) -> StepChoice:
-    """Return the choice that the words are about nothing that is there."""
+def _alone(said: Clause, around: Situation, *, is_there: bool) -> list[StepChoice]:
+    """Return the choice that the words are about nothing that is there.
+
+    Where they may as well offer a thing as ask for it, there is one for each.
+    """
     deeds = {deed: chance for deed, chance in said.deeds.items() if deed.split(":")[0] in _ALONE}
     deed, likeliest = max(deeds, key=deeds.__getitem__), max(said.deeds, key=said.deeds.__getitem__)
     chance = sum(one for one in deeds.values() if one > _FAINT)
@@ -167,10 +170,20 @@ def _alone(said: Clause, around: Situation, *, is_there: bool) -> StepChoice:
         # A step that is clearly said and cannot be taken: its command says why not.
         deed, chance = likeliest, said.deeds[likeliest]
         likely = chance * _REFUSED
-    return StepChoice(deed, None, likely, chance, line_alone(deed, said, around.now, around.home))
+    sides = [sum(said.deeds[one] for one in side) for side in (_HAVING, _WANTING | _TAKING)]
+    is_torn = deed in _HAVING | _WANTING and min(sides) * _MORE > max(sides)
+    other = max(sorted(_WANTING if deed in _HAVING else _HAVING), key=said.deeds.__getitem__)
+    return [
+        StepChoice(one, None, likely, chance, told._replace(is_sure=not is_torn))
+        for one in ([deed, other] if is_torn else [deed])
+        for told in [line_alone(one, said, around.now, around.home)]
+    ]
 
 
 _REFUSED: Final = 0.12
+_HAVING: Final = words("sell give lend seats")
+_WANTING: Final = words("request borrow ride")
+_TAKING: Final = words("buy bid")
 _WORDS: Final = words("say answer none unclear")
 
 
@@ -199,6 +212,8 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
     if step == "edit" and _is_definite(said):
         shares = shares | _SAID_BY["mine"]
     chance = sum(said.deeds[deed] * share for deed, share in shares.items())
+    if step == "code" and said.has(known.AT_DOOR):
+        return 1 - said.deeds["nobody_came"] - said.deeds["say"]
     if step == "code" and not is_named:
         chance /= _MORE**2  # "got it" is rather said of what was handed over
     if step == "later" and said.bare[0] in known.YES and not is_named:

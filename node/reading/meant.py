@@ -16,7 +16,7 @@ from passby.node.formats.word_tables import words as listed
 from passby.node.reading.command_phrases import ARTICLES, plain
 from passby.node.reading.lines import line_of
 from passby.node.reading.nearest_deed import times_in
-from passby.node.reading.reader import KnownHere, is_for_all, likely_deed, read
+from passby.node.reading.reader import KnownHere, likely_deed, read, says_one_of
 from passby.node.reading.reading import Question, ReadSentence
 from passby.node.reading.said import TypedWord, words_of
 from passby.node.reading.said_commands import (
@@ -39,7 +39,7 @@ OF_THE_READER: Final = listed("""
 """)
 """Commands whose sentences the reader knows better than any phrase."""
 _STRICT: Final = listed("""
-    swap request buy bid quote edit accept cancel receive refund
+    swap request buy bid quote edit accept cancel receive refund close
 """)
 """Those of them that bind somebody, or change what others see."""
 _CORRECTED: Final[dict[str, frozenset[str]]] = {
@@ -129,7 +129,7 @@ def _meant(words: Sequence[str], commands: Collection[str], now: Now, known: Kno
     first = text.split()[0].casefold()
 
     def fits(said: SaidInstead) -> bool:
-        return _can_be_meant(said) and not (said.why and is_for_all(said.why))
+        return _can_be_meant(said) and not (said.why and says_one_of(said.why, _NO_REASON))
 
     said = said_instead(words, commands, fits)
     if first in commands and first not in _CORRECTED:
@@ -204,6 +204,8 @@ def _can_be_meant(said: SaidInstead) -> bool:
 
 
 _PUBLISHED: Final = listed("sell give lend swap seats request borrow ride")
+_NO_REASON: Final = _PUBLISHED | listed("buy bid quote edit")
+"""Words that say one of these are a step themselves, which no phrase behind them may drop."""
 
 
 def as_json(found: Meant) -> dict[str, Any]:

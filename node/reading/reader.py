@@ -101,8 +101,13 @@ def read(
 
 def is_for_all(text: str) -> bool:
     """Tell whether words probably put something on offer, or ask everybody for it."""
+    return says_one_of(text, PUBLISHED)
+
+
+def says_one_of(text: str, wanted: Collection[str]) -> bool:
+    """Tell whether words probably say one of these deeds."""
     deeds = network().labelled(text)[0] if TOKEN.search(text) else {}
-    return sum(deeds.get(one, 0) for one in PUBLISHED) > DEED_SURE
+    return sum(deeds.get(one, 0) for one in wanted) > DEED_SURE
 
 
 def likely_deed(text: str) -> str:
@@ -323,6 +328,7 @@ _TOWARDS: Final = re.compile(r"(?i)\b(?:to|for|an|für|aan|voor|à|pour|a|para) 
 _LEAVING: Final = words("sell give")
 """A thing goes "voor vrijdag" before that day; a babysitter comes "voor vrijdag" on it."""
 _AND: Final = words("and or und oder en of et ou y o")
+_MORE: Final = re.compile(r"(?i) (?:more|extra|fewer|less|mehr|weitere|weniger|meer|minder)\b")
 _MINUS: Final = re.compile(r"(?<!\S)[-\u2212\u2013]$")
 """What makes the number behind it less than nothing."""
 
@@ -417,6 +423,8 @@ class _CollectedValues:
         self.said.setdefault(field, raw)
 
     def _take_value(self, label: str, raw: str, end: int) -> None:
+        if (label, self.do) == ("amount", "edit") and (more := _MORE.match(self.text, end)):
+            label, raw = "more", raw + more[0]  # these come to what there is
         found = self._meaning(label, raw)
         has_number = self.text[: end - len(raw)].rstrip()[-1:].isdecimal()
         if found is None and raw.casefold() in CONTAINERS and label == "amount" and not has_number:

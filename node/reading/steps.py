@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.word_tables import words
+from passby.node.reading import meanings
 from passby.node.reading import reply_words as known
 from passby.node.reading.choices import StepChoice, choices
 from passby.node.reading.clause import Clause, clause_of, without_code
@@ -216,12 +217,24 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
         others = _parted(whole, around, subject, joints - number)
         if len(first.people) > 1:
             break  # a step is with one person: this part holds two
-        if not others or not _is_step(others[0], around) or (is_listed and subject is None):
+        if not others or not _is_step(others[0], around):
+            continue
+        if is_listed and subject is None and not _is_counted_apart(said, joint[0], rest):
             continue
         is_comma = not re.search(r"[\w;.!?]", joint[0])
         if _is_another(one, others[0], is_comma=is_comma):
             return [one, *others]
     return [_part(said, around, before)]
+
+
+def _is_counted_apart(said: Clause, joint: str, rest: str) -> bool:
+    """Tell whether a list is of two offers: "10 boxes and a lamp" has no one amount.
+
+    A price or a time may be meant for both together, as of "a table and 4 chairs for 50".
+    """
+    word = plain(rest.split()[0])
+    is_counted = word in known.A or meanings.amount(word) is not None
+    return is_counted and joint.strip() != "," and not (said.prices or said.numbers or said.time)
 
 
 def _completed(first: Clause, rest: str, around: Situation) -> tuple[str, bool]:
@@ -350,11 +363,10 @@ def _is_step(part: Part, around: Situation) -> bool:
     """Tell whether a part says something to do by itself, and is no reason or greeting."""
     best = part.found[0]
     if best.subject is not None:
-        return (
-            _is_told(part.words)
-            or best.step == "ask"
-            or (best.said >= SAID_MIN and not best.told.is_words)
-        )
+        # "I no longer need the sofa" is surely a step, though it may be one of two.
+        steps = {one.step: one.said for one in part.found if one.subject and not one.told.is_words}
+        is_said = sum(steps.values()) >= SAID_MIN if part.said.things else best.said >= SAID_MIN
+        return _is_told(part.words) or best.step == "ask" or (is_said and not best.told.is_words)
     found = read(part.words, around.now, around.home)
     is_whole = bool(best.told.line) or (not isinstance(found, Question) and not found.is_ad)
     return is_whole and best.said >= SAID_MIN

@@ -26,7 +26,6 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 import torch
 from torch import nn
-from transformers import AutoModel, AutoTokenizer
 
 from passby.node.formats.word_tables import words as listed
 from passby.node.reading.tagger import PIECES, TOKEN, pieces
@@ -223,6 +222,8 @@ def batch(some: list[Sentence], deeds: list[str]) -> tuple[Any, Any, Any, Any]:
 
 def begin(network: Network, words: list[str]) -> None:
     """Give pieces of words vectors by which whole words are near others that mean the like."""
+    from transformers import AutoModel, AutoTokenizer  # `--on` does without
+
     tokenizer, model = AutoTokenizer.from_pretrained(MODEL), AutoModel.from_pretrained(MODEL).eval()
     vectors = []
     with torch.inference_mode():
