@@ -52,11 +52,13 @@ def said_at_return(trade: dict[str, Any]) -> str:
     words, who = trade["back_code"], show.who(trade["taker_name"], trade["taker"])
     if not words:
         return say("{who} has nothing of yours that could come back now.", who=who)
-    return say(
+    said = say(
         "Once it is back in your hands, read {who} these four words: {words}",
         who=who,
         words=click.style(clean(words), bold=True),
     )
+    again = f"passby putback {show.short(trade['id'])}"
+    return f"{said}\n" + say("It is on offer again only when you say so: {line}", line=again)
 
 
 def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = False) -> None:
@@ -341,7 +343,8 @@ def yes_to_day(session: Session, trade: dict[str, Any]) -> dict[str, Any]:
     until_ms = asked["until_ms"]
     if session.can_ask:
         told = {"who": show.who(asked["name"], asked["party"]), "day": day(until_ms)}
-        agree(say("{who} asks for {day}. Say yes?", **told))
+        thing = clean(trade["legs"][0]["name"] or "?")
+        agree(f"{thing}: " + say("{who} asks for {day}. Say yes?", **told))
     return {"until_ms": until_ms} | _compared(trade, [{"until_ms": until_ms}])
 
 

@@ -207,6 +207,8 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
         shares = shares | _SAID_BY["reply"]  # a yes or no to their question
     if step == "receive" and said.amounts and said.has(known.ONLY):
         shares = shares | {"dispute": 1}  # that less has come is a step of its own
+    if step == "bid" and one.who in said.people:
+        shares = shares | {"accept": 1}  # a price that they have named in words alone
     if step == "buy" and (said.people or _is_definite(said)):
         shares = shares | _SAID_BY["theirs"]
     if step == "edit" and _is_definite(said):

@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 _BY_WORD: Final = 0.5
 """What a plain yes, no or thanks adds to its deed: alone they say too little for the network."""
-_NO_HOUR: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})")
-"""What looks like a time, and is a price: "at 70"."""
+_NO_HOUR: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})|\d+")
+"""What looks like a time, and is a price: "at 70", "22 is fine"."""
 
 
 class Clause(NamedTuple):

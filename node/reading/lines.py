@@ -357,6 +357,12 @@ def _close(found: ReadSentence) -> list[str]:
     return ["close", "--ask", *_thing(found.values)]
 
 
+def _find(found: ReadSentence) -> list[str]:
+    if "who" in found.values and "thing" not in found.values:
+        return ["book", f"--of={found.values['who']}"]
+    return ["book", *_about(found)]
+
+
 def _step(*command: str, behind: tuple[str, ...] = ()) -> Callable[[ReadSentence], list[str]]:
     return lambda found: [*command, *_about(found), *behind]
 
@@ -396,7 +402,7 @@ _LINES: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
         "rate",
         *(str(found.values.get(key, "")) for key in ("who", "stars", "text")),
     ],
-    "find": _step("book"),
+    "find": _find,
     "wish": _wish,
     "rule": _rule,
     "block": _step("block"),

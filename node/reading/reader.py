@@ -129,7 +129,7 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
                 raise left_over(word.text) from None
         raise
     found = _CollectedValues(do, text, now, writing_of(text, known))
-    for one in _with_vessels(tagged, text):
+    for one in _with_vessels(_with_more(tagged, text) if do == "edit" else tagged, text):
         found.take(_known(one, text, known))
     values = found.values_together()
     do = found.do
@@ -238,6 +238,16 @@ def _deed(deeds: dict[str, float], text: str) -> tuple[str, str]:
     if then == "other":
         raise left_over(text)
     return do, then
+
+
+def _with_more(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with "12 more" as what comes to an amount, and not as all of it."""
+    found = list(tagged)
+    for at, (one, behind) in enumerate(pairwise(tagged)):
+        if one.label == "amount" and (more := _MORE.match(text, one.end)):
+            found[at] = one._replace(label="more", end=more.end())
+            found[at + 1] = behind._replace(start=more.end())
+    return [one for one in found if one.start < one.end]
 
 
 def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
@@ -423,8 +433,6 @@ class _CollectedValues:
         self.said.setdefault(field, raw)
 
     def _take_value(self, label: str, raw: str, end: int) -> None:
-        if (label, self.do) == ("amount", "edit") and (more := _MORE.match(self.text, end)):
-            label, raw = "more", raw + more[0]  # these come to what there is
         found = self._meaning(label, raw)
         has_number = self.text[: end - len(raw)].rstrip()[-1:].isdecimal()
         if found is None and raw.casefold() in CONTAINERS and label == "amount" and not has_number:

@@ -6,7 +6,8 @@ A price, an amount or a day that is said and that the step has no place for make
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.formats.instants import from_ms
@@ -239,6 +240,8 @@ def _accept(asked: _StepSaid) -> StepLine | None:
     one, said = asked.one, asked.said
     if said.is_question or (said.time and said.has(known.NOT_THEN)):
         return None
+    if any(word in known.DENYING and then in known.HAVING for word, then in pairwise(said.bare)):
+        return None  # "Cem cannot have it"
     if (much := asked.other_amount) and asked.other_price is None:
         if not one.amount or much[0] > one.amount or much[1] != _UNITS.get(one.unit):
             return None
@@ -289,7 +292,15 @@ def _wanted_day(asked: _StepSaid) -> str | None:
         ]
     keys = ("at", "until", "from") if one.back_ms else _MOMENTS
     moment = str(next((found.fields[key] for key in keys if key in found.fields), ""))
+    if _is_part_of_day(said.time, found.fields):
+        return moment.partition("T")[0]
     return (moment if has_day(said.time) else moment.partition("T")[2] or moment) or None
+
+
+def _is_part_of_day(time: str, fields: Mapping[str, object]) -> bool:
+    """Tell whether words as "Sunday morning" name no hour, so that none may be sent for them."""
+    begins, ends = (str(fields.get(key, "")).partition("T") for key in ("from", "until"))
+    return bool(begins[2]) and begins[0] == ends[0] and not re.search(r"\d", time)
 
 
 _MOMENTS: Final = ("at", "from", "until")
@@ -326,6 +337,8 @@ def _later(asked: _StepSaid) -> StepLine | None:
     is_theirs = any(_names_their_day(asked, one) for one in asked.said.labels.get("old", ()))
     is_bare = not asked.said.labels.get("why") and "," not in asked.said.text
     # The step asks for the day in words of its own.
+    found = when(asked.said.time, asked.now)
+    is_bare = is_bare and not (found and _is_part_of_day(asked.said.time, found.fields))
     told = [] if is_bare and asked.said.is_question else asked.with_time
     return asked.told(["later", asked.one.id, day, *told], day, is_theirs=is_theirs)
 
@@ -423,7 +436,7 @@ def _paid(asked: _StepSaid) -> StepLine | None:
     ):
         return asked.told(["pay", one.id], say("how to pay"))
     told = say("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
-    text = told if said.people else said.text
+    text = told if said.people and not said.labels.get("why") else said.text
     if asked.other_price is not None:  # the step says that all is paid
         return asked.told(["say", one.id, text], say("only a message"))
     line = ["receive", "--money", one.id, f"--text={text}"]

@@ -202,6 +202,7 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
     said = clause_of(text, around.home)
     if said is None:
         return []
+    unread: list[Part] = []
     for number, joint in enumerate(list(_JOINT.finditer(text))[:joints], 1):
         if joint[0].strip(" ,") == "en" and not said.has(_DUTCH):
             continue  # in French and Spanish it means "in"
@@ -223,8 +224,10 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
             continue
         is_comma = not re.search(r"[\w;.!?]", joint[0])
         if _is_another(one, others[0], is_comma=is_comma):
-            return [one, *others]
-    return [_part(said, around, before)]
+            if others[0].found[0].told.line or not others[0].found[0].subject:
+                return [one, *others]
+            unread = unread or [one, *others]  # a reason may stand between the two
+    return unread or [_part(said, around, before)]
 
 
 def _is_counted_apart(said: Clause, joint: str, rest: str) -> bool:
@@ -232,7 +235,7 @@ def _is_counted_apart(said: Clause, joint: str, rest: str) -> bool:
 
     A price or a time may be meant for both together, as of "a table and 4 chairs for 50".
     """
-    word = plain(rest.split()[0])
+    word = plain(rest.split(maxsplit=1)[0])
     is_counted = word in known.A or meanings.amount(word) is not None
     return is_counted and joint.strip() != "," and not (said.prices or said.numbers or said.time)
 
@@ -375,6 +378,9 @@ def _is_step(part: Part, around: Situation) -> bool:
 def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
     """Tell whether the second part is a step beside the first, and no more of the same."""
     one, other = first.found[0], second.found[0]
+    is_priced = second.said.prices or second.said.numbers
+    if one.step == "refuse" and is_priced and other.subject == one.subject:
+        return False  # "too little, tell Bo I can do 22" names another price
     if _is_told(second.words):
         return True
     if _is_told(first.words):  # all the rest is the message, but for an order

@@ -46,6 +46,7 @@ _FOR_WHOM: Final = re.compile(
     r"(?i)\b(?:any(?:one|body)|who|some(?:one|body)) (?:else )?(?:need|want)s?\b"
     r"|\b(?:braucht (?:jemand|wer)|wer (?:braucht|will)|wie wil)\b"
 )
+_WHAT: Final = re.compile(r"(?i)(?:what|was|wat)\b(?!.*\b(?:it|that|es|das|dat)\b)")
 _SPEAKER: Final = re.compile(r"(?i)\b(?:i|we|ich|habe?|wir|ik|heb|wij|je|j'ai|nous|he|hemos)\b")
 _NUMBER_LAST: Final = re.compile(r"(?<!\w)[0-9]+$")
 _SALE: Final = words("sale verkaufen koop vendre vender")
@@ -95,7 +96,8 @@ def ask_if_unclear(
         apart = apart.replace(one, " ")
     if found := _EITHER.search(apart) or _VAGUE.search(apart):
         raise left_over(found[0])
-    for needed in _NEEDED.get(do, "").split():
+    is_all = do == "find" and _WHAT.match(text)  # "what are the neighbours offering?"
+    for needed in () if is_all else _NEEDED.get(do, "").split():
         if not any(field in values for field in needed.split("|")):
             raise UnclearError(say("Say more about it."), is_left=True)
     if do == "request" and _FOR_WHOM.search(text):
