@@ -325,7 +325,7 @@ class ReadingApi(RunningPart):
             around = Situation(self._subjects(), self._node.market.meanings.same, now, known)
             parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), around)
             answer["steps"] = [part.as_json() for part in beside(found, parts, commands)]
-            answer["besides"] = [one for part in parts for one in part.said.labels.get("why", ())]
+            answer["besides"] = [one for part in parts for one in part.said.besides]
         if found.reading is None or not found.line or found.line[0] not in _PUBLISHING:
             return answer
         command = found.line[0]

@@ -58,7 +58,7 @@ def said_at_return(trade: dict[str, Any]) -> str:
         words=click.style(clean(words), bold=True),
     )
     again = f"passby putback {show.short(trade['id'])}"
-    return f"{said}\n" + say("It is on offer again only when you say so: {line}", line=again)
+    return say("It is on offer again only when you say so: {line}", line=again) + f"\n{said}"
 
 
 def check_call_off(session: Session, trade: dict[str, Any], *, heard: bool = False) -> None:

@@ -57,7 +57,8 @@ def last_line(
         line, first = _line(session, words, options, line_to_run), words[0].casefold()
         is_named = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
         is_named = is_named and answer.get("sure", True)
-        is_whole = not _tell_left_out(session, answer.get("besides", ()), line)
+        _tell_left_out(session, answer.get("besides", ()), line)
+        is_whole = not answer.get("besides")
         show_first(
             is_needed=not is_agreed and not (is_named and is_whole and "question" not in answer)
         )
@@ -93,12 +94,11 @@ def last_line(
 _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
 
 
-def _tell_left_out(session: Session, besides: Iterable[str], line: list[str]) -> bool:
-    """Show at a terminal what was taken for a reason and goes nowhere; tell if there is any."""
+def _tell_left_out(session: Session, besides: Iterable[str], line: list[str]) -> None:
+    """Show at a terminal what was taken for a reason and goes nowhere."""
     left = [one for one in besides if session.can_ask and one not in " ".join(line)]
     if left:
         click.echo(say("Nothing is done about these words: “{text}”", text=clean(", ".join(left))))
-    return bool(left)
 
 
 def _line(

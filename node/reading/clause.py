@@ -16,6 +16,7 @@ from passby.node.reading import reply_words as known
 from passby.node.reading.command_phrases import plain
 from passby.node.reading.nearest_deed import times_in
 from passby.node.reading.reader import is_for_all, writing_of
+from passby.node.reading.relabelling import relabelled
 from passby.node.reading.said import words_of
 from passby.node.reading.tagger import TOKEN, network
 from passby.protocol.secret import CODE_WORDS, is_code
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 _BY_WORD: Final = 0.5
 """What a plain yes, no or thanks adds to its deed: alone they say too little for the network."""
+_MANNERS: Final = frozenset({"in", "a", "lot"})
 _NO_HOUR: Final = re.compile(r"(?:\w+ )?(?:2[5-9]|[3-9]\d|\d{3})|\d+")
 """What looks like a time, and is a price: "at 70", "22 is fine"."""
 
@@ -73,6 +75,13 @@ class Clause(NamedTuple):
         return plain(thing.rpartition(" ")[2]) in self.bare
 
     @property
+    def besides(self) -> list[str]:
+        """What is taken for a reason, but for thanks and how something was paid."""
+        idle = known.THANKS | known.BESIDE | known.MONEY | _MANNERS
+        told = self.labels.get("why", ())
+        return [one for one in told if not idle.issuperset(map(plain, one.split()))]
+
+    @property
     def is_denied(self) -> bool:
         """Whether it says no to something, wherever that stands."""
         return self.has(known.DENYING | known.NO | known.NOT_THEN) and not self.has(
@@ -91,6 +100,7 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
     if not bare or not TOKEN.search(text):
         return None
     deeds, tagged = network().labelled(text)
+    tagged = relabelled(tagged, text, is_edit=False, is_published=is_for_all(text))
     labels: dict[str, list[str]] = {}
     for one in tagged:
         labels.setdefault(one.label, []).append(text[one.start : one.end])

@@ -39,7 +39,7 @@ OF_THE_READER: Final = listed("""
 """)
 """Commands whose sentences the reader knows better than any phrase."""
 _STRICT: Final = listed("""
-    swap request buy bid quote edit accept cancel receive refund close
+    swap request buy bid quote edit accept cancel receive refund
 """)
 """Those of them that bind somebody, or change what others see."""
 _CORRECTED: Final[dict[str, frozenset[str]]] = {
@@ -95,6 +95,9 @@ def meant(words: Sequence[str], commands: Collection[str], now: Now, known: Know
         return found._replace(line=("request", "--if-none", *found.line[1:]))
     if found.line and found.line[0] in _CHANGING and _only_asks(said):
         return found._replace(is_sure=False)
+    _, comma, last = " ".join(said).rpartition(", ")
+    if found.line[:1] == ("ask",) and comma and says_one_of(last, _CHANGING):
+        return found._replace(is_sure=False)  # "is it gone, remove it?" is for no neighbour
     return found
 
 
@@ -174,6 +177,8 @@ def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> b
     """
     if found.do == "rule" or "--moved" in said.line:
         return False
+    if found.do == "find" and said.line[0] in _CHANGING:
+        return False  # "anything for skiing around here?" has not come
     if found.do == "bid" and said.line[0] == "buy":
         return False
     if said.line[0] == "dispute" and found.do in ("accept", "say"):
@@ -184,7 +189,8 @@ def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> b
         return False  # "I have a tent to lend, friday" is no reason for another day
     if said.line[0] == "book" and found.do in _SOUGHT:
         # To look comes before others are asked, unless it is said what for and when.
-        return line[0] != "request" or "price" not in found.values
+        is_name = _CLOSED.isdisjoint(_bare_words(said.names))  # "someone who can …" is none
+        return line[0] != "request" or ("price" not in found.values and is_name)
     is_home = said.line[0] not in OF_THE_READER
     if line[0] != said.line[0]:
         return is_home or all(map(is_plain, said.names))

@@ -11,7 +11,6 @@ import re
 from collections.abc import Collection
 from datetime import timedelta
 from functools import cache
-from itertools import pairwise
 from typing import Any, Final, NamedTuple
 
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS, PARTS
@@ -25,6 +24,7 @@ from passby.node.formats.word_tables import words
 from passby.node.reading import meanings
 from passby.node.reading.meanings import Writing
 from passby.node.reading.reading import Question, ReadSentence, SaidMeaning
+from passby.node.reading.relabelling import relabelled
 from passby.node.reading.said import TypedWord, words_of
 from passby.node.reading.tagger import TOKEN, Tagged, network
 from passby.node.reading.unclear import UnclearError, ask_if_unclear, left_over
@@ -129,7 +129,7 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
                 raise left_over(word.text) from None
         raise
     found = _CollectedValues(do, text, now, writing_of(text, known))
-    for one in _with_vessels(_with_more(tagged, text) if do == "edit" else tagged, text):
+    for one in relabelled(tagged, text, is_edit=do == "edit", is_published=do in PUBLISHED):
         found.take(_known(one, text, known))
     values = found.values_together()
     do = found.do
@@ -240,30 +240,6 @@ def _deed(deeds: dict[str, float], text: str) -> tuple[str, str]:
     return do, then
 
 
-def _with_more(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with "12 more" as what comes to an amount, and not as all of it."""
-    found = list(tagged)
-    for at, (one, behind) in enumerate(pairwise(tagged)):
-        if one.label == "amount" and (more := _MORE.match(text, one.end)):
-            found[at] = one._replace(label="more", end=more.end())
-            found[at + 1] = behind._replace(start=more.end())
-    return [one for one in found if one.start < one.end]
-
-
-def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
-    """Return the labels with a vessel as the end of the name before it: "watering can for 7"."""
-    found = list(tagged)
-    for at, (one, idle) in enumerate(pairwise(tagged)):
-        vessel = _VESSEL.match(text, idle.start)
-        if (one.label, idle.label) == ("thing", "") and vessel and vessel[0] in CONTAINERS:
-            found[at] = found[at]._replace(end=vessel.end())
-            found[at + 1] = idle._replace(start=vessel.end())
-    return found
-
-
-_VESSEL: Final = re.compile(r"[a-z]+(?=$|[,.]| [\d€$£]| (?:for|to|is|at|from)\b)")
-
-
 def _known(one: Tagged, text: str, known: KnownHere) -> Tagged:
     """Return words with the label that they have at home, where they name somebody or something."""
     name = meanings.name(text[one.start : one.end]).casefold()
@@ -338,7 +314,6 @@ _TOWARDS: Final = re.compile(r"(?i)\b(?:to|for|an|für|aan|voor|à|pour|a|para) 
 _LEAVING: Final = words("sell give")
 """A thing goes "voor vrijdag" before that day; a babysitter comes "voor vrijdag" on it."""
 _AND: Final = words("and or und oder en of et ou y o")
-_MORE: Final = re.compile(r"(?i) (?:more|extra|fewer|less|mehr|weitere|weniger|meer|minder)\b")
 _MINUS: Final = re.compile(r"(?<!\S)[-\u2212\u2013]$")
 """What makes the number behind it less than nothing."""
 

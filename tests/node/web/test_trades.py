@@ -163,7 +163,11 @@ def test_a_trade_shows_and_reads_all_that_was_said(both: tuple[Browser, Browser]
     lots = [listed(anna, name=name) for name in ("Red kite", "Blue kite")]
     for lot in lots:
         bo.post(f"{seen(bo, lot)}/question", question="Does it fly?")
-    wait_for("both", lambda: anna.read("/messages").count("Does it fly?") == len(lots))
+
+    def asked_about() -> set[str]:
+        return {one["name"] for one in anna.home.get("/v1/threads")["threads"] if one["unread"]}
+
+    wait_for("both", lambda: asked_about() >= {"Red kite", "Blue kite"})
     assert "1 neighbour wrote to you" in anna.read("/messages")
     unread = anna.home.get("/v1/threads")["unread"]
     trade = _asked(anna, bo, lots[0])

@@ -1,0 +1,106 @@
+"""Labels that the words around them decide more surely than the network does."""
+
+from __future__ import annotations
+
+import re
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final
+
+from passby.node.formats.amount_words import CONTAINERS
+
+if TYPE_CHECKING:
+    from passby.node.reading.tagger import Tagged
+
+
+def relabelled(
+    tagged: list[Tagged], text: str, *, is_edit: bool, is_published: bool
+) -> list[Tagged]:
+    """Return the labels of a sentence, with those put right that its words decide.
+
+    Args:
+        tagged: as the network has them, in the order of the words.
+        text: the sentence.
+        is_edit: it changes an offer.
+        is_published: it offers something, or asks all for it.
+    """
+    found = _with_more(tagged, text) if is_edit else tagged
+    found = _with_sizes(_with_list(found, text), text) if is_published else found
+    return [_without_rather(one, text) for one in _with_vessels(found, text)]
+
+
+def _without_rather(one: Tagged, text: str) -> Tagged:
+    rather = _RATHER.match(text, one.start, one.end) if one.label == "time" else None
+    return one._replace(start=rather.end()) if rather else one
+
+
+_RATHER: Final = re.compile(r"(?i)(?:preferably|rather|ideally|lieber|am liebsten|liever) ")
+
+
+def _with_sizes(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a number that tells a size as part of the name: "3 person tent"."""
+    for at, (one, thing) in enumerate(pairwise(tagged)):
+        number = re.search(r"\d", text[one.start : one.end])
+        if (one.label, thing.label) != ("amount", "thing") or number is None:
+            continue
+        start = one.start + number.start()
+        is_one = _ONE.search(text[:start]) and not _COUNTED.search(text[start : one.end])
+        is_long = _MINE.search(text[:start]) and _LENGTH.match(text, start)
+        is_beside = text[one.end : thing.start] == " "
+        if _SIZE.match(text, start) or (is_beside and (is_one or is_long)):
+            return [*tagged[:at], thing._replace(start=start), *tagged[at + 2 :]]
+    return tagged
+
+
+_SIZE: Final = re.compile(
+    r"(?i)\d+[ -](?:person|seater|inch|speed|volt|watt|personen|sitzer|zoll|gang|persoons|zits)"
+    r"[ -](?!of\b)[^\W\d]"
+)
+_ONE: Final = re.compile(r"(?i)\b(?:an?|eine?n?|een) $")
+_MINE: Final = re.compile(r"(?i)\b(?:my|our|meine?n?|unsere?n?|mijn) $")
+_LENGTH: Final = re.compile(r"(?i)[\d.,]+ ?(?:c?m|met(?:er|re)|ft|foot) (?!of\b)")
+_COUNTED: Final = re.compile(r"(?i)(?:kg|kilo|g|lb|pound|pack|bag|box|sack|bottle|jar|can)$")
+"""Behind "a" these still say how much there is: "a 5 kg bag"."""
+
+
+def _with_list(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with all that is listed behind a name as said of it: "3 games: A, B, C"."""
+    for at, (thing, colon) in enumerate(pairwise(tagged)):
+        if thing.label == "thing" and text[colon.start : colon.end] == ":":
+            rest = tagged[at + 2 :]
+            end = next((to for to, one in enumerate(rest) if one.label not in _LISTED), len(rest))
+            listed = [one for one in rest[:end] if one.label]
+            if listed[1:]:
+                whole = listed[0]._replace(label="why", end=listed[-1].end, sure=1)
+                behind = [one for one in rest if one.start >= whole.end]
+                return [*tagged[: at + 2], whole, *behind]
+    return tagged
+
+
+_LISTED: Final = frozenset({"", "thing", "who", "why", "left"})
+
+
+def _with_more(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with "12 more" as what comes to an amount, and not as all of it."""
+    found = list(tagged)
+    for at, (one, behind) in enumerate(pairwise(tagged)):
+        if one.label == "amount" and (more := _MORE.match(text, one.end)):
+            found[at] = one._replace(label="more", end=more.end())
+            found[at + 1] = behind._replace(start=more.end())
+    return [one for one in found if one.start < one.end]
+
+
+_MORE: Final = re.compile(r"(?i) (?:more|extra|fewer|less|mehr|weitere|weniger|meer|minder)\b")
+
+
+def _with_vessels(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a vessel as the end of the name before it: "watering can for 7"."""
+    found = list(tagged)
+    for at, (one, idle) in enumerate(pairwise(tagged)):
+        vessel = _VESSEL.match(text, idle.start)
+        if (one.label, idle.label) == ("thing", "") and vessel and vessel[0] in CONTAINERS:
+            found[at] = found[at]._replace(end=vessel.end())
+            found[at + 1] = idle._replace(start=vessel.end())
+    return found
+
+
+_VESSEL: Final = re.compile(r"[a-z]+(?=$|[,.]| [\d€$£]| (?:for|to|is|at|from)\b)")
