@@ -9,8 +9,7 @@ import trio
 from msgspec import Meta
 
 from passby.node.api.asked import NodePart
-from passby.node.api.people import PeopleApi
-from passby.node.api.way_in import keeps_out, router_words, what_helps
+from passby.node.api.people import PeopleApi, keeps_out, router_words, what_helps
 from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.formats.times import show_span

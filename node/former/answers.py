@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from enum import StrEnum
 from pathlib import Path
@@ -19,6 +19,7 @@ from passby.node.cli.which import chosen_line
 from passby.node.formats.word_tables import words as words_in
 from passby.node.reading import reply_words as known
 from passby.node.reading.command_phrases import plain
+from passby.node.reading.said_commands import _phrases
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
@@ -405,3 +406,30 @@ INSTEAD: Final[dict[str, tuple[Reading, ...]]] = dict.fromkeys(
     (_step,),
 )
 """What may be said, where something is open, instead of what a sentence means by itself."""
+
+
+# Command lines and what people say for them, by the kind of command, from the texts of today.
+
+
+def _said(commands: str) -> Mapping[str, tuple[str, ...]]:
+    """Return the phrases for each line that begins with one of these commands."""
+    found: dict[str, tuple[str, ...]] = {}
+    for line, phrase in _phrases():
+        if line.split()[0] in commands.split():
+            found[line] = (*found.get(line, ()), phrase)
+    return found
+
+
+ANSWERS: Final = _said("accept bid buy cancel later messages quote rate remind trade")
+HOME: Final = _said(
+    "backup block book config device export help hide import invite leave move name news owed pause"
+    " peers reputation restore resume thing totals trade undo unhide vouch wish"
+)
+KEPT: Final = _said("thing")
+LEARNT: Final = _said("learn")
+OFFERS: Final = _said("buy close edit give lend offer pause receive resume share")
+THINGS: Final = _said("buy close dispute edit give later lend offer receive request resume")
+TRADES: Final = _said(
+    "accept ask book dispute handover owed pay receive refund return say swap trade"
+)
+WANTS: Final = _said("book buy carriers request ride")

@@ -25,8 +25,7 @@ from passby.node.storage.held_trades import fold_of, offer_of, parties_of, recei
 from passby.node.trade.acceptance import binds_too_long, in_time, is_kept_from
 from passby.node.trade.handover import HandoverCodes, Handovers, OfferAgain
 from passby.node.trade.limits import HANDOVER_GRACE_S, RESPOND_WITHIN_S
-from passby.node.trade.open_steps import OpenSteps, is_gift, is_smaller_gift
-from passby.node.trade.open_trades import OpenTrades
+from passby.node.trade.open_trades import OpenSteps, OpenTrades, is_gift, is_smaller_gift
 from passby.node.trade.proposal import Carriers, ProposedLots, ends_of, parts_of, proposal_entry
 from passby.node.trade.seen import TermsCheck, TradeCheck
 from passby.node.trade.swaps import even, wanted_of

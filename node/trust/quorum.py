@@ -28,8 +28,7 @@ from passby.node.callbacks import Callbacks
 from passby.node.network.interface import Network, PeerId
 from passby.node.storage.chains import Chains
 from passby.node.trust.limits import QUORUM_RETRY_FIRST_S, QUORUM_RETRY_MAX_S
-from passby.node.trust.witness import Checkpoints, OwnWitness
-from passby.node.trust.witness_peers import WitnessPeers
+from passby.node.trust.witness import Checkpoints, OwnWitness, WitnessPeers
 from passby.protocol.entry import Record
 from passby.protocol.errors import Exit, LocalError, PassbyError
 from passby.protocol.trade import Leg, Trade

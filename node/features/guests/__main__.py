@@ -24,8 +24,7 @@ def main(home: str, neighbour: str) -> None:
     from passby.node.daemon.log_lines import log_to_stderr
     from passby.node.features.guests.answer_browsers import answer_browsers, listen_for_browsers
     from passby.node.features.guests.guests import Guests
-    from passby.node.features.guests.launcher import Launcher
-    from passby.node.features.guests.load import load_all
+    from passby.node.features.guests.launcher import Launcher, load_all
     from passby.node.home.folder import Home
     from passby.node.home.page_certificate import guests_origin
 

@@ -106,7 +106,7 @@ def _export(
     session: Session, files: Sequence[str], key_file: Path | None, *, at_home: bool
 ) -> tuple[str, bytes]:
     """Return an export as one file: its name and its content."""
-    from passby.node.features.imports.readers.inventory.running import ask_program, is_address
+    from passby.node.features.imports.readers.inventory.read import ask_program, is_address
     from passby.node.network.web_place import find_place
 
     if is_address(files[0]):

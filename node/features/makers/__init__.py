@@ -15,8 +15,8 @@ from passby.protocol.language import say
 
 if TYPE_CHECKING:
     from passby.node.api.service import Service
-    from passby.node.features.makers.answers import GivenAnswer
     from passby.node.features.makers.concerned import Concern
+    from passby.node.features.makers.contact import GivenAnswer
     from passby.node.features.things.own_things import OwnThing
     from passby.node.formats.json_value import Json
     from passby.protocol.entry import Record

@@ -97,8 +97,8 @@ def document_in(path: Path, *more: Path) -> Any:
 
     Several files are one document if each is a part of a battery passport.
     """
-    from passby.node.features.things.standards.battery_pass import is_battery_pass
-    from passby.node.features.things.standards.credentials import is_document
+    from passby.node.features.things.standards.battery import is_battery_pass
+    from passby.node.features.things.standards.epcis_in import is_document
 
     found = _json_in(path)
     if is_battery_pass(found) and all(map(is_battery_pass, parts := list(map(_json_in, more)))):

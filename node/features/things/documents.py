@@ -10,16 +10,20 @@ import msgspec
 from passby.ledger.thing_history import check, read_history
 from passby.node.features.things.as_json import thing_json
 from passby.node.features.things.own_things import THINGS_ADDED_MAX, OwnThing, OwnThings
-from passby.node.features.things.standards.battery import BatteryReader
-from passby.node.features.things.standards.battery_pass import battery_draft, is_battery_pass
-from passby.node.features.things.standards.credentials import (
+from passby.node.features.things.standards.battery import (
+    BatteryReader,
+    battery_draft,
+    is_battery_pass,
+)
+from passby.node.features.things.standards.digital_link import thing_link
+from passby.node.features.things.standards.epcis_in import (
     Unwrapped,
     broken,
+    draft_of,
+    read_epcis,
     traced_events,
     unwrapped,
 )
-from passby.node.features.things.standards.digital_link import thing_link
-from passby.node.features.things.standards.epcis_in import draft_of, read_epcis
 from passby.node.features.things.standards.epcis_out import epcis_document
 from passby.node.features.things.standards.epcis_words import mapping
 from passby.node.features.things.standards.gs1_keys import HOST

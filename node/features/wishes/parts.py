@@ -15,8 +15,8 @@ from passby.node.features.wishes.wishes import Garage, Wish, Wishes
 from passby.node.formats.json_value import Json
 from passby.node.home.folder import Home
 from passby.node.market.offer_entries import first_id
+from passby.node.notices.news import thing_called
 from passby.node.notices.notice_book import Notice, notice_id, shortened
-from passby.node.notices.things import thing_called
 from passby.protocol.errors import RefusedError
 from passby.protocol.language import say, speaking
 

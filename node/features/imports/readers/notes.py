@@ -14,10 +14,9 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Final
 
-from passby.node.features.imports.readers.bare_prices import bare_prices_in, has_dollars
 from passby.node.features.imports.readers.draft import BadRow, LotDraft, Reading
 from passby.node.features.imports.readers.grid import GridRow
-from passby.node.features.imports.readers.habits import TableHabits
+from passby.node.features.imports.readers.habits import TableHabits, bare_prices_in, has_dollars
 from passby.node.features.imports.readers.layout import Column, Layout, side_in
 from passby.node.features.imports.readers.remarks import unmarked
 from passby.node.features.imports.readers.rows import RowReader

@@ -7,15 +7,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from fractions import Fraction
 from typing import Any, Final
 
-from passby.node.features.imports.readers.bare_prices import (
-    is_bare,
-    joined,
-    plain_price,
-    priced_unit,
-    rent_in,
-    unit_code,
-    without_unit,
-)
 from passby.node.features.imports.readers.draft import (
     DEFAULTS,
     BadRow,
@@ -37,7 +28,18 @@ from passby.node.features.imports.readers.draft import (
     text_of,
 )
 from passby.node.features.imports.readers.grid import GridRow, unquoted
-from passby.node.features.imports.readers.habits import TableHabits, plain_date, typed_number
+from passby.node.features.imports.readers.habits import (
+    TableHabits,
+    is_bare,
+    joined,
+    plain_date,
+    plain_price,
+    priced_unit,
+    rent_in,
+    typed_number,
+    unit_code,
+    without_unit,
+)
 from passby.node.features.imports.readers.layout import (
     Layout,
     condition_in,

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, Final, TypeVar
 
-from passby.node.features.imports.readers.bare_prices import DOLLARS, has_dollars, unit_code
 from passby.node.features.imports.readers.draft import (
     Reading,
     category_of,
@@ -17,7 +16,13 @@ from passby.node.features.imports.readers.draft import (
     until_of,
     way_of,
 )
-from passby.node.features.imports.readers.habits import SHORTENED, TableHabits
+from passby.node.features.imports.readers.habits import (
+    DOLLARS,
+    SHORTENED,
+    TableHabits,
+    has_dollars,
+    unit_code,
+)
 from passby.node.features.imports.readers.layout import Column
 from passby.node.formats.amount_words import CONTAINERS, UNITS
 from passby.node.formats.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount

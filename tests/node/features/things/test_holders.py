@@ -9,7 +9,7 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.features.things import holders
+from passby.node.features.things import known as holders
 from passby.node.features.things.known import ThingJudge
 from passby.node.features.things.standards.thing_draft import ThingDraft
 from passby.protocol.product import Product

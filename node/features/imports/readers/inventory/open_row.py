@@ -10,9 +10,8 @@ from functools import lru_cache
 from math import ceil
 from typing import Final
 
-from passby.node.features.imports.readers.bare_prices import unit_code
 from passby.node.features.imports.readers.draft import Reading, name_of
-from passby.node.features.imports.readers.habits import plain_date, typed_number
+from passby.node.features.imports.readers.habits import plain_date, typed_number, unit_code
 from passby.node.features.imports.readers.inventory.tables import (
     Doubts,
     ExportRow,

@@ -9,7 +9,7 @@ import pytest
 from tests.node.features.imports.programs import KEY, Answer, grocy, homebox, program
 
 from passby.node.features.imports.readers.inventory.grocy import ENTITIES
-from passby.node.features.imports.readers.inventory.running import ask_program, is_address
+from passby.node.features.imports.readers.inventory.read import ask_program, is_address
 from passby.node.network.web_place import find_place
 from passby.protocol.errors import LocalError, UsageError
 

@@ -9,9 +9,8 @@ from typing import Any
 import pytest
 
 from passby.node.features.things.known_words import in_order, measure_words
-from passby.node.features.things.standards.battery_pass import battery_draft
-from passby.node.features.things.standards.credentials import unwrapped
-from passby.node.features.things.standards.epcis_in import read_epcis
+from passby.node.features.things.standards.battery import battery_draft
+from passby.node.features.things.standards.epcis_in import read_epcis, unwrapped
 from passby.node.features.things.standards.epcis_words import to_base64
 from passby.node.features.things.standards.product_passport import (
     Issuer,
