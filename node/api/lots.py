@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+import re
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Sequence
 from functools import partial
 from itertools import islice
 from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta
+from starlette.responses import Response
 
 from passby.geo.cells import (
     Coarsened,
@@ -24,10 +26,11 @@ from passby.geo.places.near import place_near
 from passby.ledger.batch import ImportStep, NoteChanges
 from passby.ledger.draft import Draft
 from passby.ledger.views import open_lot, said_in
-from passby.node.api.asked import NodePart
+from passby.node.api.asked import NodePart, whole_body
 from passby.node.api.ledger import find_lot
 from passby.node.api.own_devices import signed_by_lister
 from passby.node.api.resting import resting_offers
+from passby.node.api.running import RunningPart
 from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
@@ -43,6 +46,7 @@ from passby.node.market.listing import (
 from passby.node.market.market import best_matches, shared_out
 from passby.node.market.offer_entries import ended, thing_named
 from passby.node.participant import Participant
+from passby.node.pictures.limits import PHOTO_MAX
 from passby.node.pictures.pictures import Pictures
 from passby.node.pieces import a_piece, in_pieces
 from passby.node.trade.swaps import each_swaps, nearest_swaps
@@ -51,6 +55,7 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.payloads import Offer, Request, Window
+from passby.protocol.picture import HASH_BYTES, SKETCH_BYTES, PictureSize
 
 _MAPS: Final = (8, 7, 6)
 """Resolutions of maps: a cell is ten minutes' walk across, half an hour's, or an hour's ride."""
@@ -476,3 +481,30 @@ def resting_lot(node: Participant, lot_id: bytes) -> BookLot | None:
     if lot is None:
         return None
     return in_book(lot.id, lot.author, lot.at_ms, lot.until_ms, lot.remaining, lot.offer)
+
+
+_PICTURE: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKETCH_BYTES}}})?")
+
+
+class PicturesApi(RunningPart):
+    """Takes photos for own offers, and shows everybody's."""
+
+    @route("POST /v1/pictures")
+    async def add(self, photo: AsyncIterable[bytes]) -> Json:
+        """Take a photo for an offer that is listed next."""
+        return {
+            "picture": (await self._running.pictures.add(await whole_body(photo, PHOTO_MAX))).hex()
+        }
+
+    @route("GET /v1/pictures/{id}")
+    async def jpeg(self, id: str, size: str = "") -> Response:
+        """Answer with a photo; what is not here is fetched from neighbours."""
+        if not _PICTURE.fullmatch(id):
+            raise UsageError("This names no photo.")
+        wanted = PictureSize.SMALL if size == "small" else PictureSize.LARGE
+        found = await self._running.pictures.get(bytes.fromhex(id)[:HASH_BYTES], wanted)
+        if found is None:
+            raise RefusedError(
+                "Nobody who can be reached now has this photo.", "It comes once its lister is here."
+            )
+        return Response(found, media_type="image/jpeg")

@@ -16,7 +16,7 @@ from passby.node.web.thing_view import thing_view
 from passby.node.web.trade_view import trade_view
 from passby.node.web.understood import seen_by_others
 from passby.node.web.visit import Path, Visit
-from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
 # My things: what is at home, what is on offer, what I look for, and what all of it brought.
@@ -58,6 +58,7 @@ async def things(visit: Visit) -> Response:
             }
             for one in ended
         ],
+        below_offers=await visit.beside("things-below-offers"),
         above_offers=await visit.beside("things-offers"),
         brought=await visit.beside("things-brought"),
         done=visit.query.get("done", ""),
@@ -180,18 +181,6 @@ async def end(visit: Visit) -> Response:
     return visit.go("/things?done=ended")
 
 
-async def share(visit: Visit) -> Response:
-    """Give it a page for everybody, or take that away."""
-    is_on = visit.form.get("on") != "no"
-    if is_on and visit.is_hosted and not visit.node.sharing.all()["from_afar"]:
-        # What would help is for the operator to do, not for a guest.
-        raise RefusedError(
-            say("Only this machine’s own browsers can open your pages yet."),
-            say("Ask whoever runs it for an address that begins with https."),
-        )
-    return await _step(visit, "shared" if is_on else "unshared", visit.node.sharing.share, on=is_on)
-
-
 async def agree(visit: Visit) -> Response:
     """Say yes to the price that somebody has named."""
     lot = await _lot(visit)
@@ -258,7 +247,7 @@ async def shown(
         standing += " " + say("It will be paused from {moment}.", moment=from_then)
     asked_for = [trade_view(one, now_ms, zone) for one in asking(trades, lot["id"])]
     turn = next((one for one in asked_for if one.turn and one.turn.is_awaited), None)
-    shared = visit.node.sharing.all()
+    is_on_offer = not (view.is_wanted or paused) and lot["until_ms"] > now_ms
     stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
     return await visit.page(
         "own_thing",
@@ -272,6 +261,7 @@ async def shown(
         paused=paused,
         left=None if view.is_wanted or paused else left_of(lot),
         tally=await tally_of(visit, lot),
+        steps=await visit.beside("own-steps", lot=lot, is_on_offer=is_on_offer),
         at_home=await visit.beside("own-offer", lot=lot),
         facts=list(facts_of(lot, now_ms, zone)),
         turn=turn,
@@ -290,8 +280,6 @@ async def shown(
         readings=readings or [],
         asked=asked,
         new_name=new_name,
-        link=next((one["link"] for one in shared["offers"] if one["id"] == lot["id"]), None),
-        from_afar=shared["from_afar"],
         done=visit.query.get("done", ""),
     )
 
@@ -321,7 +309,6 @@ PATHS: Final[list[Path]] = [
     ("POST", "/thing/{id}/resume", resume),
     ("POST", "/thing/{id}/end", end),
     ("POST", "/thing/{id}/agree", agree),
-    ("POST", "/thing/{id}/share", share),
     ("GET", "/things", things),
     ("POST", "/things/{id}/again", again),
 ]

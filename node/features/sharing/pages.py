@@ -1,35 +1,34 @@
-"""The page for everybody of an own offer: for the street's chat group, and whoever is in it.
+"""Own offers for whoever has no node: a page of each for the street's chat, and a sheet to print.
 
-It takes no pass and no script, and shows what the owner shows neighbours, but no place. Whoever has
-a pass goes on to the thing's own page, and asks there.
+The page takes no pass and no script, and shows what the owner shows neighbours, but no place.
+Whoever has a pass goes on to the thing's own page, and asks there.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable
-from typing import Final
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 from jinja2 import Environment
+from markupsafe import Markup
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
 from passby.node.api.service import Service
+from passby.node.features.sharing import Sharing
 from passby.node.formats.json_value import Json
 from passby.node.formats.times import local_zone
 from passby.node.home.passes import Pass
 from passby.node.network.request import Bucket
-from passby.node.web import words
+from passby.node.web import qr_code, words
+from passby.node.web.limits import SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
 from passby.node.web.serving import FOLDER
 from passby.node.web.thing_view import drawing_of, thing_view
-from passby.protocol.errors import LocalError
+from passby.node.web.visit import Path, Visit
+from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.language import say
-
-SHARED_PER_MINUTE: Final = 300
-"""Pages of shared offers that are opened, pictures included, by all callers together."""
-SHARED_AT_ONCE: Final = 300
-"""And at once: a chat group of a hundred looks at it, and each phone asks for the picture, too."""
 
 _DRAWN: Final = FOLDER / "static" / "drawn"
 # Chats fetch it from their own servers, and show it within their own pages.
@@ -74,7 +73,7 @@ class SharedPages:
     ) -> Response:
         if not self._rate.take(time.monotonic()):
             return self._nothing(429, say("That was too much at once. Try it again in a minute."))
-        found = self._node.sharing.shown(request.path_params["offer"])
+        found = self._node.feature(Sharing).shown(request.path_params["offer"])
         if found["offer"] is None:
             return self._nothing(404, say("This is no longer on offer."))
         return await answer(found)
@@ -113,3 +112,98 @@ class SharedPages:
             return RedirectResponse(f"/thing/{found['offer']['id']}", 303)
         invite = (await self._node.people.new_invite(open=True))["link"]
         return HTMLResponse(ways_to_ask(self._templates, invite, found["come"]), 200, _NEW)
+
+
+async def share(visit: Visit) -> Response:
+    """Give an own offer a page for everybody, or take that away."""
+    sharing, is_on = visit.node.feature(Sharing), visit.form.get("on") != "no"
+    if is_on and visit.is_hosted and not sharing.all()["from_afar"]:
+        # What would help is for the operator to do, not for a guest.
+        raise RefusedError(
+            say("Only this machine’s own browsers can open your pages yet."),
+            say("Ask whoever runs it for an address that begins with https."),
+        )
+    await visit.do(sharing.share, visit.part("id"), on=is_on)
+    return visit.go(f"/thing/{visit.part('id')}?done={'shared' if is_on else 'unshared'}")
+
+
+async def _link(visit: Visit, lot: Json, *, is_on_offer: bool) -> Markup:
+    shared = visit.node.feature(Sharing).all()
+    return visit.piece(
+        "shared_link",
+        visit=visit,
+        id=lot["id"],
+        link=next((one["link"] for one in shared["offers"] if one["id"] == lot["id"]), None),
+        from_afar=shared["from_afar"],
+        is_on_offer=is_on_offer,
+    )
+
+
+# The sheet for the stairwell: one page of paper with what is on offer here, and a way in.
+
+SHEET_THINGS: Final = 30
+"""Things on the sheet for the stairwell: two columns that can be read from a step away."""
+SHEET_PICTURES: Final = 6
+"""So few things are shown with their pictures, in two rows."""
+SHEET_STRIPS: Final = 8
+"""Strips to tear off below it: as wide as a thumb."""
+_WHERE_MAX: Final = 40
+"""Letters that say where to ring: as many as fit on a strip."""
+_DENSITIES: Final = (
+    ("few", SHEET_PICTURES // 2),
+    ("six", SHEET_PICTURES),
+    ("some", SHEET_THINGS // 2),
+    ("many", SHEET_THINGS),
+)
+"""How the things are laid out, by how many there are at most."""
+
+
+async def sheet(visit: Visit) -> Response:
+    """Show the sheet as it will be printed."""
+    book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
+    resting = {one["id"] for one in book["paused"]}
+    offers = [lot for lot in book["lots"] if lot["id"] not in resting]
+    # Whoever reads it may be a stranger: nobody is vouched for by this link, and it does not end.
+    made = await visit.node.people.new_invite(open=True)
+    come = visit.node.feature(Sharing).come()
+    shown = [_line(visit, lot) for lot in offers[:SHEET_THINGS]]
+    return await visit.page(
+        "sheet",
+        things=shown,
+        density=next(name for name, most in _DENSITIES if len(shown) <= most),
+        more=len(offers) - len(shown),
+        code=qr_code.drawn(come or made["link"]),
+        come=come,
+        strips=range(SHEET_STRIPS),
+        where=" ".join(visit.query.get("where", "").split())[:_WHERE_MAX],
+        where_max=_WHERE_MAX,
+    )
+
+
+def _line(visit: Visit, lot: dict[str, Any]) -> dict[str, Any]:
+    """Return a thing, and for how much it can be had."""
+    view = thing_view(lot, visit.now_ms, visit.zone)
+    lent = say("to borrow") if lot["lent_s"] else ""
+    price = "" if lent and view.is_free else view.tag
+    return {
+        "view": view,
+        "text": lot["text"],
+        "price": ", ".join(part for part in (lent, price) if part),
+    }
+
+
+async def _way_to_sheet(visit: Visit) -> Markup:
+    return visit.piece("sheet_link")
+
+
+async def _below_offers(visit: Visit) -> Markup:
+    return Markup("") if visit.is_hosted else await _way_to_sheet(visit)
+
+
+PATHS: Final[list[Path]] = [("POST", "/thing/{id}/share", share), ("GET", "/sheet", sheet)]
+BESIDE: Final = {
+    "own-steps": _link,
+    "invite-ways": _way_to_sheet,
+    "things-below-offers": _below_offers,
+}
+OPEN: Final = SharedPages

@@ -1,79 +1,36 @@
-"""Own offers with a page for everybody, as for a street's chat group; none until asked for."""
+"""Sharing: own offers with a page for everybody, as for a street's chat group or a stairwell.
+
+None has one until that is asked for; which have stands in `shared.json` of the home.
+"""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from passby.node.api.running import RunningNode, RunningPart
-from passby.node.feature import route
-from passby.node.formats.json_value import Json
-from passby.node.home.files import PrivateFile
-from passby.node.home.folder import Home
-from passby.node.home.page_certificate import guests_origin
+from passby.node.feature import NodeFeature, route
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
     from passby.node.api.lots import LotsApi
-
-
-import re
-from collections.abc import AsyncIterable
-
-from starlette.responses import Response
-
-from passby.node.api.asked import whole_body
-from passby.node.pictures.limits import PHOTO_MAX
-from passby.protocol.picture import HASH_BYTES, SKETCH_BYTES, PictureSize
+    from passby.node.api.service import Service
+    from passby.node.formats.json_value import Json
 
 SHARED_MAX: Final = 200
 """Own offers with a page for everybody: as many as one page of own things shows."""
-
-# What the local API does with photos: takes them for own offers, and shows everybody's.
-
-_PICTURE: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKETCH_BYTES}}})?")
-
-
-class PicturesApi(RunningPart):
-    """Photos of offers."""
-
-    @route("POST /v1/pictures")
-    async def add(self, photo: AsyncIterable[bytes]) -> Json:
-        """Take a photo for an offer that is listed next."""
-        return {
-            "picture": (await self._running.pictures.add(await whole_body(photo, PHOTO_MAX))).hex()
-        }
-
-    @route("GET /v1/pictures/{id}")
-    async def jpeg(self, id: str, size: str = "") -> Response:
-        """Answer with a photo; what is not here is fetched from neighbours."""
-        if not _PICTURE.fullmatch(id):
-            raise UsageError("This names no photo.")
-        wanted = PictureSize.SMALL if size == "small" else PictureSize.LARGE
-        found = await self._running.pictures.get(bytes.fromhex(id)[:HASH_BYTES], wanted)
-        if found is None:
-            raise RefusedError(
-                "Nobody who can be reached now has this photo.", "It comes once its lister is here."
-            )
-        return Response(found, media_type="image/jpeg")
-
-
 _NAMED: Final = 12
 """Digits of an offer's id in its address: 48 bits, among some twenty offers."""
 
 
-def is_shared(home: Home, named: str) -> bool:
-    """Tell whether a home has given an offer a page for everybody, by what its address says."""
-    kept = PrivateFile[tuple[str, ...]](home.shared_path, tuple[str, ...], ())
-    return len(named) == _NAMED and any(one.startswith(named) for one in kept.read())
-
-
-class SharedOffersApi(RunningPart):
+class Sharing(NodeFeature):
     """Which own offers everybody may see who has their address."""
 
-    def __init__(self, running: RunningNode, lots: LotsApi) -> None:
-        super().__init__(running)
-        self._lots = lots
+    def __init__(self, running: Service, lots: LotsApi | None = None) -> None:
+        from passby.node.home.files import PrivateFile
+        from passby.node.home.folder import Home
+
+        self._running, self._node = running, running.participant
+        self._lots = lots or running.lots
         path = Home(running.home).shared_path
         self._shared = PrivateFile[tuple[str, ...]](path, tuple[str, ...], ())
         """The first ids of these offers, hex, the newest last."""
@@ -129,6 +86,8 @@ class SharedOffersApi(RunningPart):
 
     def come(self) -> str | None:
         """Return where somebody becomes a guest here whom nobody has invited; None for nowhere."""
+        from passby.node.home.page_certificate import guests_origin
+
         config = self._running.config()
         origin = guests_origin(config) if config.guests_open else None
         return f"{origin}/come" if origin else None
