@@ -9,8 +9,11 @@ The sentences are in `trade_words`.
 
 from __future__ import annotations
 
+from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Final, NamedTuple
+
+import trio
 
 from passby.geo.places.near import place_near
 from passby.ledger.policy import readable
@@ -20,7 +23,7 @@ from passby.node.api.lots import shown_way, shown_window
 from passby.node.api.trade_words import TradeWords, amount_in, answer_to_less, shown_marks
 from passby.node.formats.json_value import Json
 from passby.node.participant import Participant
-from passby.node.storage.held_trades import lent_s, priced_in, receipts_for, terms_in
+from passby.node.storage.held_trades import lent_s, parties_of, priced_in, receipts_for, terms_in
 from passby.node.trade.bad_news import warnings_of
 from passby.node.trade.deals import Debt, debts_in, kept_money, refunds_of, said_paid_ms
 from passby.node.trust.reputation import is_fulfilled
@@ -32,6 +35,9 @@ from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_legs import CallOff, Custody, brought_to, custody_of
 from passby.protocol.turns import Step
 from passby.protocol.types import EntryType
+
+TRADES_AT_ONCE: Final = 64
+"""Trades that are looked at before others get their turn: each takes a tenth of a millisecond."""
 
 _WAYS_OUT: Final = frozenset({EntryType.CANCEL, EntryType.RELEASE, EntryType.ADJUST})
 """Steps that are open to a party and that nobody waits for."""
@@ -97,6 +103,15 @@ def awaits_person(node: Participant, trade: Trade) -> bool:
         step.party == node.chains.author and is_awaited and not is_by_node and not step.back
         for step, is_by_node, _, is_awaited in _next_steps(node, trade)
     )
+
+
+async def own_trades(node: Participant) -> AsyncIterator[Trade]:
+    """Yield every trade in which a device of the person takes part, the newest first."""
+    for at, trade_id in enumerate(node.chains.reader.trades(0)):
+        if at % TRADES_AT_ONCE == 0:
+            await trio.lowlevel.checkpoint()
+        if parties_of(node.chains, trade_id) & node.circle.own:
+            yield node.desk.trade(trade_id)
 
 
 def own_debts(node: Participant, trade: Trade) -> list[Debt]:

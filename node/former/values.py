@@ -15,6 +15,9 @@ WANTED_BESIDE: Final = 5
 """Kinds that are named beside the form."""
 WANTED_SHOWN: Final = 12
 """Kinds that are wanted, on their own page."""
+SAVED_MEANS: Final = (
+    "Saved is how much less you paid than was first asked for as much of the same thing."
+)
 
 
 class Lasts(Protocol):

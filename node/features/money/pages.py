@@ -9,7 +9,8 @@ from typing import Any, Final, NamedTuple
 from markupsafe import Markup
 from starlette.responses import Response
 
-from passby.node.api.totals import month_of
+from passby.node.features.money import OwnMoney
+from passby.node.features.money.totals import month_of
 from passby.node.web import words
 from passby.node.web.visit import Path, Visit
 from passby.node.web.words import owing, sum_of
@@ -41,7 +42,8 @@ class MoneyMonth(NamedTuple):
 
 async def money(visit: Visit) -> Response:
     """Show who owes whom, and the months."""
-    owed, totals = await visit.node.sums.owed(), await visit.node.sums.totals()
+    asked = visit.node.feature(OwnMoney)
+    owed, totals = await asked.owed(), await asked.totals()
     debts, now = owed["debts"], month_of(visit.now_ms, visit.zone)
     sums = next((one["sums"] for one in totals["months"] if one["month"] == now), None)
     return await visit.page(
@@ -147,7 +149,7 @@ async def _year(visit: Visit) -> list[tuple[str, str]]:
     """Return the figures of this year."""
     year = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone).year
     from_ms = int(datetime(year, 1, 1, tzinfo=visit.zone).timestamp() * 1000)
-    totals = await visit.node.sums.totals(from_ms)
+    totals = await visit.node.feature(OwnMoney).totals(from_ms)
     if not (met := len(totals["people"])):
         return []
     people = say_number(met, "neighbour met", "neighbours met")
@@ -156,7 +158,7 @@ async def _year(visit: Visit) -> list[tuple[str, str]]:
 
 async def _on_things(visit: Visit) -> Markup:
     """Return what all trades have brought, and the way to the page."""
-    sums = (await visit.node.sums.totals())["sums"]
+    sums = (await visit.node.feature(OwnMoney).totals())["sums"]
     return visit.piece("money_brought", sums=list(_figures(sums)))
 
 
@@ -165,7 +167,7 @@ async def _on_trade(visit: Visit, trade: dict[str, Any]) -> Markup:
     if not visit.is_owner or not (trade["fulfilled"] or any(one["due"] for one in trade["debts"])):
         return Markup("")
     saved = None
-    for deal in visit.node.sums.deals_of(trade["id"]):
+    for deal in visit.node.feature(OwnMoney).deals_of(trade["id"]):
         if kept := deal["saved_minor"]:
             paid, currency = deal["minor"], deal["currency"]
             saved = {

@@ -17,7 +17,7 @@ from passby.geo.cells import cell_text
 from passby.ledger.views import cell_until, said_in
 from passby.node.api.lots import shown_window
 from passby.node.api.service import Service
-from passby.node.api.trade_json import shown_trade
+from passby.node.api.trade_json import own_trades, shown_trade
 from passby.node.formats.json_value import Json, plain
 from passby.node.home.config import KEYS
 from passby.node.home.folder import Home
@@ -44,7 +44,7 @@ class EverythingApi:
 
     def __init__(self, node: Service) -> None:
         self._node, self._home = node.participant, Home(node.home)
-        self._talking, self._sums = node.talking, node.sums
+        self._service, self._talking = node, node.talking
         self._kept = node.own_records
 
     async def records(self) -> AsyncIterator[Found]:
@@ -53,7 +53,7 @@ class EverythingApi:
         about: defaultdict[bytes, list[StoredMessage]] = defaultdict(list)
         for held in self._messages():
             about[held.message.about].append(held)
-        async for trade in self._sums.own_trades():
+        async for trade in own_trades(self._node):
             met |= trade.parties()
             yield "trades", self._trade(trade, about.get(trade.id, []))
         for side in ("offer", "request"):
@@ -136,7 +136,7 @@ class EverythingApi:
         names = self._node.names
         return {
             **shown,
-            "deals": [self._sums.shown_deal(deal) for deal in self._sums.deals_in(trade)],
+            "deals": self._service.deals_of(trade.id.hex()),
             "talk": [self._message(held) for held in messages],
             "ratings": [
                 {

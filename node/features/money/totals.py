@@ -3,47 +3,52 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import AsyncIterator, Callable, Hashable, Iterable, Iterator
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Container,
+    Hashable,
+    Iterable,
+    Iterator,
+    Mapping,
+)
 from dataclasses import dataclass, field
 from datetime import tzinfo
-from typing import Final, TypeVar
-
-import trio
+from enum import StrEnum
+from types import MappingProxyType
+from typing import NamedTuple, TypeVar
 
 from passby.ledger.views import said_in
 from passby.node.api.asked import NodePart
 from passby.node.api.limits import API_LIST_MAX
-from passby.node.api.trade_json import own_debts, shown_debt
-from passby.node.feature import route
+from passby.node.api.trade_json import own_debts, own_trades, shown_debt
 from passby.node.formats.json_value import Json
 from passby.node.formats.prices import show_money
 from passby.node.formats.times import from_ms as moment_at
 from passby.node.formats.times import local_zone
-from passby.node.storage.held_trades import parties_of, terms_in
-from passby.node.trade.deals import DealKind, Debt, TradeDeal, deals_in, refunds_of
+from passby.node.storage.held_trades import priced_in, terms_in
+from passby.node.trade.deals import (
+    COUNTED,
+    Debt,
+    GetRecord,
+    is_lent,
+    kept_money,
+    payer_of,
+    refunds_of,
+)
+from passby.node.trade.swaps import exchanged
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
-from passby.protocol.trade import Trade, TradeState
-
-TRADES_AT_ONCE: Final = 64
-"""Trades that are looked at before others get their turn: each takes a tenth of a millisecond."""
-
-SAVED_MEANS: Final = (
-    "Saved is how much less you paid than was first asked for as much of the same thing."
-)
+from passby.protocol.payloads import LotTerms, Offer, Terms
+from passby.protocol.price import Price
+from passby.protocol.trade import Leg, Trade, TradeState
+from passby.protocol.trade_legs import brought_to, uint_fact
 
 
 class TotalsApi(NodePart):
-    """Sums over the trades of all of the person's devices."""
+    """Sums over the trades of all of the person's devices; `OwnMoney` answers with them."""
 
-    @route("GET /v1/totals")
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> Json:
-        """Return what was earned, spent, given, got, lent, borrowed, swapped and saved.
-
-        Args:
-            from_ms: what counts from then on.
-            until_ms: and before then; None: up to now.
-        """
         node = self._node
         deals: list[TradeDeal] = []
         unread = 0
@@ -64,7 +69,10 @@ class TotalsApi(NodePart):
             "from_ms": from_ms,
             "until_ms": until_ms,
             "sums": _shown(totals(deals)),
-            "saved_means": say(SAVED_MEANS),
+            "saved_means": say(
+                "Saved is how much less you paid than was first asked for as much of the same "
+                "thing."
+            ),
             "unread": unread,
             "people": [
                 {**self._named(devices[person]), "sums": _shown(found)}
@@ -81,9 +89,7 @@ class TotalsApi(NodePart):
             "deals": [self.shown_deal(deal) for deal in deals[:API_LIST_MAX]],
         }
 
-    @route("GET /v1/owed")
     async def owed(self) -> Json:
-        """Return what is agreed to be paid and not confirmed, by whom, and what settles it."""
         node = self._node
         debts = [(one, debt) async for one in self.own_trades() for debt in own_debts(node, one)]
         own = node.circle.own
@@ -97,14 +103,8 @@ class TotalsApi(NodePart):
             "debts": [self._debt(trade, debt) for trade, debt in debts[:API_LIST_MAX]],
         }
 
-    async def own_trades(self) -> AsyncIterator[Trade]:
-        """Yield every trade in which a device of the person takes part, the newest first."""
-        node = self._node
-        for at, trade_id in enumerate(node.chains.reader.trades(0)):
-            if at % TRADES_AT_ONCE == 0:
-                await trio.lowlevel.checkpoint()
-            if parties_of(node.chains, trade_id) & node.circle.own:
-                yield node.desk.trade(trade_id)
+    def own_trades(self) -> AsyncIterator[Trade]:
+        return own_trades(self._node)
 
     def _debt(self, trade: Trade, debt: Debt) -> Json:
         is_mine = debt.creditor in self._node.circle.own
@@ -239,3 +239,162 @@ def totals_by(deals: Iterable[TradeDeal], key: Callable[[TradeDeal], K]) -> dict
     for deal in deals:
         found[key(deal)].add(deal)
     return dict(sorted(found.items(), key=lambda item: -item[1].counts.total()))
+
+
+# What one trade has brought: money once its receipt says so, and things that changed hands. One
+# that was called off, has lapsed or is disputed brings nothing, and neither does what came back
+# without having been lent.
+
+
+class DealKind(StrEnum):
+    """What somebody did in a deal."""
+
+    EARNED = "earned"
+    SPENT = "spent"
+    GAVE = "gave"
+    GOT = "got"
+    LENT = "lent"
+    BORROWED = "borrowed"
+    SWAPPED = "swapped"
+
+
+class TradeDeal(NamedTuple):
+    """One thing that a trade has brought a person.
+
+    Attributes:
+        trade: its id.
+        kind: what the person did.
+        at_ms: when it counts: the date of the receipt, or else of the hand-over.
+        other: the device on the other side.
+        lot: what it was about; in a swap, what the person gave.
+        amount: how much of it came, in its unit.
+        minor: the money, in minor units; 0 where none was paid.
+        currency: of `minor` and `saved_minor`.
+        saved_minor: how much less was paid than first asked for as much; None where nothing was
+            ever asked, or nothing is known of it.
+    """
+
+    trade: bytes
+    kind: DealKind
+    at_ms: int
+    other: bytes
+    lot: bytes
+    amount: int
+    minor: int = 0
+    currency: str = ""
+    saved_minor: int | None = None
+
+
+def deals_in(
+    trade: Trade,
+    terms: Terms | None,
+    own: Container[bytes],
+    record: GetRecord,
+    refunds: Mapping[bytes, int] = MappingProxyType({}),
+) -> Iterator[TradeDeal]:
+    """Yield what a trade has brought the person with the devices `own`.
+
+    Args:
+        trade: as it stands.
+        terms: what was agreed; without them nothing can be told.
+        own: the person's devices; what they give each other counts nothing.
+        record: returns what is held under an id.
+        refunds: how much each lister has given back.
+    """
+    if trade.state not in COUNTED or terms is None:
+        return
+    kept = kept_money(trade, refunds)
+    pairs = list(exchanged(trade))
+    for given, taken in pairs:
+        yield from _swapped(trade, given, taken, own)
+    swapped = {leg.number for pair in pairs for leg in pair}
+    for leg in trade.legs:
+        priced, payer = priced_in(terms, leg), payer_of(trade, leg)
+        if priced is None or leg.lister is None or payer is None:
+            continue
+        if (leg.lister in own) == (payer in own):
+            continue
+        lent = is_lent(leg, record)
+        is_undone = leg.returned is not None and not lent
+        gives = leg.lister in own
+        other = payer if gives else leg.lister
+        saved = None if gives or is_undone else _saved(leg, priced, record)
+        deal = TradeDeal(trade.id, DealKind.GAVE, 0, other, leg.lot, _came(leg), 0, priced.currency)
+        paid = kept[leg.number]
+        if leg.money_receipt is not None and paid:
+            kind = DealKind.EARNED if gives else DealKind.SPENT
+            yield deal._replace(
+                kind=kind, at_ms=leg.money_receipt.at_ms, minor=paid, saved_minor=saved
+            )
+        at_ms = _came_at_ms(trade, leg)
+        if at_ms is None or is_undone or leg.number in swapped or brought_to(trade, leg):
+            continue
+        if lent:
+            kind = DealKind.LENT if gives else DealKind.BORROWED
+        elif not priced.total_minor:
+            kind = DealKind.GAVE if gives else DealKind.GOT
+        else:
+            continue
+        yield deal._replace(
+            kind=kind, at_ms=at_ms, saved_minor=None if priced.total_minor else saved
+        )
+
+
+def _swapped(trade: Trade, given: Leg, taken: Leg, own: Container[bytes]) -> Iterator[TradeDeal]:
+    """Yield the swap of two things that have both come, once for each side of it."""
+    times = [_came_at_ms(trade, leg) for leg in (given, taken)]
+    came_ms = [at_ms for at_ms in times if at_ms is not None]
+    if len(came_ms) < 2 or given.returned or taken.returned:
+        return
+    for mine, theirs in ((given, taken), (taken, given)):
+        if mine.lister in own and theirs.lister is not None and theirs.lister not in own:
+            kind = DealKind.SWAPPED
+            yield TradeDeal(trade.id, kind, max(came_ms), theirs.lister, mine.lot, _came(mine))
+
+
+def _came(leg: Leg) -> int:
+    """Return how much came: by the receipt, else by the hand-over."""
+    said = leg.goods_receipt or leg.handover
+    return uint_fact(said, 1) if said is not None else 0
+
+
+def _came_at_ms(trade: Trade, leg: Leg) -> int | None:
+    """Return when a leg's goods came; None while the receiver may still say that they did not."""
+    if leg.goods_receipt is not None:
+        return leg.goods_receipt.at_ms if _came(leg) else None
+    is_over = trade.state is not TradeState.IN_CUSTODY
+    return leg.handover.at_ms if leg.handover is not None and is_over else None
+
+
+def _saved(leg: Leg, priced: LotTerms, record: GetRecord) -> int | None:
+    """Return how much less a leg cost than its lister first asked for as much.
+
+    Who got all and paid less than agreed has not saved that.
+    """
+    listed = _first_listed(leg, record)
+    if listed is None:
+        return None
+    price, at_ms = listed
+    came = _came(leg) if leg.goods_receipt or leg.handover else leg.amount
+    asked = price.total_minor(min(came, leg.amount), at_ms)
+    paid = uint_fact(leg.money_receipt, 1) if leg.money_receipt else 0
+    cost = paid if came < leg.amount else max(paid, priced.total_minor)
+    return max(asked - cost, 0) if asked and price.currency == priced.currency else None
+
+
+def _first_listed(leg: Leg, record: GetRecord) -> tuple[Price, int] | None:
+    """Return the price at which a leg's lot was first offered, and when, in the same unit."""
+    held = record(leg.lot)
+    offer = said_in(held)
+    if held is None or not isinstance(offer, Offer):
+        return None
+    before = record(offer.first) if offer.first else None
+    first = said_in(before)
+    if (
+        before is not None
+        and isinstance(first, Offer)
+        and before.entry.author == leg.lister
+        and (first.unit, first.price.currency) == (offer.unit, offer.price.currency)
+    ):
+        return first.price, before.entry.at_ms
+    return offer.price, held.entry.at_ms
