@@ -85,7 +85,6 @@ class LotsApi(NodePart):
     """Open offers and requests, the own ones among them.
 
     Args:
-        participant: the running node.
         shown: says what lots look like.
         radius_m: how far around the home `book` looks unless told.
         offers_max: how many lots may be open at a time; 0 sets no bound.
@@ -115,7 +114,6 @@ class LotsApi(NodePart):
         return self._node.market.meanings.knows(name)
 
     def category(self, name: str) -> str:
-        """Return the category in which a thing of that name is listed."""
         return self._node.market.meanings.category(name)
 
     @route("POST /v1/lots")
@@ -386,7 +384,6 @@ class LotsJson(NodePart):
     """Turns open offers and requests into plain values.
 
     Args:
-        participant: the running node.
         pictures: hears whose photos are shown, where there are any.
     """
 

@@ -107,7 +107,6 @@ class MessagesApi(NodePart):
         return [self.shown(held) for held in said if not is_between_devices(held.message)]
 
     def shown(self, held: StoredMessage) -> Json:
-        """Return one message."""
         message, names = held.message, self._node.names
         is_heard = held.state in {"in", "done"}
         other = message.author if is_heard else message.to
@@ -335,7 +334,6 @@ class ThreadsApi(NodePart):
     """The person's conversations.
 
     Args:
-        participant: the running node.
         talking: says what a message looks like.
         notices: of which those about words that are read need not be told; None for none.
     """

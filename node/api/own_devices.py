@@ -194,11 +194,7 @@ async def answer_of(
 
 
 class LocalApi:
-    """Asks the API, and raises what it refuses.
-
-    Args:
-        app: the API.
-    """
+    """Asks the API, and raises what it refuses."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app

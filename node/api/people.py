@@ -114,7 +114,6 @@ class PeopleApi(NodePart):
         return {**self._shown(key), "stands": stands}
 
     def author(self, text: str) -> bytes:
-        """Return the author that is called so."""
         known = (*self._node.chains.heads, *self._node.following.authors())
         if len(text.strip()) == 2 * KEY_BYTES:
             try:

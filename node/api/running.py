@@ -89,7 +89,6 @@ class RunningNode:
             heed(self.settings)
 
     def config(self) -> Config:
-        """Return the settings, as they are now."""
         return Home(self.home).config()
 
 

@@ -352,7 +352,6 @@ class TradeWords:
         return sum(each.amount for each in found), units.pop() if len(units) == 1 else None
 
     def _leg_of(self, receipt: Entry) -> Leg | None:
-        """Return the part of the trade that a receipt is for."""
         named = set(receipt.body.refs)
         for leg in self._trade.legs:
             if any(

@@ -128,7 +128,6 @@ class TradesApi(NodePart):
     """Trades of this device.
 
     Args:
-        participant: the running node.
         talking: what is said about a trade.
         witnesses: are asked before something is paid in advance.
     """
@@ -268,7 +267,6 @@ class TradesApi(NodePart):
         return _AskedLots(lot, amount, request, more=tuple(more))
 
     def _matching(self, lot: bytes, request: bytes) -> int:
-        """Return how much of a lot matches a request."""
         match = self._node.fulfilled_requests.match(lot, request)
         if match is None:
             raise RefusedError(

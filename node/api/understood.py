@@ -279,7 +279,6 @@ class ReadingApi(RunningPart):
     """Reads sentences for this home, with the names of who and what is known here.
 
     Args:
-        running: the node.
         names: returns the names of neighbours, and of what is on offer or agreed.
         understood: makes a lot of what is offered or asked for.
         has_borrowed: tells whether something on loan is here, which nobody shall sell by mistake.

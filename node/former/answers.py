@@ -64,7 +64,6 @@ class HeardAnswer(NamedTuple):
 
     @property
     def is_no(self) -> bool:
-        """Whether it refuses something."""
         if self.has(known.NO_PROBLEM):
             return False
         is_refused = self.is_sorry and (
@@ -84,7 +83,6 @@ class HeardAnswer(NamedTuple):
 
     @property
     def is_yes(self) -> bool:
-        """Whether it agrees, to whatever it is."""
         if self.has(known.NO_PROBLEM):
             return True
         return not self.is_denied and (bool(self.opening & known.YES) or self.has(known.GRANTING))
@@ -108,7 +106,6 @@ class HeardAnswer(NamedTuple):
 
     @property
     def is_question(self) -> bool:
-        """Whether it asks something."""
         return self.said[-1].endswith("?") or self.bare[0] in known.ASKING
 
     @property

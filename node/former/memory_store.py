@@ -42,7 +42,6 @@ class HeldChain:
 
     # --- writing -----------------------------------------------------------------------
     def append(self, record: Record, *, checked: bool) -> None:
-        """Add the next record."""
         seq = record.entry.seq
         assert seq == len(self.records) + 1, "a batch committed to a store it was not made for"
         self.records.append(record)
@@ -149,7 +148,6 @@ class MemoryNotes:
         self._number = 0
 
     def change(self, changes: NoteChanges) -> None:
-        """Take changes over."""
         for place, row in changes.rows.items():
             if row is None:
                 self.rows.pop(place, None)
@@ -184,7 +182,6 @@ class SpokenCells:
         self._numbers: dict[tuple[bytes, int], int] = {}
 
     def take(self, entry: Entry) -> None:
-        """Take an entry that is now held."""
         spoken = Spoken()
         spoken.take(entry, self._held)
         self._add(entry.author, entry.at_ms, spoken)
@@ -210,7 +207,6 @@ class SpokenCells:
             waiting[author] = max(at_ms, before_ms), through or before
 
     def drop(self, author: bytes) -> None:
-        """Forget where an author speaks."""
         for cell in self._spoken.pop(author, {}):
             del self._numbers[author, cell]
         for waiting in self._awaited.values():

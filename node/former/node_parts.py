@@ -38,11 +38,7 @@ Answer = Callable[[_T, Request], Any]
 
 
 class OwnDevices:
-    """Sends the steps that another device of this person has to sign to that device.
-
-    Args:
-        participant: the running node.
-    """
+    """Sends the steps that another device of this person has to sign to that device."""
 
     def __init__(self, participant: Participant) -> None:
         self._node = participant

@@ -239,7 +239,6 @@ class UnwrittenWords:
         return self._path.exists()
 
     def read(self) -> tuple[str, ...]:
-        """Return them."""
         if not self.are_kept:
             raise RefusedError(
                 say("Your 24 words are not here any more."), say("They are on your paper alone.")

@@ -398,7 +398,6 @@ class PrivateList(Generic[N]):
             )
 
     def keep(self, one: N) -> N:
-        """Keep one more and return it."""
         self.check_room()
         self._write((*self._read(), one))
         return one

@@ -25,7 +25,6 @@ class Followed(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def key(self) -> bytes:
-        """The author's key."""
         return bytes.fromhex(self.author)
 
 
@@ -42,7 +41,6 @@ class FollowedAuthors:
         """Called whenever one is added or removed."""
 
     def all(self) -> tuple[Followed, ...]:
-        """Return the authors followed."""
         return self._file.read()[:FOLLOWED_MAX]
 
     def authors(self) -> tuple[bytes, ...]:

@@ -130,7 +130,6 @@ class KeptMap(Generic[V]):
         return key in self._values
 
     def get(self, key: bytes) -> V | None:
-        """Return a value, None if there is none."""
         return self._values.get(key)
 
     def items(self) -> ItemsView[bytes, V]:

@@ -248,7 +248,6 @@ class Passes:
         return tuple(each for each in self._file.read() if now_ms < each.ends_ms)
 
     def find(self, pass_id: str) -> Pass:
-        """Return a pass by its id."""
         held = next((each for each in self.all() if each.id == pass_id), None)
         if held is None:
             raise RefusedError(say("No browser has this pass."))

@@ -133,7 +133,6 @@ class OwnPlaces:
 
     @classmethod
     def of(cls, home: Home) -> OwnPlaces:
-        """Return those of a home folder."""
         return cls(home.places_path, parse_cell(home.config().cell))
 
     def landmarks(self) -> tuple[Landmark, ...]:
@@ -172,7 +171,6 @@ class OwnPlaces:
         return added
 
     def remove(self, name: str) -> Landmark:
-        """Forget an own name and return what it was."""
         kept = self._file().read()
         gone = next((one for one in kept if fold(one.name) == fold(name)), None)
         if gone is None:

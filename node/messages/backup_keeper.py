@@ -191,7 +191,6 @@ class BackupStore:
 
     Args:
         path: the folder; made when something is kept.
-        clock: tells what is too old.
     """
 
     def __init__(self, path: Path, clock: Clock) -> None:

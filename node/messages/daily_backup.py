@@ -84,7 +84,6 @@ class DailyBackup:
     """Makes the backup, and finds who keeps it.
 
     Args:
-        network: the way to them.
         chains: the own one; tells which devices are sealed.
         who: whose node a peer is.
         circle: the own devices, and the trusted people.

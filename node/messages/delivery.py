@@ -76,11 +76,8 @@ class Delivery:
     """Delivers what waits in the store, and notes what became of it.
 
     Args:
-        kept: the messages.
-        network: the neighbours.
         sealing: gives the readers' keys.
         draw: gives so many random bytes.
-        clock: for messages that have waited too long.
         retry_s: the longest pause before what waits is tried again.
     """
 
@@ -122,7 +119,6 @@ class Delivery:
         return reader in self._neighbours.values()
 
     def look(self) -> None:
-        """Try again at once."""
         self._wakeup.set()
 
     def heads_moved(self, authors: Iterable[bytes]) -> None:

@@ -83,8 +83,6 @@ class MailboxClient:
     """Fetches from the own mailbox, and leaves messages in those of others.
 
     Args:
-        network: the way to mailboxes.
-        chains: says which they are.
         sealing: gives the readers' box keys.
         joining: connects by invites.
         key: proves whose mail is fetched.
@@ -121,7 +119,6 @@ class MailboxClient:
     # --- which mailbox ---------------------------------------------------------------
 
     def named_by(self, author: bytes) -> Posted | None:
-        """Return which mailbox a device uses now, None for none."""
         last = self._last(author)
         if last is None or last.payload is None or last.entry.body.type != EntryType.MAILBOX:
             return None

@@ -82,7 +82,6 @@ class MailboxStore:
 
     Args:
         path: the folder; made when something is held. None keeps it in memory.
-        clock: for how long.
     """
 
     def __init__(self, path: Path | None, clock: Clock) -> None:

@@ -335,7 +335,6 @@ class MakerNotices:
         self._mail = Buckets[PeerId](MAIL_PEER_PER_S, MAIL_PEER_BURST, PEERS_METERED_MAX)
 
     async def run(self) -> None:
-        """Hand on what there is, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self.spreading.run)
             nursery.start_soon(self.way_back.run, self.spreading)

@@ -47,7 +47,6 @@ class MessageFilter:
     """Judges messages to this device.
 
     Args:
-        chains: the entries that messages are about.
         kept: the messages there are already.
         is_known: whether an author is vouched for, or has a trade with this device.
         is_blocked: whether the person no longer wants to see an author.

@@ -114,7 +114,6 @@ class MessageStore:
         return iter(list(self._held.values()))
 
     def get(self, message_id: bytes) -> StoredMessage | None:
-        """Return a message that is kept, by its id."""
         return self._held.get(message_id)
 
     def heard(self, kind: MessageKind) -> Iterator[Message]:
@@ -156,7 +155,6 @@ class MessageStore:
             self._note(gone.message)
 
     def drop(self, gone: Iterable[StoredMessage]) -> None:
-        """Forget these messages."""
         for each in gone:
             self._remove(each.message.id)
             self._note(each.message)

@@ -63,11 +63,9 @@ class Messenger:
     Args:
         path: the private file that keeps it; None keeps it in memory.
         network: carries it; the handler is set at once.
-        chains: the entries that messages are about.
         sealing: gives the others' box keys.
         key: signs what is said.
         box: opens what is heard.
-        clock: for what is too old.
         is_known: whether an author is vouched for, or has a trade with this device.
         is_refused: whether the person no longer wants to see an author.
     """

@@ -45,8 +45,6 @@ class Orders:
     """Sends orders to the person's other devices, and carries out theirs.
 
     Args:
-        talk: carries both.
-        chains: what is held.
         others: the other devices of this person that are not sealed.
         codes: the secret from which this device's hand-over codes are made.
         codes_path: the private file that keeps the same of each device of this person, so that

@@ -190,7 +190,6 @@ class NoticeBook:
         return at_ms >= max(self._since_ms, self._clock() - NEWS_FOR_MS)
 
     def knows(self, notice_id: str) -> bool:
-        """Tell whether this was noticed before."""
         return notice_id in self._known
 
     def add(self, notice: Notice, also: Iterable[str] = ()) -> None:

@@ -85,7 +85,6 @@ class Teller:
         """Every way by its name; features add theirs."""
 
     async def run(self) -> None:
-        """Tell what is new, until cancelled."""
         async with aclosing(self._desktop):
             await self._run()
 

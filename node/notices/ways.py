@@ -82,7 +82,6 @@ class Desktop:
         return say("The desktop does not answer.")
 
     async def aclose(self) -> None:
-        """Leave the bus."""
         bus, self._bus = self._bus, None
         if bus is not None:
             await trio.aclose_forcefully(bus)

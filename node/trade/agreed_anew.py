@@ -45,12 +45,9 @@ class AgreedAnew:
     """Goes on with trades whose other party, or whose own device, was lost.
 
     Args:
-        desk: takes the steps.
-        talk: brings quotes.
         quoting: promises the same price.
         fulfilling: which own requests the trades are for.
         chains: what is held, and which chains are sealed.
-        clock: for what is over.
     """
 
     def __init__(

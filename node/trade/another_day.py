@@ -35,7 +35,6 @@ class AnotherDay:
     Args:
         me: this device.
         talk: carries what the parties say.
-        clock: for what is over.
         lent_until_ms: until when a leg's goods are lent, by its entries; None where none are out.
     """
 
@@ -80,7 +79,6 @@ class AnotherDay:
         return self.is_lent_out(trade) or (trade.state in _WAITING and not released)
 
     def is_lent_out(self, trade: Trade) -> bool:
-        """Tell whether something of a trade is out on loan."""
         return any(self._lent_until_ms(leg) is not None for leg in trade.legs)
 
     def back_by_ms(self, trade: Trade, leg: Leg) -> int | None:

@@ -69,7 +69,6 @@ class Auctions:
         quoting: promises what was bid for.
         rules: which lots have a queue, and for whom.
         chains: the lots, and what is left of them.
-        clock: for when a queue closes.
     """
 
     def __init__(
@@ -100,7 +99,6 @@ class Auctions:
                 await self._wakeup.wait()
 
     def look(self) -> None:
-        """Look at once at what is due."""
         self._wakeup.set()
 
     def see_trade(self, trade: Trade) -> None:

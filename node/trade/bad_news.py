@@ -76,12 +76,8 @@ class Endings:
     """Tells of trades of this device that came to nothing, and keeps the latest.
 
     Args:
-        chains: tells of entries about lots.
         desk: knows which trades are new to this run.
         market: knows what has taken the place of a lot.
-        names: what people are called.
-        clock: for how long ago it was.
-        events: the event stream.
     """
 
     def __init__(
@@ -155,7 +151,6 @@ class Endings:
     # --- trades that end -------------------------------------------------------------
 
     def see_trade(self, trade: Trade) -> None:
-        """Note the state of a trade of this device."""
         if trade.state is TradeState.PROPOSED:
             before = self._ended.get(trade.id)
             if before is not None and before.why == "unanswered":

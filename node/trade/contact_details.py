@@ -24,7 +24,6 @@ class ContactDetails:
     """Sends the own place and account to the parties that need them.
 
     Args:
-        talk: delivers them, sealed.
         chains: who this device is, and what a trade costs.
         place: the exact place; None sends none.
         payment: how to pay; None sends nothing.

@@ -56,7 +56,6 @@ class Desk:
 
     Args:
         chains: reads what is held and appends own entries.
-        clock: for deadlines.
         code_key: 32 secret bytes, from which the hand-over codes are derived.
         salt: gives so many random bytes.
         sealing: seals the texts that go with a step.
@@ -97,7 +96,6 @@ class Desk:
 
     @property
     def me(self) -> bytes:
-        """This device's key."""
         return self._chains.author
 
     def on_terms(self, quoted: Callable[[Trade], Mapping[bytes, int]]) -> None:
@@ -130,7 +128,6 @@ class Desk:
     # --- reading ---------------------------------------------------------------------
 
     def trade(self, trade_id: bytes) -> Trade:
-        """Return a trade as it stands now."""
         return fold_of(self._chains, trade_id, self._clock())
 
     def steps(self, trade: Trade) -> list[Step]:
@@ -438,7 +435,6 @@ class Desk:
             await self._open.wait()
 
     def look(self) -> None:
-        """Look at the open trades at once."""
         self._open.look()
 
     async def _advance(self, trade_id: bytes) -> None:

@@ -41,9 +41,6 @@ class FulfilledRequests:
 
     Args:
         path: the private file that remembers them; None keeps them in memory.
-        chains: what is held.
-        market: the open requests.
-        clock: how trades stand.
     """
 
     def __init__(self, path: Path | None, chains: Chains, market: Market, clock: Clock) -> None:

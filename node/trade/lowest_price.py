@@ -61,8 +61,6 @@ class LowestPrices:
     Args:
         path: the private file that keeps them; None keeps them in memory.
         quoting: answers bids.
-        talk: brings them.
-        chains: the lots.
         clock: for prices that move, and how long an answer stands.
         is_near: whether the person knows an author, and not only by others' vouches.
     """
@@ -112,7 +110,6 @@ class LowestPrices:
                 self.keep(new, low.minor, low.per_amount)
 
     def of(self, lot: bytes) -> LowestPrice | None:
-        """Return the lowest price of a lot, None if it has none."""
         return next((low for low in self._file.read() if low.lot == lot), None)
 
     def _is_open(self, lot: bytes) -> bool:

@@ -200,8 +200,6 @@ class Rules:
 
     Args:
         path: rules.toml; None for no rules.
-        chains: what offers say.
-        clock: for what expires.
         is_followed: whether the person follows an author.
         is_vouched: whether somebody known here vouches for an author.
         meanings: what names mean; by default as the shipped list says.

@@ -31,8 +31,6 @@ class WaitingList:
 
     Args:
         path: the private file that keeps them; None keeps them in memory.
-        chains: what is held.
-        clock: for what is over.
         refusal: tells why a yes to a proposal would be refused now; None where it would not.
         newest: returns the entry that stands today in the place of an offer.
     """

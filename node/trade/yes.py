@@ -38,8 +38,6 @@ class Yes:
     """Sets own lots aside for proposals.
 
     Args:
-        chains: what is held.
-        clock: for deadlines.
         codes: of this device, by which it is handed goods in a swap or gets its own back.
         goods: whose turn it is.
         is_vouched: whether somebody vouches for an author.

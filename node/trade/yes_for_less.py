@@ -51,13 +51,9 @@ class YesForLess:
     """Both sides of a yes at a lower price.
 
     Args:
-        desk: takes the steps.
-        talk: brings quotes.
         quoting: promises the price of now.
         offers: which offers stand in the place of changed ones.
         fulfilling: which own requests the trades are for.
-        chains: what is held.
-        clock: for prices, and what is over.
     """
 
     def __init__(

@@ -162,7 +162,6 @@ class Circle:
             self._tell([author])
 
     def see_trade(self, trade: Trade) -> None:
-        """Note the state of a trade of this device."""
         me = self._chains.author
         others = frozenset(trade.parties()) - {me}
         written = trade.taker == me or any(leg.reserves for leg in trade.legs if leg.lister == me)

@@ -40,7 +40,6 @@ class Invite:
 
     @staticmethod
     def is_link(text: str) -> bool:
-        """Tell whether `text` looks like an invite."""
         return text.strip().startswith(SCHEME)
 
     @staticmethod
@@ -57,7 +56,6 @@ class Invite:
 
     @classmethod
     def parse(cls, link: str) -> Self:
-        """Read a link."""
         text = link.strip().removeprefix(SCHEME)
         try:
             packed = base64.b64decode(text + "=" * (-len(text) % 4), b"-_", validate=True)

@@ -70,8 +70,6 @@ class Joining:
     Args:
         network: carries the streams; its handler is set at once.
         chains: the own chain, in which used tokens stand.
-        circle: writes the vouches.
-        clock: for the end of an invite.
         code_key: 32 secret bytes of this device.
         draw: gives so many random bytes.
     """

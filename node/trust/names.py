@@ -163,7 +163,6 @@ class Names:
         return list(people.values())
 
     def _read(self, author: bytes) -> str:
-        """Return the name."""
         return name_in(self._chains.reader, author)
 
     async def _hear_bulk(self, _places: Places) -> None:

@@ -67,8 +67,6 @@ class NeighbourWitnesses:
     """Asks neighbours whether they have seen the same chain, each time for a while.
 
     Args:
-        network: whose peers are asked.
-        chains: what is held of every chain.
         circle: tells whom the person knows.
         quorum: finds checkpoints, and asks witnesses.
         author_of_peer: tells whose node a connected peer has proven to be.

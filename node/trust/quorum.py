@@ -89,8 +89,6 @@ class Quorum:
     """Counts and gathers cosignatures for the trades of this device.
 
     Args:
-        network: whose peers are asked.
-        chains: what is held of every chain.
         checkpoints: what is held of their checkpoints.
         own: the witness in this node, which the policy may name as well.
         policy: gives the policy in force; may raise ConfigError.
@@ -121,7 +119,6 @@ class Quorum:
 
     @property
     def policy(self) -> Policy:
-        """The policy in force."""
         return self._read_policy()
 
     async def known(self) -> dict[PeerId, VerifierKey]:
@@ -218,7 +215,6 @@ class Quorum:
     # --- gathering -------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Gather until cancelled."""
         async with trio.open_nursery() as nursery:
             pursued: set[bytes] = set()
 

@@ -136,9 +136,7 @@ class Reputations:
     """Who has traded with whom, and how far this node trusts each of them.
 
     Args:
-        chains: reads trades, tells of new entries.
         circle: whose devices are the own ones.
-        clock: for the state of trades.
     """
 
     def __init__(self, chains: Chains, circle: Circle, clock: Clock) -> None:

@@ -200,7 +200,6 @@ class OwnWitness:
         return verdict if agrees else Refuse(WitnessRefusal.INCONSISTENT)
 
     def answer(self, question: Question) -> VerifierKey | SignedCheckpoint | Refuse:
-        """Answer a question about checkpoints."""
         match question:
             case AskKey():
                 return self.verifier if self.is_on else Refuse(WitnessRefusal.UNKNOWN)

@@ -207,7 +207,6 @@ class Begin:
         return held is not None and bool(self._passes.open_page(held, user))
 
     def _make(self, form: Mapping[str, str]) -> Home:
-        """Make the home from the three answers."""
         name, place = form.get("name", "").strip(), form.get("place", "").strip()
         if not name:
             raise UsageError(say("What do neighbours call you?"), say("A first name is enough."))

@@ -59,7 +59,6 @@ class _NodeForPhone:
         return _PartForPhone(getattr(self._node, name), name, rights(self._scope, "asks"))
 
     def feature(self, kind: type[Any]) -> _PartForPhone:
-        """Return a feature of the node."""
         return _PartForPhone(self._node.feature(kind), kind.__name__, rights(self._scope, "asks"))
 
 

@@ -45,7 +45,6 @@ class _Templates(BaseLoader):
     def get_source(
         self, environment: Environment, template: str
     ) -> tuple[str, str, Callable[[], bool]]:
-        """Return the text of a template, and its path."""
         return self._now().get_source(environment, template)
 
     def list_templates(self) -> list[str]:

@@ -57,7 +57,6 @@ class Absence:
 
     Args:
         path: the private file that keeps these; None keeps them in memory.
-        node: whose offers.
         lots: pauses one, also by another device of the person that has listed it.
     """
 
@@ -70,7 +69,6 @@ class Absence:
         self._changed = trio.Event()
 
     def shown(self) -> Json:
-        """Return it as the API does."""
         days = self._file.read()
         return {
             "away": 0 < days.from_ms <= self._node.clock(),

@@ -38,7 +38,6 @@ class Strangers:
     """Counts tries.
 
     Args:
-        guests: who is invited.
         is_led: whether a server with a certificate leads here, which says who calls.
     """
 

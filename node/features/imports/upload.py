@@ -55,7 +55,6 @@ class Upload:
     """Sends the rows of a file to the node, and counts what went in and what did not.
 
     Args:
-        session: of the command.
         source: names the file whose rows the lots follow; None lists all anew.
         run: names the import.
         cell_of: finds the cell of a place by its name.
@@ -427,7 +426,6 @@ class TablePhotos:
     """Photos that a table names, as far as they lie beside it.
 
     Args:
-        session: of the command.
         table: its file.
         is_dry: only look whether they are there.
     """

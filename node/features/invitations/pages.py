@@ -49,7 +49,6 @@ class InvitationPages:
         self._downloads = Buckets[str](DOWNLOADS_PER_HOUR / 3600, DOWNLOADS_PER_HOUR, OPENED_MAX)
 
     def paths(self, _holder: object) -> dict[str, _Answer]:
-        """Return what answers at each path."""
         return {"/hello/{node}/{key}": self._answer, "/hello/{node}/{key}/{file}": self._answer}
 
     async def _answer(self, request: Request) -> Response:

@@ -131,7 +131,6 @@ class Concerned:
     async def find(
         self, notices: Iterable[SignedNotice], things: Iterable[OwnThing]
     ) -> list[Concern]:
-        """Return which of the notices are about which of the things."""
         addressed = _Addressed(notices)
         found: dict[bytes, dict[bytes, tuple[OwnThing, NoticeFit]]] = defaultdict(dict)
         named: dict[bytes, SignedNotice] = {}

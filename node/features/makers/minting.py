@@ -98,7 +98,6 @@ class Minting:
                 )
 
     def get(self, mint: bytes) -> Mint:
-        """Return what was minted by an own entry."""
         record = self._chains.reader.record(mint)
         root = record.entry.body.facts[0] if record and record.entry.body.facts else None
         kept = self._lists.get(root) if isinstance(root, bytes) else None

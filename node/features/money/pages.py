@@ -146,7 +146,6 @@ def _figures(sums: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 
 async def _year(visit: Visit) -> list[tuple[str, str]]:
-    """Return the figures of this year."""
     year = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone).year
     from_ms = int(datetime(year, 1, 1, tzinfo=visit.zone).timestamp() * 1000)
     totals = await visit.node.feature(OwnMoney).totals(from_ms)

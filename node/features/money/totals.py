@@ -127,7 +127,6 @@ class TotalsApi(NodePart):
         }
 
     def deals_in(self, trade: Trade) -> Iterator[TradeDeal]:
-        """Yield what one trade has brought the person."""
         node = self._node
         terms = terms_in(node.chains, trade)
         refunds = refunds_of(node.messenger, trade)
@@ -213,7 +212,6 @@ class Totals:
     uncompared: int = 0
 
     def add(self, deal: TradeDeal) -> None:
-        """Count one more deal."""
         self.counts[deal.kind] += 1
         if deal.kind is DealKind.EARNED:
             self.earned[deal.currency] += deal.minor

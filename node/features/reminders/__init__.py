@@ -68,7 +68,6 @@ class Reminder(msgspec.Struct, frozen=True):
     at_ms: int
 
     def shown(self) -> Json:
-        """Return it as the API shows it."""
         return {"id": self.id, "text": self.text, "at_ms": self.at_ms}
 
 
@@ -105,7 +104,6 @@ class Reminders:
         return sorted(self._file.read(), key=lambda one: one.at_ms)
 
     def add(self, text: str, at_ms: int) -> Reminder:
-        """Keep a reminder and return it with its id."""
         if at_ms <= self._clock():
             raise UsageError(say("That time is over already."), "Give a time still to come.")
         from passby.node.notices.notice_book import shortened

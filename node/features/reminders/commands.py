@@ -80,6 +80,5 @@ _HOURS: Final = (9, 13, 18)
 
 
 def _line(one: dict[str, Any]) -> str:
-    """Return when the person is told what."""
     told = {"moment": show.hour(one["at_ms"]), "text": clean(one["text"])}
     return say("At {moment} you are told: {text}", **told)

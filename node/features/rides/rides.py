@@ -159,7 +159,6 @@ class Rides:
         return sorted(held, key=lambda ride: (self.times_ms(ride), ride.id))
 
     def add(self, ride: Ride) -> Ride:
-        """Keep a ride; returns it with its id."""
         named = msgspec.structs.replace(ride, id=secrets.token_hex(4))
         began_ms, ends_ms = (int(at_ms) for at_ms in named.way().at_ms[[0, -1]])
         if ends_ms < self._clock():

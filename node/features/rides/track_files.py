@@ -77,7 +77,6 @@ def no_track(path: Path, reason: str) -> UsageError:
 
 
 def _unpacked(path: Path) -> bytes:
-    """Return what a file holds, unpacked."""
     try:
         with path.open("rb") as file:
             data = file.read(TRACK_FILE_MAX + 1)

@@ -54,7 +54,6 @@ class ServedStreet(NodeFeature):
 
     @property
     def is_on(self) -> bool:
-        """Whether this node serves its street."""
         return self._since.read() > 0
 
     @route("GET /v1/street")

@@ -124,7 +124,6 @@ class ScannedThings:
         return shown
 
     async def _offer(self, thing: OwnThing) -> str | None:
-        """Return the open offer of a thing; None if there is none."""
         reader, now_ms = self._node.chains.reader, self._node.clock()
         for lot in self._node.market.own(Side.OFFER):
             record = reader.record(lot.id)

@@ -70,14 +70,12 @@ class ThingIndex:
         return [self._things[number] for number in self._leading.get(what, ())]
 
     def put(self, thing: OwnThing) -> None:
-        """Take a thing as it is now."""
         self._unlead(thing.number)
         self._things[thing.number] = thing
         for what in _leads(thing):
             self._leading[what] = (*self._leading.get(what, ()), thing.number)
 
     def drop(self, number: int) -> None:
-        """Let go of a thing."""
         self._unlead(number)
         self._things.pop(number, None)
 

@@ -100,7 +100,6 @@ class OwnThings:
         return {one.source: one for one in self._things if one.source}
 
     def photos(self) -> set[bytes]:
-        """Return the hashes of the photos of all things that are here."""
         return {
             bytes.fromhex(named[: 2 * HASH_BYTES])
             for one in self._things
@@ -149,7 +148,6 @@ class OwnThings:
         return await self.steps_of(thing.number)
 
     async def steps_of(self, number: int) -> list[LifeStep]:
-        """Return what has happened to the thing with this number."""
         return await self._use(lambda: self._store.steps(number))
 
     async def shown(self, thing: OwnThing) -> list[Entry]:
@@ -377,7 +375,6 @@ class OwnThings:
             return changed
 
     async def note(self, thing: OwnThing, notes: ThingNotes) -> OwnThing:
-        """Keep other notes of a thing."""
         async with self._writing:
             now = self._now(thing)
             change = LifeChange(

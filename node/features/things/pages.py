@@ -227,7 +227,6 @@ class Shelf(NamedTuple):
 
 
 async def _at_home(visit: Visit) -> Markup:
-    """Show what is at home, or what of it was looked for."""
     now_ms, zone = visit.now_ms, visit.zone
     kept = (await visit.node.feature(Keeping).every())["things"]
     asked, room = visit.query.get("q", "").strip(), visit.query.get("room", "")
@@ -336,7 +335,6 @@ async def _cautions(visit: Visit, lot: dict[str, Any]) -> Markup:
 
 
 async def _code_in(node: Service, photo: AsyncIterable[bytes]) -> str:
-    """Return the text of the bar code in a photo."""
     found = (await node.feature(Keeping).codes_in(photo))["codes"]
     if not found:
         raise UsageError(

@@ -350,7 +350,6 @@ def _product(one: dict[str, Any]) -> dict[str, Any]:
 
 
 def _lines(one: dict[str, Any], *, is_kept: bool) -> list[str]:
-    """Return what a code says."""
     facts = one["facts"] or {}
     unit, amount = one["unit"] or facts.get("unit"), one["amount"] or facts.get("amount")
     until = one["best_before_ms"]

@@ -101,7 +101,6 @@ class AutoBuy:
         node.desk.on_trade(lambda _trade: self.look())
 
     def look(self) -> None:
-        """Look at all wishes again at once."""
         self._wakeup.set()
 
     async def run(self) -> None:

@@ -61,11 +61,9 @@ class WishParts:
         )
 
     def shown(self, limit: int) -> list[Json]:
-        """Return every wish with at most `limit` matches."""
         return [self.with_matches(wish, limit) for wish in self.wishes.held()]
 
     def with_matches(self, wish: Wish, limit: int) -> Json:
-        """Return a wish, with what fits it now."""
         matches = self.wishes.matches(wish, min(limit, API_LIST_MAX))
         return {**_said(wish), "matches": [self._lots.match(match) for match in matches]}
 

@@ -80,7 +80,6 @@ class Wishes:
         return [wish for wish in self._file.read() if (wish.listed.until_ms or now_ms) >= now_ms]
 
     def save(self, listed: Listing, buys_every_days: int | None = None) -> Wish:
-        """Keep a wish and return it with its id."""
         if listed.side != "request":
             raise UsageError("A wish is a request.")
         if buys_every_days is not None and listed.price.minor >= ANY_PRICE_MINOR:

@@ -108,7 +108,6 @@ def _moment(visit: Visit, at_ms: int) -> str:
 
 
 def _why(one: dict[str, Any]) -> str:
-    """Return how something ended."""
     if one["why"] == "gone":
         return say("lent out") if one["lot"].get("lent_s") else say("all of it has gone")
     return say("its time was over") if one["why"] == "over" else say("taken back")
@@ -205,7 +204,6 @@ async def _lot(visit: Visit) -> dict[str, Any]:
 
 
 async def _bids(visit: Visit, lot: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the prices that were named for it."""
     found = visit.node.talking.quotes()["bids"]
     return [one for one in found if one["about"] == lot["entry"]]
 

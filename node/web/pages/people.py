@@ -84,7 +84,6 @@ class SignedSubjects:
         return say("something")
 
     async def person(self, author: str) -> str:
-        """Return what somebody is called."""
         try:
             known = self._visit.node.entries.log(author=author, limit=1)
         except LocalError:
@@ -105,7 +104,6 @@ def _text(entry: Json) -> str:
 
 
 async def _heading(names: SignedSubjects, entry: Json) -> str:
-    """Return in words what an entry says."""
     facts = entry["facts"]
     match entry["type_name"]:
         case "genesis":

@@ -115,7 +115,6 @@ async def take(visit: Visit) -> Response:
 
 
 def _amount(visit: Visit, lot: dict[str, Any]) -> int:
-    """Return how much is asked for."""
     if (much := how_much(lot)) is None:
         return int(lot["remaining"])
     typed = _typed_amount(visit, str(much.usual))

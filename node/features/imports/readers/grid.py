@@ -30,7 +30,6 @@ class GridRow(NamedTuple):
         return self.cells[place].strip() if place < len(self.cells) else ""
 
     def with_cell(self, place: int, text: str) -> GridRow:
-        """Return the row with another text in a column."""
         before = [*self.cells[:place], *[""] * (place - len(self.cells))]
         return GridRow(self.line, [*before, text, *self.cells[place + 1 :]])
 

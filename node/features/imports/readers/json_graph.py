@@ -176,7 +176,6 @@ class LinkedThing(dict[str, Any]):
         return self._graph.linked(super().__getitem__(key))
 
     def get(self, key: str, default: Any = None) -> Any:
-        """Return what is known of a value, `default` for none."""
         value = super().get(key, default)
         return self._graph.linked(value) if isinstance(value, dict | list) else value
 

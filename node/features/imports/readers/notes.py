@@ -171,7 +171,6 @@ def _ends_in_prices(lines: Sequence[str]) -> bool:
 
 
 def _said(text: str, reading: Reading, *, is_bare: bool) -> Sentence:
-    """Return what one line says."""
     plain = text
     if is_bare and reading.currency and not _SIGN.search(text):
         plain = _LAST.sub(lambda found: f"{found[0]} {reading.currency}", plain)

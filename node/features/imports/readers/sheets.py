@@ -62,7 +62,6 @@ class _Tables:
         self._in_text = 0
 
     def start(self, name: str, said: Mapping[str, str]) -> None:
-        """Take the start of a tag."""
         match name:
             case "table":
                 self._table, self._line = _said(said, "name"), 1
@@ -84,7 +83,6 @@ class _Tables:
                 pass
 
     def end(self, name: str) -> None:
-        """Take the end of a tag."""
         match name:
             case "annotation":
                 self._notes -= 1
@@ -101,7 +99,6 @@ class _Tables:
                 pass
 
     def text(self, data: str) -> None:
-        """Take a piece of text."""
         if self._in_text and not self._notes:
             self._text.append(data)
 

@@ -109,7 +109,6 @@ def _events(document: Any) -> list[Json]:
 
 
 def _namespaces(document: Any) -> dict[str, str]:
-    """Return the prefixes that a document declares."""
     context = document.get("@context", []) if isinstance(document, Mapping) else []
     spaces: dict[str, str] = {}
     for part in context if isinstance(context, list) else [context]:

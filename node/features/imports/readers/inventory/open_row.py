@@ -53,8 +53,6 @@ class OpenRow:
     What cannot be read stays where it is, and so ends up in the notes with the rest.
 
     Args:
-        row: the row.
-        table: in which it stands.
         reading: the clock, the currency, and whose quarts are meant.
         doubts: hears what was not understood.
     """
@@ -85,7 +83,6 @@ class OpenRow:
             self._cells.pop(self._table.titles.get(title_key(title), ""), None)
 
     def note(self, name: str, text: str) -> None:
-        """Have something stand in the notes."""
         if text:
             self._cells[name] = text
 
@@ -114,7 +111,6 @@ class OpenRow:
         return found or None
 
     def name(self, *titles: str) -> str:
-        """Return what the thing is called."""
         return self.words(NAME_MAX, *titles) or name_of("")
 
     def gtin(self, *titles: str) -> str | None:
@@ -132,7 +128,6 @@ class OpenRow:
         return None
 
     def link(self, *titles: str) -> str | None:
-        """Return the address of a page."""
         column, text = self._found(titles)
         if not _LINK.fullmatch(text):
             return None
@@ -298,7 +293,6 @@ _LATER: Final = date(9000, 1, 1)
 
 @lru_cache(maxsize=8192)
 def _day(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - the cache asks for places
-    """Return the day in a cell."""
     iso = _ISO.fullmatch(text)
     try:
         if iso:

@@ -38,7 +38,6 @@ class Doubts:
         self._found: dict[str, tuple[str, int]] = {}
 
     def add(self, column: str, why: str) -> None:
-        """Note a cell of `column`."""
         first, count = self._found.get(column, (why, 0))
         self._found[column] = first, count + 1
 
