@@ -284,30 +284,10 @@ class WhichApi(NodePart):
         return (put_by(self._node.chains, lot.author, stock) or stock.reserved) if stock else 0
 
     def _quotes(self) -> list[Candidate]:
-        return [
-            Candidate(
-                quote["id"],
-                "quote",
-                quote["name"] or "?",
-                quote["other_name"] or quote["other"][:8],
-                show_money(quote["total_minor"], quote["currency"]),
-            )
-            for quote in self._talking.quotes()["quotes"]
-        ]
+        return [_price(one, "quote") for one in self._talking.quotes()["quotes"]]
 
     def _bids(self) -> list[Candidate]:
-        return [
-            Candidate(
-                bid["id"],
-                "bid",
-                bid["name"] or "?",
-                bid["other_name"] or bid["other"][:8],
-                show_money(bid["total_minor"], bid["currency"]),
-                gives=True,
-            )
-            for bid in self._talking.quotes()["bids"]
-            if not bid["answered"]
-        ]
+        return [_price(one, "bid") for one in self._talking.quotes()["bids"] if not one["answered"]]
 
     # --- trades ------------------------------------------------------------------------------
 
@@ -437,6 +417,12 @@ def _is_paid_for(purpose: str, trade: Json, commands: Sequence[Sequence[str]]) -
         and not is_over
         and any(leg["committed"] and leg["total_minor"] and not leg["paid"] for leg in legs)
     )
+
+
+def _price(said: Json, kind: str) -> Candidate:
+    who = said["other_name"] or said["other"][:8]
+    money = show_money(said["total_minor"], said["currency"])
+    return Candidate(said["id"], kind, said["name"] or "?", who, money, gives=kind == "bid")
 
 
 def _owner(one: Candidate) -> Candidate:

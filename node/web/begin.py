@@ -28,6 +28,7 @@ from starlette.types import ASGIApp
 
 from passby.geo.places.names import country_name, search_places, told_apart
 from passby.geo.places.near import Place, Point
+from passby.node.api.asked import language_in
 from passby.node.clock import machine_clock
 from passby.node.formats.times import local_zone, zone_name
 from passby.node.home.config import PAGE, first_config
@@ -121,8 +122,7 @@ class Begin:
     async def _answer(self, request: Request) -> Response:
         if is_foreign(request.method, request.headers, hosts_of(request.scope["server"])):
             return PlainTextResponse("This page is for the browser of this computer.\n", 403)
-        language = request.headers.get("accept-language", "").split(",")[0].split(";")[0].strip()
-        with speaking(catalogue(language)):
+        with speaking(catalogue(language_in(request.headers))):
             if self.home is not None:
                 if request.url.path == "/street.svg":
                     return _street_with(self.home)

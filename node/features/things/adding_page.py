@@ -113,7 +113,7 @@ async def typed_thing(visit: Visit, typed: Mapping[str, str]) -> TypedThing:
     code = await _code(visit, typed, faults)
     said = SaidThing({}, {}, "", "")
     try:
-        said = read_said_thing(text, visit.now_ms, visit.zone, await _currency(visit))
+        said = read_said_thing(text, visit.now_ms, visit.zone, _currency(visit))
     except UsageError as error:
         faults["what"] = shown_error(error)
     what, noted = name_and_notes(said.name or said.rest)
@@ -194,7 +194,7 @@ async def _code(
     return _Coded(said, much, "", known)
 
 
-async def _currency(visit: Visit) -> str:
+def _currency(visit: Visit) -> str:
     rows = visit.node.own_home.settings()["settings"]
     return next((row["value"] for row in rows if row["key"] == "currency"), "") or "EUR"
 

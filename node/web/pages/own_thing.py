@@ -128,9 +128,9 @@ async def change(visit: Visit) -> Response:
         if not _NAME.fullmatch(name := " ".join(typed.split())):
             raise
         asked = say("Is “{name}” its new name?", name=name)
-        return await shown(visit, await _lot(visit), asked=asked, new_name=name)
+        return await shown(visit, _lot(visit), asked=asked, new_name=name)
     if readings := said.get("readings"):
-        return await shown(visit, await _lot(visit), readings=readings, asked=said["question"])
+        return await shown(visit, _lot(visit), readings=readings, asked=said["question"])
     if said["gone"]:
         return await end(visit)
     if said["changes"]:
@@ -143,7 +143,7 @@ async def change(visit: Visit) -> Response:
 
 async def rename(visit: Visit) -> Response:
     """Call it something else, or say something else about it."""
-    lot, name = await _lot(visit), " ".join(visit.form.get("name", "").split())
+    lot, name = _lot(visit), " ".join(visit.form.get("name", "").split())
     if not name:
         raise UsageError(say("Say what it is called."))
     said = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
@@ -154,7 +154,7 @@ async def rename(visit: Visit) -> Response:
 
 async def longer(visit: Visit) -> Response:
     """Leave it on the market for 30 days more, as long as it is good; or put it up again."""
-    lot = await _lot(visit)
+    lot = _lot(visit)
     until_ms = max(lot["until_ms"], visit.now_ms) + _MORE_MS
     if (good_ms := lot["best_before_ms"]) and lot["until_ms"] < good_ms:
         until_ms = min(until_ms, good_ms)
@@ -182,8 +182,8 @@ async def end(visit: Visit) -> Response:
 
 async def agree(visit: Visit) -> Response:
     """Say yes to the price that somebody has named."""
-    lot = await _lot(visit)
-    bid = next((one for one in await _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
+    lot = _lot(visit)
+    bid = next((one for one in _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
     if bid is None:
         raise UsageError(say("This price is no longer asked for."))
     answer = {
@@ -198,12 +198,11 @@ async def agree(visit: Visit) -> Response:
     return visit.go(f"/thing/{lot['id']}?done=agreed")
 
 
-async def _lot(visit: Visit) -> dict[str, Any]:
-    found: dict[str, Any] = visit.node.lots.lot(visit.part("id"))
-    return found
+def _lot(visit: Visit) -> dict[str, Any]:
+    return visit.node.lots.lot(visit.part("id"))
 
 
-async def _bids(visit: Visit, lot: dict[str, Any]) -> list[dict[str, Any]]:
+def _bids(visit: Visit, lot: dict[str, Any]) -> list[dict[str, Any]]:
     found = visit.node.talking.quotes()["bids"]
     return [one for one in found if one["about"] == lot["entry"]]
 
@@ -270,7 +269,7 @@ async def shown(
                 "who": one["author_name"] or say("a neighbour"),
                 "author": one["author"],
             }
-            for one in await _bids(visit, lot)
+            for one in _bids(visit, lot)
             if not one["answered"]
         ],
         shares=() if view.is_wanted else shares_of(lot, trades),

@@ -80,7 +80,7 @@ class SignedSubjects:
                 return str(name)
             if not entry["refs"]:
                 break
-            entry = await self._entry(entry["refs"][0])
+            entry = self._entry(entry["refs"][0])
         return say("something")
 
     async def person(self, author: str) -> str:
@@ -90,7 +90,7 @@ class SignedSubjects:
             return say("a neighbour")
         return str(known["entries"][0]["author_name"] or say("a neighbour"))
 
-    async def _entry(self, entry: str) -> Json:
+    def _entry(self, entry: str) -> Json:
         if entry not in self._found:
             try:
                 self._found[entry] = self._visit.node.entries.entry(entry)
@@ -183,8 +183,8 @@ async def people(visit: Visit) -> Response:
     return await visit.page(
         "people",
         here="/people",
-        trusted=[await _person(visit, one) for one in given[:SHOWN_PEOPLE]],
-        praised=[await _person(visit, one) for one in praised[:SHOWN_PEOPLE]],
+        trusted=[_person(visit, one) for one in given[:SHOWN_PEOPLE]],
+        praised=[_person(visit, one) for one in praised[:SHOWN_PEOPLE]],
         fresh=[
             KnownPerson(one["author"], one["name"], _last_heard(visit, one))
             for one in fresh[:SHOWN_PEOPLE]
@@ -276,7 +276,7 @@ def _last_heard(visit: Visit, head: dict[str, Any]) -> str:
     return say("last heard of {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
 
 
-async def _person(visit: Visit, one: dict[str, Any]) -> KnownPerson:
+def _person(visit: Visit, one: dict[str, Any]) -> KnownPerson:
     try:
         known = visit.node.people.reputation(author=one["author"])
     except LocalError:  # a neighbour of this minute, whose record is still on its way
