@@ -25,8 +25,7 @@ from passby.node.storage.held_trades import fold_of, offer_of, parties_of, recei
 from passby.node.trade.acceptance import binds_too_long, in_time, is_kept_from
 from passby.node.trade.handover import HandoverCodes, Handovers, OfferAgain
 from passby.node.trade.limits import HANDOVER_GRACE_S, RESPOND_WITHIN_S
-from passby.node.trade.open_steps import OpenSteps, is_gift, is_smaller_gift
-from passby.node.trade.open_trades import OpenTrades
+from passby.node.trade.open_trades import OpenSteps, OpenTrades, is_gift, is_smaller_gift
 from passby.node.trade.proposal import Carriers, ProposedLots, ends_of, parts_of, proposal_entry
 from passby.node.trade.seen import TermsCheck, TradeCheck
 from passby.node.trade.swaps import even, wanted_of
@@ -57,7 +56,6 @@ class Desk:
 
     Args:
         chains: reads what is held and appends own entries.
-        clock: for deadlines.
         code_key: 32 secret bytes, from which the hand-over codes are derived.
         salt: gives so many random bytes.
         sealing: seals the texts that go with a step.
@@ -98,7 +96,6 @@ class Desk:
 
     @property
     def me(self) -> bytes:
-        """This device's key."""
         return self._chains.author
 
     def on_terms(self, quoted: Callable[[Trade], Mapping[bytes, int]]) -> None:
@@ -131,7 +128,6 @@ class Desk:
     # --- reading ---------------------------------------------------------------------
 
     def trade(self, trade_id: bytes) -> Trade:
-        """Return a trade as it stands now."""
         return fold_of(self._chains, trade_id, self._clock())
 
     def steps(self, trade: Trade) -> list[Step]:
@@ -439,7 +435,6 @@ class Desk:
             await self._open.wait()
 
     def look(self) -> None:
-        """Look at the open trades at once."""
         self._open.look()
 
     async def _advance(self, trade_id: bytes) -> None:

@@ -28,8 +28,7 @@ from passby.node.callbacks import Callbacks
 from passby.node.network.interface import Network, PeerId
 from passby.node.storage.chains import Chains
 from passby.node.trust.limits import QUORUM_RETRY_FIRST_S, QUORUM_RETRY_MAX_S
-from passby.node.trust.witness import Checkpoints, OwnWitness
-from passby.node.trust.witness_peers import WitnessPeers
+from passby.node.trust.witness import Checkpoints, OwnWitness, WitnessPeers
 from passby.protocol.entry import Record
 from passby.protocol.errors import Exit, LocalError, PassbyError
 from passby.protocol.trade import Leg, Trade
@@ -90,8 +89,6 @@ class Quorum:
     """Counts and gathers cosignatures for the trades of this device.
 
     Args:
-        network: whose peers are asked.
-        chains: what is held of every chain.
         checkpoints: what is held of their checkpoints.
         own: the witness in this node, which the policy may name as well.
         policy: gives the policy in force; may raise ConfigError.
@@ -122,7 +119,6 @@ class Quorum:
 
     @property
     def policy(self) -> Policy:
-        """The policy in force."""
         return self._read_policy()
 
     async def known(self) -> dict[PeerId, VerifierKey]:
@@ -219,7 +215,6 @@ class Quorum:
     # --- gathering -------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Gather until cancelled."""
         async with trio.open_nursery() as nursery:
             pursued: set[bytes] = set()
 

@@ -28,6 +28,7 @@ from starlette.types import ASGIApp
 
 from passby.geo.places.names import country_name, search_places, told_apart
 from passby.geo.places.near import Place, Point
+from passby.node.api.asked import language_in
 from passby.node.clock import machine_clock
 from passby.node.formats.times import local_zone, zone_name
 from passby.node.home.config import PAGE, first_config
@@ -41,9 +42,8 @@ from passby.node.language.catalogue import catalogue
 from passby.node.trust.invite_link import Invite
 from passby.node.web import houses
 from passby.node.web.brought_copy import opened
-from passby.node.web.caller import user_of
 from passby.node.web.limits import PLACES_SHOWN
-from passby.node.web.security import hosts_of, is_foreign, keep_pass, only_looks
+from passby.node.web.security import hosts_of, is_foreign, keep_pass, only_looks, user_of
 from passby.node.web.server import listen
 from passby.node.web.serving import (
     RESTORE,
@@ -122,8 +122,7 @@ class Begin:
     async def _answer(self, request: Request) -> Response:
         if is_foreign(request.method, request.headers, hosts_of(request.scope["server"])):
             return PlainTextResponse("This page is for the browser of this computer.\n", 403)
-        language = request.headers.get("accept-language", "").split(",")[0].split(";")[0].strip()
-        with speaking(catalogue(language)):
+        with speaking(catalogue(language_in(request.headers))):
             if self.home is not None:
                 if request.url.path == "/street.svg":
                     return _street_with(self.home)
@@ -208,7 +207,6 @@ class Begin:
         return held is not None and bool(self._passes.open_page(held, user))
 
     def _make(self, form: Mapping[str, str]) -> Home:
-        """Make the home from the three answers."""
         name, place = form.get("name", "").strip(), form.get("place", "").strip()
         if not name:
             raise UsageError(say("What do neighbours call you?"), say("A first name is enough."))

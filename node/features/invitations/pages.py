@@ -21,7 +21,7 @@ from passby.node.formats.json_value import Json
 from passby.node.formats.times import local_zone
 from passby.node.network.request import Buckets
 from passby.node.web import houses
-from passby.node.web.shared import SHARED_AT_ONCE, SHARED_PER_MINUTE
+from passby.node.web.limits import SHARED_AT_ONCE, SHARED_PER_MINUTE
 from passby.node.web.thing_view import thing_view
 from passby.node.web.visit import Path, Visit, host_origin_in
 from passby.protocol.errors import LocalError, RefusedError
@@ -49,7 +49,6 @@ class InvitationPages:
         self._downloads = Buckets[str](DOWNLOADS_PER_HOUR / 3600, DOWNLOADS_PER_HOUR, OPENED_MAX)
 
     def paths(self, _holder: object) -> dict[str, _Answer]:
-        """Return what answers at each path."""
         return {"/hello/{node}/{key}": self._answer, "/hello/{node}/{key}/{file}": self._answer}
 
     async def _answer(self, request: Request) -> Response:

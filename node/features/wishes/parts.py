@@ -15,8 +15,8 @@ from passby.node.features.wishes.wishes import Garage, Wish, Wishes
 from passby.node.formats.json_value import Json
 from passby.node.home.folder import Home
 from passby.node.market.offer_entries import first_id
+from passby.node.notices.news import thing_called
 from passby.node.notices.notice_book import Notice, notice_id, shortened
-from passby.node.notices.things import thing_called
 from passby.protocol.errors import RefusedError
 from passby.protocol.language import say, speaking
 
@@ -61,11 +61,9 @@ class WishParts:
         )
 
     def shown(self, limit: int) -> list[Json]:
-        """Return every wish with at most `limit` matches."""
         return [self.with_matches(wish, limit) for wish in self.wishes.held()]
 
     def with_matches(self, wish: Wish, limit: int) -> Json:
-        """Return a wish, with what fits it now."""
         matches = self.wishes.matches(wish, min(limit, API_LIST_MAX))
         return {**_said(wish), "matches": [self._lots.match(match) for match in matches]}
 

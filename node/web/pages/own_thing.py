@@ -16,7 +16,7 @@ from passby.node.web.thing_view import thing_view
 from passby.node.web.trade_view import trade_view
 from passby.node.web.understood import seen_by_others
 from passby.node.web.visit import Path, Visit
-from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 
 # My things: what is at home, what is on offer, what I look for, and what all of it brought.
@@ -58,6 +58,7 @@ async def things(visit: Visit) -> Response:
             }
             for one in ended
         ],
+        below_offers=await visit.beside("things-below-offers"),
         above_offers=await visit.beside("things-offers"),
         brought=await visit.beside("things-brought"),
         done=visit.query.get("done", ""),
@@ -107,7 +108,6 @@ def _moment(visit: Visit, at_ms: int) -> str:
 
 
 def _why(one: dict[str, Any]) -> str:
-    """Return how something ended."""
     if one["why"] == "gone":
         return say("lent out") if one["lot"].get("lent_s") else say("all of it has gone")
     return say("its time was over") if one["why"] == "over" else say("taken back")
@@ -128,9 +128,9 @@ async def change(visit: Visit) -> Response:
         if not _NAME.fullmatch(name := " ".join(typed.split())):
             raise
         asked = say("Is “{name}” its new name?", name=name)
-        return await shown(visit, await _lot(visit), asked=asked, new_name=name)
+        return await shown(visit, _lot(visit), asked=asked, new_name=name)
     if readings := said.get("readings"):
-        return await shown(visit, await _lot(visit), readings=readings, asked=said["question"])
+        return await shown(visit, _lot(visit), readings=readings, asked=said["question"])
     if said["gone"]:
         return await end(visit)
     if said["changes"]:
@@ -143,7 +143,7 @@ async def change(visit: Visit) -> Response:
 
 async def rename(visit: Visit) -> Response:
     """Call it something else, or say something else about it."""
-    lot, name = await _lot(visit), " ".join(visit.form.get("name", "").split())
+    lot, name = _lot(visit), " ".join(visit.form.get("name", "").split())
     if not name:
         raise UsageError(say("Say what it is called."))
     said = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
@@ -154,7 +154,7 @@ async def rename(visit: Visit) -> Response:
 
 async def longer(visit: Visit) -> Response:
     """Leave it on the market for 30 days more, as long as it is good; or put it up again."""
-    lot = await _lot(visit)
+    lot = _lot(visit)
     until_ms = max(lot["until_ms"], visit.now_ms) + _MORE_MS
     if (good_ms := lot["best_before_ms"]) and lot["until_ms"] < good_ms:
         until_ms = min(until_ms, good_ms)
@@ -180,22 +180,10 @@ async def end(visit: Visit) -> Response:
     return visit.go("/things?done=ended")
 
 
-async def share(visit: Visit) -> Response:
-    """Give it a page for everybody, or take that away."""
-    is_on = visit.form.get("on") != "no"
-    if is_on and visit.is_hosted and not visit.node.sharing.all()["from_afar"]:
-        # What would help is for the operator to do, not for a guest.
-        raise RefusedError(
-            say("Only this machine’s own browsers can open your pages yet."),
-            say("Ask whoever runs it for an address that begins with https."),
-        )
-    return await _step(visit, "shared" if is_on else "unshared", visit.node.sharing.share, on=is_on)
-
-
 async def agree(visit: Visit) -> Response:
     """Say yes to the price that somebody has named."""
-    lot = await _lot(visit)
-    bid = next((one for one in await _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
+    lot = _lot(visit)
+    bid = next((one for one in _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
     if bid is None:
         raise UsageError(say("This price is no longer asked for."))
     answer = {
@@ -210,13 +198,11 @@ async def agree(visit: Visit) -> Response:
     return visit.go(f"/thing/{lot['id']}?done=agreed")
 
 
-async def _lot(visit: Visit) -> dict[str, Any]:
-    found: dict[str, Any] = visit.node.lots.lot(visit.part("id"))
-    return found
+def _lot(visit: Visit) -> dict[str, Any]:
+    return visit.node.lots.lot(visit.part("id"))
 
 
-async def _bids(visit: Visit, lot: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the prices that were named for it."""
+def _bids(visit: Visit, lot: dict[str, Any]) -> list[dict[str, Any]]:
     found = visit.node.talking.quotes()["bids"]
     return [one for one in found if one["about"] == lot["entry"]]
 
@@ -258,7 +244,7 @@ async def shown(
         standing += " " + say("It will be paused from {moment}.", moment=from_then)
     asked_for = [trade_view(one, now_ms, zone) for one in asking(trades, lot["id"])]
     turn = next((one for one in asked_for if one.turn and one.turn.is_awaited), None)
-    shared = visit.node.sharing.all()
+    is_on_offer = not (view.is_wanted or paused) and lot["until_ms"] > now_ms
     stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
     return await visit.page(
         "own_thing",
@@ -272,6 +258,7 @@ async def shown(
         paused=paused,
         left=None if view.is_wanted or paused else left_of(lot),
         tally=await tally_of(visit, lot),
+        steps=await visit.beside("own-steps", lot=lot, is_on_offer=is_on_offer),
         at_home=await visit.beside("own-offer", lot=lot),
         facts=list(facts_of(lot, now_ms, zone)),
         turn=turn,
@@ -282,7 +269,7 @@ async def shown(
                 "who": one["author_name"] or say("a neighbour"),
                 "author": one["author"],
             }
-            for one in await _bids(visit, lot)
+            for one in _bids(visit, lot)
             if not one["answered"]
         ],
         shares=() if view.is_wanted else shares_of(lot, trades),
@@ -290,8 +277,6 @@ async def shown(
         readings=readings or [],
         asked=asked,
         new_name=new_name,
-        link=next((one["link"] for one in shared["offers"] if one["id"] == lot["id"]), None),
-        from_afar=shared["from_afar"],
         done=visit.query.get("done", ""),
     )
 
@@ -321,7 +306,6 @@ PATHS: Final[list[Path]] = [
     ("POST", "/thing/{id}/resume", resume),
     ("POST", "/thing/{id}/end", end),
     ("POST", "/thing/{id}/agree", agree),
-    ("POST", "/thing/{id}/share", share),
     ("GET", "/things", things),
     ("POST", "/things/{id}/again", again),
 ]
