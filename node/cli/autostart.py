@@ -18,8 +18,14 @@ import click
 from passby.node.cli import show
 from passby.node.cli.command import Session, command
 from passby.node.cli.launchd import LaunchAgent
-from passby.node.daemon.limits import DAEMON_MEMORY_MAX, HOST_MEMORY_MAX
-from passby.node.daemon.systemd_unit import SYSTEM_HOME, system_unit_text, unit_name, unit_text
+from passby.node.daemon.systemd_unit import (
+    DAEMON_MEMORY_MAX,
+    HOST_MEMORY_MAX,
+    SYSTEM_HOME,
+    system_unit_text,
+    unit_name,
+    unit_text,
+)
 from passby.node.home.files import replace_private
 from passby.node.home.folder import Home, default_path
 from passby.node.version import own_version

@@ -304,7 +304,7 @@ def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | No
     Your neighbours cannot see that it is the same device. Your old home stays next to the new one;
     use it with --home. Without --mine you cannot seal this device if you lose it.
     """
-    from passby.node.home.renew_trip import bindings, finish, renew
+    from passby.node.home.create import bindings, finish, renew
 
     finish(session.path)
     home = session.home
@@ -341,7 +341,7 @@ def renew_if_due(session: Session) -> None:
     hours = home.config().trip_hours
     if not home.is_trip or not hours or _age_ms(home) < hours * _HOUR_MS:
         return
-    from passby.node.home.renew_trip import bindings, renew
+    from passby.node.home.create import bindings, renew
 
     if any(bindings(home, show.now_ms())):
         session.note(

@@ -250,7 +250,7 @@ def show_page(link: str, home: Path | None = None) -> None:
     notice tells so.
 
     Args:
-        link: which no argument of a program may hold; see `home/opening_page.py`.
+        link: which no argument of a program may hold; see `home/passes.py`.
         home: the folder whose pages these are; the usual one if none is given.
     """
     if has_browser():
@@ -263,7 +263,7 @@ def show_page(link: str, home: Path | None = None) -> None:
 
 
 def _open_page(link: str, home: Path, fault: LocalError) -> None:
-    from passby.node.home.opening_page import write_opening_page
+    from passby.node.home.passes import write_opening_page
 
     try:
         address = write_opening_page(home, link).absolute().as_uri()
@@ -298,7 +298,7 @@ def tell_desktop_of(error: LocalError) -> None:
         return
     import trio
 
-    from passby.node.notices.ways import has_desktop, tell_desktop
+    from passby.node.notices.teller import has_desktop, tell_desktop
 
     if has_desktop():
         trio.run(tell_desktop, {"text": f"{say(error.message)} {say(error.hint)}"})

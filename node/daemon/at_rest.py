@@ -16,8 +16,7 @@ import trio
 from passby.node.api.app import make_app, serve_on
 from passby.node.clock import machine_clock
 from passby.node.daemon.main import witness_guard
-from passby.node.daemon.neighbours import make_network
-from passby.node.daemon.parts import keep_backups, make_participant, make_service
+from passby.node.daemon.parts import keep_backups, make_network, make_participant, make_service
 from passby.node.daemon.watchdog import local_error_in
 from passby.node.home.folder import Home
 from passby.node.home.restore import take_prepared

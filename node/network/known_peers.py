@@ -12,6 +12,7 @@ import logging
 import random
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -19,7 +20,9 @@ from typing import Annotated, Final
 
 import msgspec
 
+from passby.node.home.config import DialAddress
 from passby.node.home.files import PrivateFile, in_thread
+from passby.node.home.folder import Home
 from passby.node.network.limits import ANCHORS
 from passby.node.network.subnets import ip_in, place_at
 from passby.protocol.errors import LocalError, RemoteError
@@ -438,3 +441,21 @@ def _to_save(one: PastNeighbour) -> _SavedNeighbour:
     return _SavedNeighbour(
         one.peer, one.seen_ms, one.author, one.dialled, one.told, one.told_ms, raws
     )
+
+
+# Whom a home calls that is restored from a backup: nobody knows its new name on the network.
+
+TO_CALL_MAX: Final = 8
+"""Each is dialled until it answers; one who does tells of the others."""
+
+
+def to_call(home: Home) -> list[str]:
+    """Return an address each of neighbours who have said who they are, also of who only called."""
+    found: list[str] = []
+    for one in PastNeighbours(home.neighbours_path).away(()):
+        if one.author and one.addresses and len(found) < TO_CALL_MAX:
+            at = (one.dialled or one.addresses)[0]
+            with suppress(msgspec.ValidationError):  # it would spoil the settings
+                whole = at if at.endswith(f"/p2p/{one.peer}") else f"{at}/p2p/{one.peer}"
+                found.append(msgspec.convert(whole, DialAddress))
+    return found

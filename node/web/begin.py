@@ -35,8 +35,7 @@ from passby.node.home.config import PAGE, first_config
 from passby.node.home.config import Config as Settings
 from passby.node.home.create import create_home
 from passby.node.home.folder import SEED_BYTES, Home
-from passby.node.home.opening_page import remove_opening_page
-from passby.node.home.passes import Passes
+from passby.node.home.passes import Passes, remove_opening_page
 from passby.node.home.places import OwnPlaces, around_zone, home_cell
 from passby.node.language.catalogue import catalogue
 from passby.node.trust.invite_link import Invite

@@ -9,7 +9,7 @@ from threading import Thread
 from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing, neighbours
 
-from passby.node.home.opening_page import write_opening_page
+from passby.node.home.passes import write_opening_page
 from passby.node.lab.demo.street import Household, wait_for
 
 

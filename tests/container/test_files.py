@@ -10,8 +10,7 @@ from pathlib import Path
 
 from tests.container.image import ROOT, left_out, steps
 
-from passby.node.daemon.limits import DAEMON_MEMORY_MAX, HOST_ENDS_WITHIN_S
-from passby.node.daemon.systemd_unit import DAEMON_FILES_MAX
+from passby.node.daemon.systemd_unit import DAEMON_FILES_MAX, DAEMON_MEMORY_MAX, HOST_ENDS_WITHIN_S
 from passby.node.home.config import PORT
 
 

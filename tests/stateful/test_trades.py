@@ -48,7 +48,7 @@ from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover as codes_module
 from passby.node.trade.desk import Desk
 from passby.node.trade.quotes import Quotes
-from passby.node.trade.waiting_list import WaitingList
+from passby.node.trade.yes import WaitingList
 from passby.node.trust.names import Identity
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey

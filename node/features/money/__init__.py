@@ -18,6 +18,7 @@ class OwnMoney(NodeFeature):
         from passby.node.features.money.totals import TotalsApi
 
         self._sums = TotalsApi(node.participant)
+        vars(node)["sums"] = self._sums  # where programs of before look for it
         self.deals_of = node.deals_of = self._sums.deals_of
 
     @route("GET /v1/totals")

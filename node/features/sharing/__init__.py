@@ -31,6 +31,7 @@ class Sharing(NodeFeature):
 
         self._running, self._node = running, running.participant
         self._lots = lots or running.lots
+        vars(running).setdefault("sharing", self)  # where programs of before look for it
         path = Home(running.home).shared_path
         self._shared = PrivateFile[tuple[str, ...]](path, tuple[str, ...], ())
         """The first ids of these offers, hex, the newest last."""

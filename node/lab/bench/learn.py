@@ -22,7 +22,7 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.node.features.learning.advice import learn_together, popular
+from passby.node.features.learning.advice import SHARES, PastSales, learn_together, plan, popular
 from passby.node.features.learning.judge import (
     GUESSES,
     Counts,
@@ -35,7 +35,6 @@ from passby.node.features.learning.judge import (
     teunter,
 )
 from passby.node.features.learning.next_places import Stay, judged_places, stays_of
-from passby.node.features.learning.price import SHARES, PastSales, plan
 from passby.node.features.learning.searches import COUNT_CAP, SEASON_DAYS, noised, pooled
 from passby.node.features.rides.track_times import TrackPoint
 from passby.node.lab.bench import learn_town

@@ -24,8 +24,13 @@ from passby.node.api.app import make_app
 from passby.node.api.own_devices import LocalApi
 from passby.node.api.service import Service
 from passby.node.clock import virtual_clock
-from passby.node.daemon.neighbours import serve_others
-from passby.node.daemon.parts import keep_backups, make_news, make_participant, make_service
+from passby.node.daemon.parts import (
+    keep_backups,
+    make_news,
+    make_participant,
+    make_service,
+    serve_others,
+)
 from passby.node.formats.json_value import Json
 from passby.node.home.config import Config
 from passby.node.home.create import create_home

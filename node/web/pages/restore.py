@@ -13,7 +13,7 @@ from passby.node.clock import machine_clock
 from passby.node.home.folder import Home
 from passby.node.home.passes import Passes
 from passby.node.home.restore import prepare
-from passby.node.network.to_call import to_call
+from passby.node.network.known_peers import to_call
 from passby.node.web.brought_copy import BroughtCopy, opened, typed_words
 from passby.node.web.security import keep_pass
 from passby.node.web.serving import RESTORE

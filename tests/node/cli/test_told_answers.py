@@ -187,7 +187,8 @@ def test_a_price_that_is_told_is_shown_as_the_change_it_may_be(pair: Pair, capsy
     finds(bo, capsys, "wall paint")
     told(bo, capsys, "ask wall paint is it white")
     until(lambda: "is it white" in told(anna, capsys, "messages"))
-    question, change, *_, only = refused(anna, capsys, "the wall paint can go for 8 euros")
+    said = "I would let the wall paint go for 8 euros"
+    question, change, *_, only = refused(anna, capsys, said)
     assert question == "passby: What do you mean?"
     assert " say " in only
     assert run(shlex.split(change.split("  change your")[0])[1:]) == 0

@@ -7,9 +7,8 @@ import math
 import numpy as np
 import pytest
 
-from passby.node.features.learning.advice import _solve
+from passby.node.features.learning.advice import _falling, _solve
 from passby.node.features.learning.judge import chance_up_to, quantile
-from passby.node.features.learning.price import _falling
 from passby.node.features.learning.supplies import _gamma_above
 
 

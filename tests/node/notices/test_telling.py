@@ -22,7 +22,7 @@ from tests.node.networks import eventually
 
 from passby.node.clock import machine_clock
 from passby.node.home.config import Config
-from passby.node.notices import ways
+from passby.node.notices import teller as ways
 from passby.node.notices.notice_book import (
     NOTICES_KEPT_MAX,
     Notice,
