@@ -174,6 +174,8 @@ def _is_sentence(args: list[str]) -> bool:
     end, first = words_end(args), args[0].casefold()
     if len(" ".join(args[:end]).split()) < 2 or first in NO_SENTENCE:
         return False
+    if first == "help" and args[1:] and args[1].casefold() in {*COMMANDS, *UNLISTED, *ALIASES}:
+        return False
     if first not in {*COMMANDS, *UNLISTED} - VAGUE:
         return not (first in ALIASES and _has_id(args))
     is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)

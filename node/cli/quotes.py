@@ -171,7 +171,8 @@ def offer_price(
                 "price": show.money(total_minor, currency),
                 "now": show.money(asked["total_minor"], currency),
             }
-            agree(say("It costs {now} now. Offer {price} all the same?", **told))
+            question = say("It costs {now} now. Offer {price} all the same?", **told)
+            agree(f"{clean(found['name'] or '?')}: {question}")
     body = {
         "lot": lot,
         "total_minor": total_minor,

@@ -205,6 +205,8 @@ def _chance(said: Clause, step: str, one: Subject, *, is_named: bool) -> float:
         shares = shares | {"paid": 1}  # "he paid cash", "paid the sled"
     if step == "say" and one.is_unanswered and not (is_waiting or is_other):
         shares = shares | _SAID_BY["reply"]  # a yes or no to their question
+        if is_named and "later" in one.steps:
+            shares["later"] = 0  # another day for this very thing is a step
     if step == "receive" and said.amounts and said.has(known.ONLY):
         shares = shares | {"dispute": 1}  # that less has come is a step of its own
     if step == "bid" and one.who in said.people:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from passby.node.formats.amount_words import CONTAINERS
+from passby.node.formats.amount_words import CONTAINERS, NUMBERS
 from passby.node.formats.money_words import CURRENCIES
 from passby.node.reading import meanings
 from passby.node.reading import reply_words as known
@@ -107,6 +107,9 @@ def clause_of(text: str, home: KnownHere) -> Clause | None:
     people = _people(text, labels.get("who", ()), home)
     named = [one for one in tagged if one.label in ("thing", "about", "place")]
     things = [name for one in named if (name := _thing(text[one.start : one.end], people))]
+    # "The two" and "the two jars" stand for something that was named before.
+    counting = {*NUMBERS, *(CONTAINERS if "amount" in labels else ())}
+    things = [one for one in things if one.casefold() not in counting]
     said = text.split()
     times = labels.get("time") or [" ".join(said[start:end]) for start, end in times_in(said)]
     times = [one for one in times if not _NO_HOUR.fullmatch(one)]

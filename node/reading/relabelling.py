@@ -25,15 +25,18 @@ def relabelled(
     """
     found = _with_more(tagged, text) if is_edit else tagged
     found = _with_sizes(_with_list(found, text), text) if is_published else found
-    return [_without_rather(one, text) for one in _with_vessels(found, text)]
+    leading = {"time": _RATHER} | ({} if is_published else {"thing": _REMAINING})
+    return [_without(one, text, leading.get(one.label)) for one in _with_vessels(found, text)]
 
 
-def _without_rather(one: Tagged, text: str) -> Tagged:
-    rather = _RATHER.match(text, one.start, one.end) if one.label == "time" else None
-    return one._replace(start=rather.end()) if rather else one
+def _without(one: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
+    """Return labelled words without a first one that is no part of their value."""
+    found = leading.match(text, one.start, one.end) if leading else None
+    return one._replace(start=found.end()) if found else one
 
 
 _RATHER: Final = re.compile(r"(?i)(?:preferably|rather|ideally|lieber|am liebsten|liever) ")
+_REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
 
 
 def _with_sizes(tagged: list[Tagged], text: str) -> list[Tagged]:

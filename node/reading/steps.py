@@ -148,7 +148,9 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
         return parts  # a command would take the name for who is meant
     if _is_told(part.words):
         is_step = not part.is_sure and best.step in _ANSWERING
-        is_traded = first in _ASKING and best.subject and best.subject.kind == "trade"
+        # `ask` finds no trade, and `say` nobody with whom nothing was spoken.
+        kind = best.subject.kind if best.subject else ""
+        is_traded = kind == "trade" if first in _ASKING else kind in STEPS_OF_LOTS
         is_named = (
             part.is_sure
             and best.told.is_words
@@ -332,6 +334,7 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
     inner = inner._replace(people=people)
     found = choices(inner._replace(deeds=inner.deeds | {"say": _TOLD}), around, before)
     message = next((one for one in found if one.told.is_words), None)
+    message = message or _first_words(inner, around)
     if message is None:
         return None
     steps = [
@@ -345,6 +348,14 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
     return Part(
         said, _with_words(steps[:CHOICES_MAX], inner, around) or [message], is_sure=not steps
     )
+
+
+def _first_words(said: Clause, around: Situation) -> StepChoice | None:
+    """Return words for somebody with whom nothing is open: they go with what that one looks for."""
+    theirs = [one for one in around.subjects if one.who in said.people]
+    wanted = [one for one in theirs if one.kind == "request"] or theirs
+    told = line_for("ask", wanted[0], said, around.now, around.home) if len(wanted) == 1 else None
+    return told and StepChoice("ask", wanted[0], 1, 1, told)
 
 
 _TOLD: Final = 0.35

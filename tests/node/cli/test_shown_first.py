@@ -90,6 +90,7 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     finds(ida, capsys, "magazines")
     says(ida, "would Tom take 6 for the toaster", "Offer Tom 6.00 EUR for toaster?")
     until(lambda: "6.00 EUR" in told(tom, capsys, "prices"))
+    assert "Usage" in told(tom, capsys, "help bid")
     assert "quote" in told(tom, capsys, "read 6 is too little, I could do 7")
     says(tom, "6 is too little, I could do 7", "7.00 EUR")
     until(lambda: "7.00 EUR" in told(ida, capsys, "prices"))

@@ -61,6 +61,7 @@ THERE = [
     *lots("offer", "Dora", "pram", "potatoes", "sewing machine"),
     *lots("request", "Bo", "lawn mower"),
     *lots("request", "Hanna", "ride to Haarlem"),
+    *lots("request", "Ivo", "baking dish"),
 ]
 HOME = KnownHere(
     people=frozenset(one.who for one in THERE if one.who),
