@@ -143,6 +143,8 @@ class WhichApi(NodePart):
         first, *others = self.places.get(for_) or self._of_trades(for_)
         can_be_done = 1 if for_ in self.places else _TRADES_NOW
         fitting = list(first())
+        if for_ == "ask" and not words:  # all that a question may name
+            fitting += self._others_requests()
         # Without a word it can only be what the step can be done with.
         for number, tier in enumerate((lambda: fitting, *(others if telling else ()))):
             there = list(tier())
