@@ -1,0 +1,61 @@
+"""Says what photos show: a program that the node starts, so that all its memory is given back.
+
+    python -m passby.node.features.photos.look MODEL
+    MessagePack of a list of `Part` on the standard input -> of a list of `Seen`
+
+`pictures/confined.py` says why it can open no file once it reads a photo.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import io
+import resource
+import sys
+from pathlib import Path
+from zipfile import BadZipFile
+
+import msgspec
+import numpy as np
+from PIL import Image
+
+from passby.node.features.photos.answers import Part, Seen
+from passby.node.features.photos.limits import LOOK_WITHIN_S, Failed
+from passby.node.features.photos.names import Names
+from passby.node.features.photos.network import SIDE, Network
+
+
+def seen(network: Network, names: Names, part: Part) -> Seen:
+    """Return what a part of a photo shows.
+
+    Raises:
+        OSError: it is no JPEG.
+    """
+    with Image.open(io.BytesIO(part.jpeg), formats=["JPEG"]) as photo:
+        left, top, right, bottom = np.multiply(part.box, photo.size * 2)
+        square = photo.convert("RGB").resize(
+            (SIDE, SIDE), Image.Resampling.BICUBIC, (left, top, right, bottom)
+        )
+    vector = network.vectors(np.asarray(square)[None])[0]
+    return Seen(*names.of(vector), vector.tobytes())
+
+
+def main(model: Path) -> int:
+    """Answer the standard input; return the exit code."""
+    resource.setrlimit(resource.RLIMIT_CPU, (LOOK_WITHIN_S, LOOK_WITHIN_S))
+    parts, names = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=list[Part]), Names()
+    Image.preinit()
+    with model.open("rb") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)  # a host's guests take turns
+        try:
+            network = Network(np.load(file))
+            resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
+            found = [seen(network, names, part) for part in parts]
+        except (BadZipFile, EOFError, KeyError, ValueError):  # each array has a checksum
+            return Failed.DAMAGED
+    sys.stdout.buffer.write(msgspec.msgpack.encode(found))
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path(sys.argv[1])))

@@ -1,0 +1,195 @@
+"""What a photo means here: names with their prices, the things in it, and which own thing it is."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
+from statistics import median_low
+from typing import Final
+
+import trio
+
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.geo.words.meaning import SAME, alike_things, called
+from passby.node.api.service import Service
+from passby.node.features.photos.answers import LikeThing, Part, PhotoName, Seen, UsualPrice
+from passby.node.features.photos.limits import COMPARED_AT_ONCE, LOOKS_KEPT, SHOWN
+from passby.node.features.photos.model import Model
+from passby.node.features.things import Keeping
+from passby.node.market.meanings import listed_names
+from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.language import say, spoken_tag
+from passby.protocol.picture import HASH_BYTES, PictureSize
+from passby.protocol.units import Unit
+
+SAME_THING: Final = 0.8
+"""Cosine from which two photos may show one thing."""
+QUARTERS: Final = tuple((x, y, x + 0.55, y + 0.55) for y in (0, 0.45) for x in (0, 0.45))
+"""The parts of a photo in which several things are looked for; they overlap a little."""
+
+
+class Looks:
+    """Looks at photos, by what `POST /v1/pictures` has said of them."""
+
+    def __init__(self, node: Service, model: Model) -> None:
+        self._node, self._model = node, model
+        self._seen: OrderedDict[str, Seen] = OrderedDict()
+
+    async def names(self, picture: str) -> list[PhotoName]:
+        """Return what a photo may show; a bar code of a known product says it."""
+        jpeg, coded = await self._jpeg(picture), list[str]()
+
+        async def read_code() -> None:
+            coded.extend(await self._coded(jpeg))
+
+        seen: Seen | LocalError
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(read_code)
+            try:
+                (seen,) = await self._look([picture])
+            except LocalError as error:  # out of a nursery it would come as a group
+                seen = error
+        if isinstance(seen, LocalError) and not coded:
+            raise seen
+        is_sure = bool(coded) or (isinstance(seen, Seen) and seen.is_sure)
+        names = dict.fromkeys(
+            [*coded[:1], *(_called(seen.things) if isinstance(seen, Seen) else ())]
+        )
+        return [
+            await self._named(name, is_sure=is_sure and not number)
+            for number, name in enumerate(list(names)[:SHOWN])
+        ]
+
+    async def several(self, picture: str) -> list[PhotoName]:
+        """Return a name for each thing that is seen in a photo."""
+        jpeg = await self._jpeg(picture)
+        parts = [
+            *await self._look([picture]),
+            *await self._model.look([Part(jpeg, box) for box in QUARTERS]),
+        ]
+        found, taken = [], set[str]()
+        for seen in sorted(parts, key=lambda one: not one.is_sure):
+            if seen.things and seen.things[0] not in taken:
+                taken |= _with_alike(seen.things[:SHOWN] if not seen.is_sure else seen.things[:1])
+                found.append(await self._named(_called(seen.things)[0], is_sure=seen.is_sure))
+        return found
+
+    async def mine(self, picture: str) -> list[LikeThing]:
+        """Return the things at home that look like a photo, or are called what it shows."""
+        (seen,) = await self._look([picture])
+        things = (await self._node.feature(Keeping).every())["things"]
+        kinds = _with_alike(seen.things)
+        named = await trio.to_thread.run_sync(
+            lambda: {
+                one["id"]
+                for one in things
+                if listed_names().meaning(one["product"]["name"]).thing in kinds
+            }
+        )
+        things.sort(key=lambda one: one["id"] not in named)
+        photos = {
+            one["id"]: one["notes"]["pictures"][0] for one in things if one["notes"].get("pictures")
+        }
+        new = [one for one in photos.values() if one not in self._seen and self._is_kept(one)]
+        await self._look(new[:COMPARED_AT_ONCE])
+        found: list[LikeThing] = []
+        for one in things:
+            other = self._seen.get(photos.get(one["id"], ""))
+            likeness = None if other is None else round(_cosine(seen, other), 3)
+            if one["id"] in named or (likeness or 0) >= SAME_THING:
+                place = one["notes"].get("place", [])
+                found.append(
+                    {
+                        "id": one["id"],
+                        "name": one["product"]["name"],
+                        "place": place,
+                        "likeness": likeness,
+                    }
+                )
+        # What has only its name to show stands between those that look alike and those that do not.
+        return sorted(found, key=lambda one: -(one["likeness"] or SAME_THING))
+
+    def _is_kept(self, picture: str) -> bool:
+        """Tell whether a photo is here; notes that other programs wrote name files instead."""
+        with suppress(ValueError):
+            return (
+                bytes.fromhex(picture)[:HASH_BYTES],
+                PictureSize.LARGE,
+            ) in self._node.pictures.store
+        return False
+
+    async def _jpeg(self, picture: str) -> bytes:
+        # Neighbours are not asked for it: they would learn that there is such a photo.
+        if not self._is_kept(picture):
+            raise RefusedError(say("This photo is not here any more."))
+        return bytes((await self._node.photos.jpeg(picture)).body)
+
+    async def _look(self, pictures: Sequence[str]) -> list[Seen]:
+        found = {one: self._seen[one] for one in pictures if one in self._seen}
+        if new := [one for one in pictures if one not in found]:
+            found |= zip(
+                new,
+                await self._model.look([Part(await self._jpeg(one)) for one in new]),
+                strict=True,
+            )
+        for picture, seen in found.items():
+            self._seen[picture] = seen
+            self._seen.move_to_end(picture)
+        while len(self._seen) > LOOKS_KEPT:
+            self._seen.popitem(last=False)
+        return [found[one] for one in pictures]
+
+    async def _coded(self, jpeg: bytes) -> list[str]:
+        """Return what the product of a photo's bar code is called: at home, in facts, in offers."""
+
+        async def whole() -> AsyncIterator[bytes]:
+            yield jpeg
+
+        keeping, found = self._node.feature(Keeping), list[str]()
+        with suppress(LocalError):  # most photos have none
+            for code in (await keeping.codes_in(whole()))["codes"][:1]:
+                found += [(await keeping.get(one))["product"]["name"] for one in code["things"][:1]]
+                found.append((code["facts"] or {}).get("name", ""))
+                if code["gtin"]:
+                    book = await self._node.lots.book(gtin=code["gtin"], limit=1)
+                    found += [lot["name"] for lot in book["lots"]]
+        return list(filter(None, found))
+
+    async def _named(self, name: str, *, is_sure: bool) -> PhotoName:
+        price = await self._price(name)
+        return {
+            "name": name,
+            "category": self._node.lots.category(name),
+            "price": price,
+            "is_sure": is_sure,
+        }
+
+    async def _price(self, name: str) -> UsualPrice | None:
+        """Return what neighbours ask for one such thing; None where most give it away."""
+        currency = self._node.settings.currency
+        prices = [
+            lot["price"]["minor"] // lot["price"]["per_amount"]
+            for lot in (await self._node.lots.book(own=False, text=name))["lots"]
+            if lot["unit"] == Unit.PIECE.value and not lot["lent_s"]
+            if lot["price"]["currency"] == currency or not lot["price"]["minor"]
+            if lot["price"]["minor"] < ANY_PRICE_MINOR
+            and listed_names().same(name, lot["name"] or "") >= SAME
+        ]
+        minor = median_low(prices or [0])
+        return {"minor": minor, "currency": currency} if minor else None
+
+
+def _called(things: Sequence[str]) -> list[str]:
+    language = spoken_tag().partition("-")[0]
+    names = (called(thing, language) or thing.partition("/")[2] for thing in things)
+    return [name[:1].upper() + name[1:] if name.split()[0].islower() else name for name in names]
+
+
+def _with_alike(things: Sequence[str]) -> set[str]:
+    return set(things).union(*(group for group in alike_things() if set(group) & set(things)))
+
+
+def _cosine(one: Seen, other: Seen) -> float:
+    ours, theirs = (memoryview(seen.vector).cast("f") for seen in (one, other))
+    return float(sum(a * b for a, b in zip(ours, theirs, strict=True)))

@@ -1,0 +1,132 @@
+"""Photos on the pages: names beside the forms that take one, and a page that looks at one."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from markupsafe import Markup
+from starlette.responses import HTMLResponse, Response
+
+from passby.node.features.photos import Recognition
+from passby.node.features.photos.answers import PhotoName
+from passby.node.web import words
+from passby.node.web.thing_details import with_stars
+from passby.node.web.understood import understood
+from passby.node.web.visit import Path, Visit, shown_error, with_photos
+from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.language import say
+
+_SHOWN: Final = 6
+"""Offers, and own things, that are like a photo: two rows of a shelf."""
+
+
+async def look(visit: Visit) -> Response:
+    """Show what a photo shows, who offers that, and which own thing it is."""
+    photos, picture = visit.node.feature(Recognition), visit.query.get("picture", "")
+    found = await _found(visit, picture, several="several" in visit.query)
+    mine, lots = list[Any](), dict[str, Any]()
+    if "names" in found and "several" not in visit.query:
+        mine = (await photos.mine(picture))["things"]
+        for one in found["names"]:
+            book = await visit.node.lots.book(own=False, text=one["name"], limit=_SHOWN)
+            lots |= {lot["id"]: lot for lot in book["lots"]}
+            if one["is_sure"]:
+                break
+    near = await with_stars(visit, list(lots.values())[:_SHOWN])
+    return await visit.page("photo", **found, mine=mine[:_SHOWN], near=near)
+
+
+@with_photos
+async def hand_in(visit: Visit) -> Response:
+    """Take a photo, and look at it."""
+    if not (picture := _first(visit)):
+        raise visit.refused_photo or UsageError(say("Choose a photo first."))
+    return visit.go(f"/photo?picture={picture}")
+
+
+async def want(visit: Visit) -> Response:
+    """Fetch the model, or delete it."""
+    await visit.node.feature(Recognition).want(wanted="wanted" in visit.form)
+    return visit.go("/photo")
+
+
+@with_photos
+async def names(visit: Visit) -> Response:
+    """Answer `photo_names.js` with what stands below the photo of a form."""
+    if "wanted" in visit.form:
+        await visit.node.feature(Recognition).want()
+    return HTMLResponse(visit.piece("photo_names", **await _found(visit, _first(visit))))
+
+
+@with_photos
+async def offer_all(visit: Visit) -> Response:
+    """List each of the things in a photo that is ticked; none, if one cannot be read."""
+    lots = []
+    for key, what in visit.form.items():
+        if key.startswith("what-") and key.replace("what", "take") in visit.form and what.strip():
+            read = await understood(visit, {"what": what, "pictures": _first(visit)}, "offer")
+            if read.lot is None or read.faults or read.every_s:
+                raise UsageError(say("Say “{text}” in other words.", text=what))
+            free = {"minor": 0, "per_amount": read.lot["amount"], "currency": "EUR"}
+            lots.append({"price": free, **read.lot})
+    if not lots:
+        raise UsageError(say("Tick what you want to offer."))
+    for is_dry in (True, False):
+        ask = visit.ask if is_dry else visit.do
+        for result in (await ask(visit.node.lots.add, lots=lots, dry_run=is_dry))["results"]:
+            if error := result.get("error"):
+                raise UsageError(error["message"], error["hint"])
+    return visit.go("/things")
+
+
+def _first(visit: Visit) -> str:
+    return visit.form.get("pictures", "").partition(" ")[0]
+
+
+async def _found(visit: Visit, picture: str, *, several: bool = False) -> dict[str, Any]:
+    """Return what templates show of the model, and of a photo once it can be looked at."""
+    photos = visit.node.feature(Recognition)
+    found: dict[str, Any] = {"picture": picture, "fault": ""}
+    if picture and (await photos.model())["state"] == "here":
+        try:
+            found["names"] = [
+                await _for_form(visit, one)
+                for one in (await photos.names(picture, several))["names"]
+            ]
+        except LocalError as error:
+            found["fault"] = shown_error(error)["message"]
+    model = await photos.model()
+    return found | {"model": model, "fault": model["fault"] or found["fault"]}
+
+
+async def _for_form(visit: Visit, named: PhotoName) -> dict[str, Any]:
+    """Return a name with what stands for it in a form: in quotes, if its words would say more."""
+    name, price = named["name"], named["price"]
+    lot = (await understood(visit, {"what": name}, "offer")).lot
+    what = name if lot is not None and lot["name"] == name else f'"{name}"'
+    return {**named, "what": what, "price": words.money(**price) if price else ""}
+
+
+async def _can_be_had(visit: Visit) -> bool:
+    if not visit.is_owner:
+        return False
+    model = await visit.node.feature(Recognition).model()
+    return model["is_own"] or model["state"] == "here"
+
+
+async def _below_photo(visit: Visit) -> Markup:
+    return visit.piece("below_photo") if await _can_be_had(visit) else Markup()
+
+
+async def _link(visit: Visit) -> Markup:
+    return visit.piece("photo_link") if await _can_be_had(visit) else Markup()
+
+
+PATHS: Final[list[Path]] = [
+    ("GET", "/photo", look),
+    ("POST", "/photo", hand_in),
+    ("POST", "/photo/model", want),
+    ("POST", "/photo/names", names),
+    ("POST", "/photo/offers", offer_all),
+]
+BESIDE: Final = {"photo": _below_photo, "near-end": _link, "things": _link}

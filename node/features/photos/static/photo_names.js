@@ -1,0 +1,62 @@
+// Asks the node what the first photo of a form shows, and fills in what it is sure of.
+"use strict";
+
+{
+  const AGAIN_MS = 1500;
+  const shown = document.getElementById("photo-names");
+  const form = shown.closest("form");
+  // What a photo has filled in, another may change; a price that somebody typed stays.
+  const filled = {};
+  let asked = 0;
+
+  const isFree = (name) => ["", filled[name]].includes(form.elements[name]?.value);
+
+  const put = (name, value) => { form.elements[name].value = filled[name] = value; };
+
+  const take = (button) => {
+    // An answer that is under way would bring back the words from before.
+    form.dispatchEvent(new Event("htmx:abort"));
+    put("what", button.value);
+    if (isFree("price")) put("price", button.dataset.price);
+    for (const one of shown.querySelectorAll("[aria-pressed]")) one.ariaPressed = one === button;
+    form.dispatchEvent(new Event("input"));
+  };
+
+  const ask = async (fields) => {
+    const turn = ++asked;
+    const body = new FormData();
+    for (const [name, value] of Object.entries(fields)) body.set(name, value);
+    let text = "";
+    // Whatever fails here, the form is as it was.
+    try {
+      const answer = await fetch("/photo/names", { method: "POST", body });
+      if (answer.ok) text = await answer.text();
+    } catch {}
+    if (turn !== asked) return;
+    shown.innerHTML = text;
+    shown.hidden = !shown.querySelector("p");
+    if (!form.elements.price) shown.querySelector("[data-several]")?.remove();
+    const sure = shown.querySelector("[data-sure]");
+    if (sure && isFree("what")) take(sure);
+    // The button for the model is none of the form's.
+    for (const button of shown.querySelectorAll("button")) button.type = "button";
+    if (shown.querySelector("[data-again]")) {
+      setTimeout(() => turn === asked && ask({ pictures: shown.firstElementChild.value }), AGAIN_MS);
+    }
+  };
+
+  form.addEventListener("shrunk", ({ target: { files: [photo] } }) => {
+    if (!photo) return;
+    for (const name in filled) if (isFree(name)) put(name, "");
+    shown.replaceChildren(shown.dataset.looking);
+    shown.hidden = false;
+    ask({ photo });
+  });
+  shown.addEventListener("click", ({ target }) => {
+    if (target.name === "wanted") ask({ pictures: shown.firstElementChild.value, wanted: "yes" });
+    else if (target.hasAttribute("aria-pressed")) take(target);
+  });
+  // The form was sent before a name had come, and is back with its photo.
+  const kept = form.querySelector("[name=pictures]:checked");
+  if (kept && isFree("what")) ask({ pictures: kept.value });
+}

@@ -1,0 +1,114 @@
+"""Write the vectors of the listed things, by which photos are named.
+
+    pip install huggingface_hub sentencepiece
+    python scripts/make_photo_names.py WORK_FOLDER
+
+Run it when things were added to `geo/words/things/`: photos show only those that have a vector.
+All take a quarter of an hour of one core. What is done stays in WORK_FOLDER, and is not done again.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from itertools import groupby
+from pathlib import Path
+
+import numpy as np
+from huggingface_hub import hf_hub_download
+from sentencepiece import SentencePieceProcessor
+
+from passby.geo.words.listed import read_lines
+from passby.geo.words.meaning import called, listed_categories, listed_text
+from passby.node.features.photos.download import HUB
+from passby.node.features.photos.names import STEP, VECTORS
+from passby.node.features.photos.network import Floats, Network, tensors, unit
+
+UNSEEN = ("rides", "services")
+"""Categories of which there are no photos."""
+NO_THINGS = (
+    *("a person", "a selfie", "a group of people", "a child", "a hand", "a dog", "a cat", "a bird"),
+    *("a landscape", "a street", "a building", "the sky", "the sea", "an empty room"),
+    *("an empty wall", "an empty floor", "darkness", "a blur", "noise", "a plain colour"),
+    *("a screenshot", "a page of text", "a bar code"),
+)
+"""What else photos show. Where one of these fits best, nothing is said."""
+VAGUE = re.compile(
+    r"\b(clothes|clothing|outfit|sportswear|food|fruit|vegetables|groceries|drinks|snacks|leftovers"
+    r"|toys|things|parts|equipment|accessories|gear|supplies)$"
+)
+"""Names that fit many photos, and say little."""
+TOKENS, PADDING = 64, 1
+ALIKE = (
+    (43, 18, 22, 36, 39, 48, 49, 52, 57, 58, 62),
+    (12, 9, 10, 11, 13, 14, 15, 17),
+    (26, 23, 41),
+    (45, 29, 30, 47, 61),
+    (37, 28, 31, 38, 54, 55, 60),
+    (25, 46),
+)
+"""Places at which padding comes to nearly the same. The first stands for all, which halves the
+work; the cosine with the exact vector is about 0.99."""
+
+
+def described() -> list[tuple[str, str]]:
+    """Return each thing, and the words for a photo of it; "" is no thing."""
+    found = [("", words) for words in NO_THINGS]
+    for category in sorted(set(listed_categories()) - set(UNSEEN)):
+        for line in read_lines(listed_text(category), category):
+            first = line.ways[0][0]
+            # One word may mean anything: "top", "rocket", "trainers".
+            found.append((line.thing, first if " " in first else " or ".join(line.ways[0][:2])))
+    # The model has learnt from small letters without punctuation.
+    return [(one, re.sub(r"[^\w ]", "", f"a photo of {words.lower()}")) for one, words in found]
+
+
+def prior(thing: str) -> float:
+    """Return what is added to a thing's logit: more people have jeans than maternity jeans."""
+    name = called(thing, "en") or ""
+    return 1.5 * (" " not in name) - 2.5 * bool(VAGUE.search(name))
+
+
+def vectors_of(network: Network, texts: list[list[int]]) -> Floats:
+    """Return the vectors of texts with the same number of tokens."""
+    length = len(texts[0])
+    times = np.ones(TOKENS, np.float32)
+    for group in ALIKE:
+        if padded := [at for at in group if at > length]:
+            times[padded] = 0
+            times[padded[0]] = len(padded)
+    (kept,) = times.nonzero()
+    tokens = np.pad(texts, ((0, 0), (0, TOKENS - length)), constant_values=PADDING)[:, kept]
+    x = network["embeddings.token_embedding.weight"][tokens]
+    x = network.encoded(x + network["embeddings.position_embedding.weight"][kept], times[kept])
+    return unit(network.linear(network.norm(x[:, -1], "final_layer_norm."), "head."))
+
+
+def main(work: Path) -> None:
+    """Make the vectors that `work` lacks, and write all."""
+    model, pieces = (
+        hf_hub_download(HUB.name, file, revision=HUB.revision)
+        for file in ("model.safetensors", "spiece.model")
+    )
+    data = np.asarray(np.memmap(model, np.uint8, "r"))
+    head = json.loads(data[8 : HUB.head_end].tobytes())
+    network, reader = Network(tensors(head, data, "text_model.")), SentencePieceProcessor(pieces)
+    work.mkdir(exist_ok=True)
+    things, texts = zip(*described(), strict=True)
+    left = [(reader.encode(one), one) for one in set(texts) if not (work / f"{one}.npy").exists()]
+    for _, group in groupby(sorted(left, key=lambda one: len(one[0])), lambda one: len(one[0])):
+        same = list(group)
+        for at in range(0, len(same), 24):
+            tokens, names = zip(*same[at : at + 24], strict=True)
+            for name, vector in zip(names, vectors_of(network, list(tokens)), strict=True):
+                np.save(work / f"{name}.npy", vector)
+    vectors = np.stack([np.load(work / f"{text}.npy") for text in texts])
+    mean = vectors.mean(0)
+    steps = np.round((vectors - mean) / STEP).clip(-127, 127).astype(np.int8)
+    priors = np.array([prior(thing) for thing in things], np.float32)
+    np.savez_compressed(VECTORS, things=np.array(things), mean=mean, steps=steps, priors=priors)
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

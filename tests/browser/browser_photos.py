@@ -1,0 +1,62 @@
+"""A photo is enough: the real model comes from the hub, and two taps make an offer."""
+
+from __future__ import annotations
+
+import socket
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+from tests.browser.street import browsing, neighbours
+
+from passby.node.lab import demo
+
+PHOTOS = Path(demo.__file__).parent / "photos"
+FETCHED_WITHIN_MS = 280_000
+
+
+def choose(page: Page, name: str) -> None:
+    page.get_by_label("Take or choose a photo").set_input_files(PHOTOS / name)
+
+
+def test_after_one_yes_two_taps_make_an_offer(
+    browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("HF_HUB_OFFLINE")
+    with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+        form, what = f"{page.url}offer", page.get_by_label("What is it?")
+        page.goto(form)
+        choose(page, "pancakes.jpg")
+        page.get_by_role("button", name="Fetch the model").click()
+        expect(what).to_have_value("Pancakes", timeout=FETCHED_WITHIN_MS)
+        other = page.get_by_role("group", name="What the photo may show").get_by_role("button").last
+        other.click()
+        expect(what).to_have_value(other.get_attribute("value") or "")
+
+        page.goto(form)
+        choose(page, "football.jpg")
+        expect(page.locator("aside h3")).to_have_text("Football")
+        page.get_by_role("button", name="Offer it").click()
+        page.wait_for_url("**/thing/*")
+        (lot,) = anna.get("/v1/book", own=1)["lots"]
+        assert (lot["name"], lot["category"], len(lot["pictures"])) == ("Football", "sports", 1)
+
+
+def test_without_a_network_it_says_so_and_the_form_stays(
+    browser: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("HF_HUB_OFFLINE")
+    monkeypatch.setenv("no_proxy", "*")
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{deaf.getsockname()[1]}")
+        with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+            page.goto(f"{page.url}offer")
+            page.get_by_label("What is it?").fill("Ball, 3 euro")
+            choose(page, "football.jpg")
+            page.get_by_role("button", name="Fetch the model").click()
+            expect(page.get_by_text("The model’s server cannot be reached.")).to_be_visible()
+            page.get_by_role("button", name="Offer it").click()
+            page.wait_for_url("**/thing/*")
+            (lot,) = anna.get("/v1/book", own=1)["lots"]
+            assert (lot["name"], lot["price"]["minor"], len(lot["pictures"])) == ("Ball", 300, 1)

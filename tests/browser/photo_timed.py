@@ -1,0 +1,46 @@
+"""How long it takes from the photo to the offer, and what memory stays; the model is fetched.
+
+python -m tests.browser.photo_timed
+"""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from pathlib import Path
+
+import psutil
+from playwright.sync_api import sync_playwright
+from tests.browser.browser_photos import FETCHED_WITHIN_MS, choose
+from tests.browser.street import browsing, chromium, neighbours
+
+from passby.node.lab.demo.street import wait_for
+
+if __name__ == "__main__":
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        sync_playwright() as playwright,
+        neighbours(Path(folder), "Anna") as (anna,),
+        browsing(chromium(playwright), anna) as page,
+    ):
+        anna.post("/v1/photo-model")
+        wait_for(
+            "the model",
+            lambda: anna.get("/v1/photo-model")["state"] == "here",
+            FETCHED_WITHIN_MS / 1000,
+        )
+        form, node = f"{page.url}offer", psutil.Process(anna.pid)
+        for name in ("football.jpg", "pancakes.jpg", "sunflower.jpg", "paintbrushes.jpg"):
+            page.goto(form)
+            before, began_s = node.memory_info().rss, time.monotonic()
+            choose(page, name)
+            page.locator("[data-sure]").wait_for()
+            named_s = time.monotonic() - began_s
+            page.get_by_role("button", name="Offer it").click()
+            page.wait_for_url("**/thing/*")
+            up_s = time.monotonic() - began_s
+            print(
+                f"{name}: named after {named_s:.1f} s, up after {up_s:.1f} s;",
+                f"node {before >> 20} -> {node.memory_info().rss >> 20} MiB,",
+                f"{len(node.children())} programs left",
+            )
