@@ -23,7 +23,7 @@ from passby.geo.words.listed import read_lines
 from passby.geo.words.meaning import called, listed_categories, listed_text
 from passby.node.features.photos.download import HUB
 from passby.node.features.photos.names import STEP, VECTORS
-from passby.node.features.photos.network import Floats, Network, tensors, unit
+from passby.node.features.photos.network import Floats, Siglip, tensors, unit
 
 UNSEEN = ("rides", "services")
 """Categories of which there are no photos."""
@@ -70,7 +70,7 @@ def prior(thing: str) -> float:
     return 1.5 * (" " not in name) - 2.5 * bool(VAGUE.search(name))
 
 
-def vectors_of(network: Network, texts: list[list[int]]) -> Floats:
+def vectors_of(network: Siglip, texts: list[list[int]]) -> Floats:
     """Return the vectors of texts with the same number of tokens."""
     length = len(texts[0])
     times = np.ones(TOKENS, np.float32)
@@ -93,7 +93,7 @@ def main(work: Path) -> None:
     )
     data = np.asarray(np.memmap(model, np.uint8, "r"))
     head = json.loads(data[8 : HUB.head_end].tobytes())
-    network, reader = Network(tensors(head, data, "text_model.")), SentencePieceProcessor(pieces)
+    network, reader = Siglip(tensors(head, data, "text_model.")), SentencePieceProcessor(pieces)
     work.mkdir(exist_ok=True)
     things, texts = zip(*described(), strict=True)
     left = [(reader.encode(one), one) for one in set(texts) if not (work / f"{one}.npy").exists()]

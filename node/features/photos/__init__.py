@@ -16,9 +16,9 @@ class Recognition(NodeFeature):
     """Names what own photos show."""
 
     def __init__(self, node: Service) -> None:
-        from passby.node.features.photos.model import Model
+        from passby.node.features.photos.model import PhotoModel
 
-        self._node, self._model = node, Model(node.home)
+        self._node, self._model = node, PhotoModel(node.home)
         self._looks: Looks | None = None
         node.tasks["fetching the model for photos"] = self._model.run
 

@@ -15,7 +15,7 @@ class ModelState(TypedDict):
     fault: str
 
 
-class UsualPrice(TypedDict):
+class MedianPrice(TypedDict):
     """What neighbours ask for one piece, at the median."""
 
     minor: int
@@ -27,7 +27,7 @@ class PhotoName(TypedDict):
 
     name: str
     category: str
-    price: UsualPrice | None
+    price: MedianPrice | None
     is_sure: bool
 
 
@@ -52,14 +52,14 @@ class LikeThings(TypedDict):
     things: list[LikeThing]
 
 
-class Part(NamedTuple):
+class PhotoPart(NamedTuple):
     """A photo, and what of it is looked at: left, top, right and bottom, from 0 to 1."""
 
     jpeg: bytes
     box: tuple[float, float, float, float] = (0, 0, 1, 1)
 
 
-class Seen(NamedTuple):
+class Sighting(NamedTuple):
     """Listed things, the likeliest first; whether that is sure; 768 numbers of 32 bits."""
 
     things: list[str]

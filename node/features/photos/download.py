@@ -29,7 +29,7 @@ from urllib.request import Request, urlopen
 from passby.node.features.photos.limits import HUB_SILENT_S, Failed
 
 
-class Source(NamedTuple):
+class HubFile(NamedTuple):
     """A safetensors file at the hub.
 
     Attributes:
@@ -51,7 +51,7 @@ class Source(NamedTuple):
         return self.head_end + self.size - self.half_at
 
 
-HUB: Final = Source(
+HUB: Final = HubFile(
     "google/siglip-base-patch16-224",
     "7fd15f0689c79d79e38b1c2e2e2370a7bf2761ed",
     48_440,
@@ -66,7 +66,7 @@ class FetchError(Exception):
     """The model has not come; its argument is one of `Failed`."""
 
 
-def fetch(file: Path, source: Source = HUB) -> None:
+def fetch(file: Path, source: HubFile = HUB) -> None:
     """Have the model in `file`, whole or not at all.
 
     Raises:
@@ -104,7 +104,7 @@ def fetch(file: Path, source: Source = HUB) -> None:
         raise FetchError(Failed.DISK) from None
 
 
-def _pieces(source: Source, begin: int, end: int) -> Iterator[bytes]:
+def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
     """Yield the bytes of the hub's file from `begin` up to `end`."""
     told = os.environ.get
     if told("HF_HUB_OFFLINE", "").upper() in {"1", "ON", "YES", "TRUE"}:
@@ -137,7 +137,7 @@ def _pieces(source: Source, begin: int, end: int) -> Iterator[bytes]:
 
 
 def _make_small(part: Path, head_end: int, new: Path) -> None:
-    """Write the weights as `Network` takes them; the file is on the disk when this returns."""
+    """Write the weights as `Siglip` takes them; the file is on the disk when this returns."""
     import numpy as np
 
     from passby.node.features.photos.network import tensors

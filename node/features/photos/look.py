@@ -1,7 +1,7 @@
 """Says what photos show: a program that the node starts, so that all its memory is given back.
 
     python -m passby.node.features.photos.look MODEL
-    MessagePack of a list of `Part` on the standard input -> of a list of `Seen`
+    MessagePack of a list of `PhotoPart` on the standard input -> of a list of `Sighting`
 
 `pictures/confined.py` says why it can open no file once it reads a photo.
 """
@@ -19,13 +19,13 @@ import msgspec
 import numpy as np
 from PIL import Image
 
-from passby.node.features.photos.answers import Part, Seen
+from passby.node.features.photos.answers import PhotoPart, Sighting
 from passby.node.features.photos.limits import LOOK_WITHIN_S, Failed
-from passby.node.features.photos.names import Names
-from passby.node.features.photos.network import SIDE, Network
+from passby.node.features.photos.names import ThingVectors
+from passby.node.features.photos.network import SIDE, Siglip
 
 
-def seen(network: Network, names: Names, part: Part) -> Seen:
+def seen(network: Siglip, names: ThingVectors, part: PhotoPart) -> Sighting:
     """Return what a part of a photo shows.
 
     Raises:
@@ -37,18 +37,21 @@ def seen(network: Network, names: Names, part: Part) -> Seen:
             (SIDE, SIDE), Image.Resampling.BICUBIC, (left, top, right, bottom)
         )
     vector = network.vectors(np.asarray(square)[None])[0]
-    return Seen(*names.of(vector), vector.tobytes())
+    return Sighting(*names.of(vector), vector.tobytes())
 
 
 def main(model: Path) -> int:
     """Answer the standard input; return the exit code."""
     resource.setrlimit(resource.RLIMIT_CPU, (LOOK_WITHIN_S, LOOK_WITHIN_S))
-    parts, names = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=list[Part]), Names()
+    parts, names = (
+        msgspec.msgpack.decode(sys.stdin.buffer.read(), type=list[PhotoPart]),
+        ThingVectors(),
+    )
     Image.preinit()
     with model.open("rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX)  # a host's guests take turns
         try:
-            network = Network(np.load(file))
+            network = Siglip(np.load(file))
             resource.setrlimit(resource.RLIMIT_NOFILE, (0, 0))
             found = [seen(network, names, part) for part in parts]
         except (BadZipFile, EOFError, KeyError, ValueError):  # each array has a checksum

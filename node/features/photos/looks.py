@@ -13,9 +13,15 @@ import trio
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.words.meaning import SAME, alike_things, called
 from passby.node.api.service import Service
-from passby.node.features.photos.answers import LikeThing, Part, PhotoName, Seen, UsualPrice
+from passby.node.features.photos.answers import (
+    LikeThing,
+    MedianPrice,
+    PhotoName,
+    PhotoPart,
+    Sighting,
+)
 from passby.node.features.photos.limits import COMPARED_AT_ONCE, LOOKS_KEPT, SHOWN
-from passby.node.features.photos.model import Model
+from passby.node.features.photos.model import PhotoModel
 from passby.node.features.things import Keeping
 from passby.node.market.meanings import listed_names
 from passby.protocol.errors import LocalError, RefusedError
@@ -32,9 +38,9 @@ QUARTERS: Final = tuple((x, y, x + 0.55, y + 0.55) for y in (0, 0.45) for x in (
 class Looks:
     """Looks at photos, by what `POST /v1/pictures` has said of them."""
 
-    def __init__(self, node: Service, model: Model) -> None:
+    def __init__(self, node: Service, model: PhotoModel) -> None:
         self._node, self._model = node, model
-        self._seen: OrderedDict[str, Seen] = OrderedDict()
+        self._seen: OrderedDict[str, Sighting] = OrderedDict()
 
     async def names(self, picture: str) -> list[PhotoName]:
         """Return what a photo may show; a bar code of a known product says it."""
@@ -43,7 +49,7 @@ class Looks:
         async def read_code() -> None:
             coded.extend(await self._coded(jpeg))
 
-        seen: Seen | LocalError
+        seen: Sighting | LocalError
         async with trio.open_nursery() as nursery:
             nursery.start_soon(read_code)
             try:
@@ -52,9 +58,9 @@ class Looks:
                 seen = error
         if isinstance(seen, LocalError) and not coded:
             raise seen
-        is_sure = bool(coded) or (isinstance(seen, Seen) and seen.is_sure)
+        is_sure = bool(coded) or (isinstance(seen, Sighting) and seen.is_sure)
         names = dict.fromkeys(
-            [*coded[:1], *(_called(seen.things) if isinstance(seen, Seen) else ())]
+            [*coded[:1], *(_called(seen.things) if isinstance(seen, Sighting) else ())]
         )
         return [
             await self._named(name, is_sure=is_sure and not number)
@@ -66,7 +72,7 @@ class Looks:
         jpeg = await self._jpeg(picture)
         parts = [
             *await self._look([picture]),
-            *await self._model.look([Part(jpeg, box) for box in QUARTERS]),
+            *await self._model.look([PhotoPart(jpeg, box) for box in QUARTERS]),
         ]
         found, taken = [], set[str]()
         for seen in sorted(parts, key=lambda one: not one.is_sure):
@@ -125,12 +131,12 @@ class Looks:
             raise RefusedError(say("This photo is not here any more."))
         return bytes((await self._node.photos.jpeg(picture)).body)
 
-    async def _look(self, pictures: Sequence[str]) -> list[Seen]:
+    async def _look(self, pictures: Sequence[str]) -> list[Sighting]:
         found = {one: self._seen[one] for one in pictures if one in self._seen}
         if new := [one for one in pictures if one not in found]:
             found |= zip(
                 new,
-                await self._model.look([Part(await self._jpeg(one)) for one in new]),
+                await self._model.look([PhotoPart(await self._jpeg(one)) for one in new]),
                 strict=True,
             )
         for picture, seen in found.items():
@@ -165,7 +171,7 @@ class Looks:
             "is_sure": is_sure,
         }
 
-    async def _price(self, name: str) -> UsualPrice | None:
+    async def _price(self, name: str) -> MedianPrice | None:
         """Return what neighbours ask for one such thing; None where most give it away."""
         currency = self._node.settings.currency
         prices = [
@@ -190,6 +196,6 @@ def _with_alike(things: Sequence[str]) -> set[str]:
     return set(things).union(*(group for group in alike_things() if set(group) & set(things)))
 
 
-def _cosine(one: Seen, other: Seen) -> float:
+def _cosine(one: Sighting, other: Sighting) -> float:
     ours, theirs = (memoryview(seen.vector).cast("f") for seen in (one, other))
     return float(sum(a * b for a, b in zip(ours, theirs, strict=True)))

@@ -13,7 +13,7 @@ import msgspec
 import trio
 
 from passby.node import kept_code
-from passby.node.features.photos.answers import ModelState, Part, Seen
+from passby.node.features.photos.answers import ModelState, PhotoPart, Sighting
 from passby.node.features.photos.limits import FETCH_WITHIN_S, FETCHED, LOOK_WITHIN_S, Failed
 from passby.node.home.files import unwritable
 from passby.node.home.folder import Home
@@ -24,7 +24,7 @@ FILE: Final = "cache/siglip-base.npz"
 """In the home; no backup holds it."""
 
 
-class Model:
+class PhotoModel:
     """The model of a home; a guest has that of the host."""
 
     def __init__(self, home: Path) -> None:
@@ -79,7 +79,7 @@ class Model:
             if fetching is self._fetching:
                 self._fetching, self._failed = None, failed
 
-    async def look(self, parts: Sequence[Part]) -> list[Seen]:
+    async def look(self, parts: Sequence[PhotoPart]) -> list[Sighting]:
         """Return what each part shows.
 
         Raises:
@@ -91,7 +91,7 @@ class Model:
             async with self._turn:
                 done = await self._program("look", msgspec.msgpack.encode(parts))
             if done.returncode == 0:
-                return msgspec.msgpack.decode(done.stdout, type=list[Seen])
+                return msgspec.msgpack.decode(done.stdout, type=list[Sighting])
             if done.returncode == Failed.DAMAGED and self._is_own:
                 self._file.unlink()
                 self._failed = Failed.DAMAGED

@@ -26,7 +26,7 @@ _CLEAR: Final = 0.08
 """Share of the softmax, and cosine, from which a name is filled in."""
 
 
-class Names:
+class ThingVectors:
     """The things that photos can show."""
 
     def __init__(self) -> None:

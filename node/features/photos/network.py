@@ -23,7 +23,7 @@ _PATCH: Final = 16
 _HEADS: Final = 12
 
 
-class Network:
+class Siglip:
     """One half of the model, that for photos or that for words.
 
     Args:

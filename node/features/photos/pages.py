@@ -25,7 +25,7 @@ async def look(visit: Visit) -> Response:
     photos, picture = visit.node.feature(Recognition), visit.query.get("picture", "")
     found = await _found(visit, picture, several="several" in visit.query)
     mine, lots = list[Any](), dict[str, Any]()
-    if "names" in found and "several" not in visit.query:
+    if found["names"] is not None and "several" not in visit.query:
         mine = (await photos.mine(picture))["things"]
         for one in found["names"]:
             book = await visit.node.lots.book(own=False, text=one["name"], limit=_SHOWN)
@@ -33,7 +33,7 @@ async def look(visit: Visit) -> Response:
             if one["is_sure"]:
                 break
     near = await with_stars(visit, list(lots.values())[:_SHOWN])
-    return await visit.page("photo", **found, mine=mine[:_SHOWN], near=near)
+    return await visit.page("photo", found=found, mine=mine[:_SHOWN], near=near)
 
 
 @with_photos
@@ -55,7 +55,7 @@ async def names(visit: Visit) -> Response:
     """Answer `photo_names.js` with what stands below the photo of a form."""
     if "wanted" in visit.form:
         await visit.node.feature(Recognition).want()
-    return HTMLResponse(visit.piece("photo_names", **await _found(visit, _first(visit))))
+    return HTMLResponse(visit.piece("photo_names", found=await _found(visit, _first(visit))))
 
 
 @with_photos
@@ -86,7 +86,7 @@ def _first(visit: Visit) -> str:
 async def _found(visit: Visit, picture: str, *, several: bool = False) -> dict[str, Any]:
     """Return what templates show of the model, and of a photo once it can be looked at."""
     photos = visit.node.feature(Recognition)
-    found: dict[str, Any] = {"picture": picture, "fault": ""}
+    found: dict[str, Any] = {"picture": picture, "fault": "", "names": None}
     if picture and (await photos.model())["state"] == "here":
         try:
             found["names"] = [

@@ -22,12 +22,12 @@ from typing import Any
 import numpy as np
 import trio
 
-from passby.node.features.photos.answers import Part
+from passby.node.features.photos.answers import PhotoPart
 from passby.node.features.photos.download import FetchError, fetch
 from passby.node.features.photos.look import seen
-from passby.node.features.photos.model import FILE, Model, why
-from passby.node.features.photos.names import Names
-from passby.node.features.photos.network import Network
+from passby.node.features.photos.model import FILE, PhotoModel, why
+from passby.node.features.photos.names import ThingVectors
+from passby.node.features.photos.network import Siglip
 from passby.protocol.errors import LocalError, UsageError
 
 
@@ -39,14 +39,14 @@ def run(tell: Callable[[str], None], *, data: Path, home: Path) -> dict[str, Any
                 (data / row["file"], set(row["things"].split()))
                 for row in csv.DictReader(table, restval="")
             ]
-        first = Part(rows[0][0].read_bytes())
+        first = PhotoPart(rows[0][0].read_bytes())
         if not (home / FILE).exists():
             tell("fetching the model")
             fetch(home / FILE)
         tell(f"{len(rows)} photos")
         with np.load(home / FILE) as weights:
-            network, names = Network(dict(weights)), Names()
-        said = [(seen(network, names, Part(file.read_bytes())), right) for file, right in rows]
+            network, names = Siglip(dict(weights)), ThingVectors()
+        said = [(seen(network, names, PhotoPart(file.read_bytes())), right) for file, right in rows]
     except FetchError as error:
         raise LocalError(why(error.args[0])) from None
     except (OSError, LookupError, ValueError) as error:
@@ -57,7 +57,7 @@ def run(tell: Callable[[str], None], *, data: Path, home: Path) -> dict[str, Any
     times = []
     for _ in range(3):
         began_s = time.monotonic()
-        trio.run(Model(home).look, [first])
+        trio.run(PhotoModel(home).look, [first])
         times.append(time.monotonic() - began_s)
     things = [(one.things, right) for one, right in said if right]
     return {

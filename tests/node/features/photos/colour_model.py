@@ -10,8 +10,8 @@ from typing import Final
 import numpy as np
 from PIL import Image
 
-from passby.node.features.photos.download import Source
-from passby.node.features.photos.names import Names
+from passby.node.features.photos.download import HubFile
+from passby.node.features.photos.names import ThingVectors
 
 COLOURS: Final = ("kitchen/frying-pan", "food/lemons", "")
 """What it sees in red, in green and in blue."""
@@ -19,7 +19,7 @@ COLOURS: Final = ("kitchen/frying-pan", "food/lemons", "")
 
 def weights() -> dict[str, np.ndarray]:
     """Return weights by which the mean colour of a photo mixes the vectors of COLOURS."""
-    names, same, none = Names(), np.eye(768), np.zeros(768)
+    names, same, none = ThingVectors(), np.eye(768), np.zeros(768)
     seen = np.stack([names.vectors[names.things.index(one)] for one in COLOURS], 1)
     return {
         "embeddings.patch_embedding.weight": np.repeat(seen, 256, 1).reshape(768, 3, 16, 16) / 256,
@@ -41,7 +41,7 @@ def weights() -> dict[str, np.ndarray]:
     }
 
 
-def at_the_hub() -> tuple[Source, bytes]:
+def at_the_hub() -> tuple[HubFile, bytes]:
     """Return its safetensors file, with a half for words that nobody needs."""
     named = {"text_model.x": np.ones(50_000)}
     named |= {f"vision_model.{name}": one for name, one in weights().items()}
@@ -53,7 +53,7 @@ def at_the_hub() -> tuple[Source, bytes]:
     text = json.dumps(head).encode()
     first = len(text).to_bytes(8, "little") + text
     digest = sha256(first + data[200_000:]).hexdigest()
-    source = Source("some/model", "1", len(first), len(first) + 200_000, len(first + data), digest)
+    source = HubFile("some/model", "1", len(first), len(first) + 200_000, len(first + data), digest)
     return source, first + data
 
 

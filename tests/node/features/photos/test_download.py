@@ -17,7 +17,7 @@ from tests.node.web.own_certificate import write_certificate
 
 from passby.node.features.photos.download import HUB, FetchError, fetch
 from passby.node.features.photos.limits import FETCHED, Failed
-from passby.node.features.photos.network import Network
+from passby.node.features.photos.network import Siglip
 
 SOURCE, WHOLE = at_the_hub()
 
@@ -81,7 +81,7 @@ def failure(file: Path) -> Failed:
 
 def is_whole(file: Path) -> bool:
     with np.load(file) as kept:
-        same = [np.allclose(Network(kept)[name], one) for name, one in weights().items()]
+        same = [np.allclose(Siglip(kept)[name], one) for name, one in weights().items()]
     return all(same) and list(file.parent.iterdir()) == [file]
 
 

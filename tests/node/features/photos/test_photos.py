@@ -17,8 +17,8 @@ from tests.node.web.browsers import Browser, listed, seen, words
 from tests.node.web.conftest import both
 
 from passby.geo.words.meaning import called
-from passby.node.features.photos.model import FILE, Model
-from passby.node.features.photos.names import Names
+from passby.node.features.photos.model import FILE, PhotoModel
+from passby.node.features.photos.names import ThingVectors
 from passby.node.lab.bench import photos as bench
 from passby.node.lab.demo.street import wait_for
 from passby.protocol.errors import LocalError, RefusedError
@@ -164,14 +164,14 @@ def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Brows
 
 
 def test_a_guest_has_the_model_of_the_host_and_cannot_delete_it(anna: Browser) -> None:
-    model = Model(anna.home.home.path / "guests/cem")
+    model = PhotoModel(anna.home.home.path / "guests/cem")
     with pytest.raises(RefusedError, match="Only your host"):
         model.want(wanted=False)
     assert (model.state()["state"], model.state()["is_own"]) == ("here", False)
 
 
 def test_the_things_that_photos_show_are_still_listed() -> None:
-    assert [thing for thing in Names().things if thing and not called(thing, "en")] == []
+    assert [thing for thing in ThingVectors().things if thing and not called(thing, "en")] == []
 
 
 def test_the_bench_counts_what_is_right_and_what_is_sure_and_wrong(tmp_path: Path) -> None:
