@@ -47,6 +47,9 @@ def pytest_configure(config: pytest.Config) -> None:
     for name in [name for name in os.environ if name.startswith("PASSBY_")]:
         del os.environ[name]
 
+    # Visitors who send every form fetch no model.
+    os.environ["HF_HUB_OFFLINE"] = "1"
+
     # Nodes of tests tell nobody on the desktop of whoever runs them.
     for name in ("DBUS_SESSION_BUS_ADDRESS", "DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"):
         os.environ.pop(name, None)

@@ -56,6 +56,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
             "market",
             "mesh",
             "pages",
+            "photos",
             "sensors",
             "small",
             "soak",
@@ -71,7 +72,8 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     default=Path("../shared/data"),
     show_default=True,
     metavar="FOLDER",
-    help="For `market` and `learn`: the folder with products.csv and tracks.csv.gz.",
+    help="For `market` and `learn`: the folder with products.csv and tracks.csv.gz; "
+    "for `photos`: with photos.csv.",
 )
 @click.option(
     "--nodes",
@@ -132,6 +134,7 @@ def bench_command(
         mesh,
         mesh_churn,
         pages,
+        photos,
         readings,
         small_machine,
         soak,
@@ -146,6 +149,7 @@ def bench_command(
         "sync": sync.run,
         "market": partial(market.run, data=data),
         "pages": pages.run,
+        "photos": partial(photos.run, data=data, home=session.path),
         "sensors": readings.run,
         "things": histories.run,
         "small": small_machine.run,

@@ -76,6 +76,7 @@ async def _shown(
         read=thing.read._replace(said=thing.said, notes=()),
         seen=thing.view,
         known=thing.known,
+        below_photo=await visit.beside("photo"),
         places=await known_places(visit),
         pictures=typed.get("pictures", "").split(),
     )

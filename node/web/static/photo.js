@@ -88,6 +88,7 @@ async function choose(field) {
     }));
   }
   field.files = ready.files;
+  field.dispatchEvent(new Event("shrunk", { bubbles: true }));
   preview();
 }
 
