@@ -9,7 +9,7 @@ amounts may be divided.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import le
 from typing import Final, NamedTuple
 
@@ -212,7 +212,13 @@ def around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> list[Matc
     From whichever of them one starts, the same are found, unless there are more than
     SUGGEST_LOTS_MAX lots or one of them has more than SUGGEST_EACH_MAX matches.
     """
-    found: dict[tuple[bytes, bytes], Match] = {}
+    found = (match for step in steps_around(offers, requests, lot, now_ms) for match in step)
+    return sorted(found, key=lambda match: (match.offer.id, match.request.id))
+
+
+def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Iterator[list[Match]]:
+    """Yield what `around` finds, after each question to a book; those may change in between."""
+    found: set[tuple[bytes, bytes]] = set()
     seen = {lot.id: lot}
     waiting = deque([lot])
     for _ in range(SUGGEST_LOTS_MAX):
@@ -221,6 +227,7 @@ def around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> list[Matc
         at = waiting.popleft()
         wanting = at.side is Side.REQUEST
         book = offers if wanting else requests
+        step: list[Match] = []
         for lot_id in best_for(book, at, now_ms, SUGGEST_EACH_MAX):
             pair = (lot_id, at.id) if wanting else (at.id, lot_id)
             if pair in found:
@@ -230,8 +237,9 @@ def around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> list[Matc
                 waiting.append(other)
             match = fit(seen[pair[0]], seen[pair[1]], now_ms)
             if isinstance(match, Match):
-                found[pair] = match
-    return [found[key] for key in sorted(found)]
+                found.add(pair)
+                step.append(match)
+        yield step
 
 
 def _allowed(match: Match, given: int) -> int:

@@ -396,6 +396,16 @@ class Book:
         # Indexing rows of many fields copies field by field; `take` copies rows, ten times as fast.
         return self._matched.take(slots)
 
+    def rows_at(self, slots: Slots, at_ms: int) -> Rows:
+        """Return `rows` with the prices of that moment, where they change over time."""
+        rows, curves = self.rows(slots), self._curves
+        if curves:
+            changing = np.flatnonzero(np.isnan(rows["minor"]))
+            rows["minor"][changing] = [
+                curves[at].minor_at(at_ms) for at in slots[changing].tolist()
+            ]
+        return rows
+
     def same_kind(self, rows: Rows, lot: BookLot) -> NDArray[np.bool_]:
         """Tell of each of `other_rows` whether it is of the kind of `lot`, of the other side."""
         return same_kind(rows, lot, self.categories, self.kinds)
@@ -412,6 +422,10 @@ class Book:
     def other_rows(self, slots: Slots) -> Rows:
         """Return product, kind, category, brand and unit of `slots`: a copy, in their order."""
         return self._rest.take(slots)
+
+    def authors_at(self, slots: Slots) -> NDArray[np.int32]:
+        """Return the numbers of the authors of the lots at `slots`."""
+        return self._matched["author"][slots]
 
     def ids_at(self, slots: Slots) -> list[bytes]:
         """Return the ids of the lots at `slots`."""

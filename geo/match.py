@@ -8,6 +8,7 @@ the best of them.
 
 from __future__ import annotations
 
+import heapq
 from collections.abc import Mapping, Sequence
 from enum import StrEnum
 from typing import Final, NamedTuple
@@ -55,8 +56,8 @@ MATCHES_MAX: Final = 1_000
 # The exact points of many lots at once, from the book's columns.
 #
 # `match.fit` says what the rules are, for two lots; this is the same in arrays, for what the
-# marks let through, and agrees with it in every case. Prices that change over time, and totals so
-# large that floating point cannot hold them times a weight, are left to `fit`.
+# marks let through, and agrees with it in every case. Totals so large that floating point cannot
+# hold them times a weight are left to `fit`.
 #
 # Where whole numbers `a` and `b` are below 2**53, `floor(a / b)` in floating point is `a // b`: a
 # quotient that is not whole is further from the next whole number than rounding moves it.
@@ -66,6 +67,8 @@ REFUSED: Final = -1
 _NOBODYS_BRAND: Final = 2**32 - 1
 _TOTAL_MAX: Final = 2**44
 """Totals below this, times a weight, are below 2**53."""
+_ROWS_AT_ONCE: Final = 4096
+"""Half a megabyte, which stays in the processor's cache while its columns are read in turn."""
 
 Points = NDArray[np.float64]
 Mask = NDArray[np.bool_]
@@ -91,7 +94,31 @@ def points(
         trust: in authors, 0 to 1.
         units: the numbers of their units; None: all have that of `lot`.
     """
-    rows, price = book.rows(slots), lot.price
+    found = np.full(len(slots), REFUSED, np.float64)
+    same = np.arange(len(slots))
+    if lot.brand is not None or lot.gtin is not None or not book.are_labels_enough(lot):
+        rest = book.other_rows(slots)
+        is_same_product = _same_product(book, rest, lot, products)
+        if units is not None:
+            # Across units only names can tell that two are the same.
+            is_same_product &= (rest["kind"] != 0) | (units == UNIT_NUMBER[lot.unit])
+        same = np.flatnonzero(is_same_product)
+    for start in range(0, len(same), _ROWS_AT_ONCE):
+        part = same[start : start + _ROWS_AT_ONCE]
+        found[part] = _points(
+            book, slots[part], lot, now_ms, None if units is None else units[part]
+        )
+    if trust:
+        open_ = np.flatnonzero(found >= 0)
+        found[open_] += _trust_points(book, book.authors_at(slots[open_]), trust)
+    return found
+
+
+def _points(
+    book: Book, slots: Slots, lot: BookLot, now_ms: int, units: NDArray[np.uint8] | None
+) -> Points:
+    """As `points`, of lots that are the product asked for, and without trust."""
+    rows, price = book.rows_at(slots, now_ms), lot.price
     amount = _amounts(rows, lot)
     too_little, served = amount < np.maximum(rows["minimum"], lot.minimum), amount
     apart = None if units is None else in_portions(units, lot)
@@ -100,9 +127,10 @@ def points(
         amount[apart], served[apart] = taken_in_portions(rows.take(apart), lot)
         too_little[apart] = amount[apart] == 0
     is_asking = lot.side == Side.REQUEST
-    theirs = _totals(amount if is_asking else served, rows["minor"], rows["per_amount"])
-    ours = _totals(served if is_asking else amount, price.minor_at(now_ms), price.per_amount)
-    total, limit = (theirs, ours) if is_asking else (ours, theirs)
+    theirs, ours = (rows["minor"], rows["per_amount"]), (price.minor_at(now_ms), price.per_amount)
+    total = _totals(amount, theirs if is_asking else ours, np.inf)
+    # Twenty kilos at any price are a large limit, but one that counts as none: see `points_of`.
+    limit = _totals(served, ours if is_asking else theirs, 2 * (total + ANY_PRICE_MINOR))
     surplus, apart_m = limit - total, _apart_m(rows, lot.cell)
     # What is not a number is no reason to refuse.
     refused = (
@@ -122,12 +150,6 @@ def points(
         refused |= rows["condition"] > max(rank, WORST)
     elif rank > WORST:
         refused |= rows["condition"] < rank
-    if lot.brand is not None or lot.gtin is not None or not book.are_labels_enough(lot):
-        rest = book.other_rows(slots)
-        refused |= ~_same_product(book, rest, lot, products)
-        if units is not None:
-            # Across units only names can tell that two are the same.
-            refused |= (rest["kind"] == 0) & (units != UNIT_NUMBER[lot.unit])
     # As `points_of` has it: who has named no limit takes the cheaper all the same.
     named = price.minor_at(now_ms) if is_asking else rows["minor"]
     is_unlimited = np.maximum(limit, named) >= ANY_PRICE_MINOR
@@ -139,8 +161,6 @@ def points(
         + _expiry_points(rows, lot, now_ms)
         + _falling(ScorePart.FRESHNESS, FRESHNESS_HALF_S, now_ms - rows["at_ms"])
     )
-    if trust:
-        found += _trust_points(book, rows, trust)
     found[refused] = REFUSED
     return found
 
@@ -170,11 +190,18 @@ def _amounts(rows: Rows, lot: BookLot) -> Points:
     return amount
 
 
-def _totals(amount: Points, minor: Points | int, per_amount: Points | int) -> Points:
-    """Return ceil(amount x minor / per_amount), NaN where that is too large."""
-    total: Points = amount * minor
-    total[total >= _TOTAL_MAX] = np.nan
-    return np.ceil(total / per_amount)
+def _totals(
+    amount: Points, price: tuple[Points | int, Points | int], rough_above: Points | float
+) -> Points:
+    """Return ceil(amount x minor / per_amount); NaN where that is too large to be exact.
+
+    Above `rough_above` it need not be.
+    """
+    minor, per_amount = price
+    product = amount * minor
+    total: Points = np.ceil(product / per_amount)
+    total[(product >= _TOTAL_MAX) & ~(total > rough_above)] = np.nan
+    return total
 
 
 def _too_late(rows: Rows, lot: BookLot, now_ms: int) -> Mask:
@@ -227,14 +254,15 @@ def _falling(part: ScorePart, half_s: int, span_ms: Points) -> Points:
     return np.floor(WEIGHTS[part] * half_s / (half_s + span_s))
 
 
-def _trust_points(book: Book, rows: Rows, trust: Mapping[bytes, float]) -> Points:
-    gained = []
-    for number in rows["author"].tolist():
-        author = book.authors.word(number)
-        assert author is not None
-        share = trust_in_thousandths(trust.get(author, 0.0))
-        gained.append(WEIGHTS[ScorePart.TRUST] * share // TRUST_SCALE)
-    return np.array(gained, np.float64)
+def _trust_points(book: Book, authors: NDArray[np.int32], trust: Mapping[bytes, float]) -> Points:
+    """Return what each of these authors gains; the shorter of the two lists is gone through."""
+    few = map(book.authors.word, authors.tolist()) if len(authors) < len(trust) else trust
+    gained = np.zeros(int(authors.max(initial=0)) + 1)
+    for author in few:
+        if author and (number := book.authors.find(author)) < len(gained):
+            share = trust_in_thousandths(trust.get(author, 0.0))
+            gained[number] = WEIGHTS[ScorePart.TRUST] * share // TRUST_SCALE
+    return gained[authors]
 
 
 Trust = Mapping[bytes, float]
@@ -484,7 +512,8 @@ def _best(
         least = max(least, np.partition(gained, -limit)[-limit])
     kept = (gained >= least).nonzero()[0]
     best, held = gained[kept], slots[kept]
-    return sorted(zip((-best).tolist(), book.ids_at(held), held.tolist(), strict=True))[:limit]
+    ranked = zip((-best).tolist(), book.ids_at(held), held.tolist(), strict=True)
+    return heapq.nsmallest(limit, ranked)
 
 
 def _fit_at(book: Book, slot: int, lot: BookLot, now_ms: int, trust: Trust) -> Match | Mismatch:

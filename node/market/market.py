@@ -22,7 +22,7 @@ from typing import Final
 
 import trio
 
-from passby.geo.assign import around, suggest
+from passby.geo.assign import steps_around, suggest
 from passby.geo.book import Book, PutResult
 from passby.geo.lots import BookLot, Side, gtin14, in_book
 from passby.geo.map_cells import MapCell, counted
@@ -528,13 +528,17 @@ class Market:
         return shared_out(self.rivals(lot_id))
 
     def rivals(self, lot_id: bytes | None) -> Iterator[list[Match]]:
-        """Yield the matches of one lot and its rivals, or of each own one: for `shared_out`."""
+        """Yield the matches of one lot and its rivals, or of each own one: for `shared_out`.
+
+        Each step asks a book once.
+        """
         lots = self.own(*Side) if lot_id is None else [self.lot(lot_id)]
         now_ms, own = self._clock(), self.own_devices()
         seen: set[bytes] = set()
         for lot in lots[:SUGGEST_OWN_MAX]:
-            if lot.id not in seen:
-                matches = around(self.offers, self.requests, lot, now_ms)
+            if lot.id in seen:
+                continue
+            for matches in steps_around(self.offers, self.requests, lot, now_ms):
                 found = self.to_be_had(one for one in matches if not self._is_within(one, own))
                 seen.update(one.id for match in found for one in (match.offer, match.request))
                 yield found
