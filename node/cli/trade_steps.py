@@ -8,7 +8,7 @@ from typing import Any, TextIO
 import click
 
 from passby.node.cli import show
-from passby.node.cli.command import Session, command
+from passby.node.cli.command import Session, agree, command
 from passby.node.cli.known import anyway_option, tell_known
 from passby.node.cli.pay import how_to_pay, paid_trade, tell_paid
 from passby.node.cli.questions import (
@@ -388,6 +388,12 @@ def receive_command(
                     say("Say what you got in {currency}.", currency=leg["currency"]),
                 )
             body["amount_minor"] = typed.minor
+            if session.can_ask and (rest := (leg["total_minor"] or 0) - typed.minor) > 0:
+                question = say(
+                    "That settles it: the other {price} are then no longer owed. Go on?",
+                    price=show.money(rest, leg["currency"]),
+                )
+                agree(question)
         _take_step(session, one, "paid", body)
         return
     one = which(session, "receive", trade)

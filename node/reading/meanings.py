@@ -244,7 +244,7 @@ def _as_euro(word: str) -> str:
 
 
 _MEASURED: Final = {Unit.GRAM: "g", Unit.MILLILITRE: "ml", Unit.METRE: "m"}
-_JOINED: Final = re.compile(rf"({DIGITS})(ml|cl|dl|l|g|kg|m|km|h|min)")
+_JOINED: Final = re.compile(rf"({DIGITS})(ml|cl|dl|l|gr?|kg|m|km|h|min)")
 
 
 def _much(low: Sequence[str]) -> SaidMeaning | None:

@@ -175,6 +175,8 @@ _DONE: Final = words("sold gave lent swapped verkauft verschenkt verkocht weggeg
 _WITH_WHOM: Final = words("borrow swap")
 """Published deeds that may still be meant for one neighbour's thing."""
 _PAYING: Final = words("paid got_paid refund")
+_PAID_TO: Final = re.compile(r"(?i)\b(?:paid|habe?|heb) $")
+"""Before a sum, a name without an article behind these is of who has got it."""
 _ON_LOAN: Final = words("""
     lent lend loaned borrowed geliehen verliehen geleend uitgeleend prêté emprunté prestado prestó
 """)
@@ -473,6 +475,10 @@ class _CollectedValues:
             self.do = "sell"  # "I can fix bikes, 15 euro an hour" is for everybody
         if self._jars and not self.values.keys() & {"thing", "place"}:
             self.values["thing"] = self.said["thing"] = self._jars  # "only four crates left"
+        before = self.text[: self.text.find(self.said.get("thing", "\n"))]
+        is_paid = self.do == "paid" and self.values.keys() >= {"thing", "price"}
+        if is_paid and "who" not in self.values and _PAID_TO.search(before):
+            self.values["who"], self.said["who"] = self.values.pop("thing"), self.said.pop("thing")
         first = str(self.values.get("thing", "")).casefold().partition(" ")[0]
         if self.values.get("per") == _OF_A_PAIR and first in _PAIRS:
             self.values["per"] = 1  # 4 pairs of mittens are counted as pairs, and so priced

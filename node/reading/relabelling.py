@@ -7,6 +7,8 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from passby.node.formats.amount_words import CONTAINERS
+from passby.node.formats.calendar_words import MONTHS
+from passby.node.reading import meanings
 
 if TYPE_CHECKING:
     from passby.node.reading.tagger import Tagged
@@ -23,7 +25,8 @@ def relabelled(
         is_edit: it changes an offer.
         is_published: it offers something, or asks all for it.
     """
-    found = _with_more(tagged, text) if is_edit else tagged
+    found = _with_units(_with_months(tagged, text), text)
+    found = _with_more(found, text) if is_edit else found
     found = _with_sizes(_with_list(found, text), text) if is_published else found
     leading = {"time": _RATHER} | ({} if is_published else {"thing": _REMAINING})
     return [_without(one, text, leading.get(one.label)) for one in _with_vessels(found, text)]
@@ -37,6 +40,27 @@ def _without(one: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
 
 _RATHER: Final = re.compile(r"(?i)(?:preferably|rather|ideally|lieber|am liebsten|liever) ")
 _REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
+
+
+def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a month between two parts of a time as a third: "8 to jan 15"."""
+    for at, (first, one, last) in enumerate(zip(tagged, tagged[1:], tagged[2:], strict=False)):
+        if first.label == last.label == "time" and text[one.start : one.end].casefold() in MONTHS:
+            return [*tagged[:at], first._replace(end=last.end), *tagged[at + 3 :]]
+    return tagged
+
+
+def _with_units(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a weight or a volume whole, and none of it in a name: "250gr"."""
+    found = list(tagged)
+    for at, (one, thing) in enumerate(pairwise(tagged)):
+        unit, _, name = text[thing.start : thing.end].partition(" ")
+        if (one.label, thing.label) == ("amount", "thing") and name:
+            said = meanings.amount(f"{text[one.start : one.end]} {unit}")
+            if said and said.fields.get("unit") in ("g", "ml") and text[one.end - 1].isdecimal():
+                found[at] = one._replace(end=thing.start + len(unit))
+                found[at + 1] = thing._replace(start=thing.end - len(name))
+    return found
 
 
 def _with_sizes(tagged: list[Tagged], text: str) -> list[Tagged]:

@@ -203,7 +203,8 @@ def _taken(step: str, asked: _StepSaid) -> list[str] | None:
     said = asked.said
     much = [f"--amount={amount_typed(*one)}" for one in said.amounts]
     named = {*said.prices[-1:], *(said.numbers if step == "bid" else ())}
-    if len(named) != (step == "bid") or said.labels.get("per"):
+    is_unread = len(much) < len(said.labels.get("amount", ()))
+    if len(named) != (step == "bid") or said.labels.get("per") or is_unread:
         return None
     if said.currencies - {asked.home.currency}:
         return None
@@ -428,7 +429,8 @@ def _paid(asked: _StepSaid) -> StepLine | None:
     one, said = asked.one, asked.said
     if said.is_denied:
         return None
-    if (
+    is_part = asked.other_price is not None and not said.is_question
+    if not is_part and (
         said.is_question
         or said.has(known.TO_COME)
         or said.bare[0] == "pay"
@@ -437,6 +439,7 @@ def _paid(asked: _StepSaid) -> StepLine | None:
         return asked.told(["pay", one.id], say("how to pay"))
     told = say("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
     text = told if said.people and not said.labels.get("why") else said.text
+    text = said.text if said.has(known.TO_COME) else text
     if asked.other_price is not None:  # the step says that all is paid
         return asked.told(["say", one.id, text], say("only a message"))
     line = ["receive", "--money", one.id, f"--text={text}"]

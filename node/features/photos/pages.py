@@ -55,7 +55,10 @@ async def names(visit: Visit) -> Response:
     """Answer `photo_names.js` with what stands below the photo of a form."""
     if "wanted" in visit.form:
         await visit.node.feature(Recognition).want()
-    return HTMLResponse(visit.piece("photo_names", found=await _found(visit, _first(visit))))
+    found = await _found(visit, _first(visit))
+    if visit.refused_photo:
+        found["fault"] = shown_error(visit.refused_photo)["message"]
+    return HTMLResponse(visit.piece("photo_names", found=found))
 
 
 @with_photos

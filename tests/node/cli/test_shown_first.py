@@ -105,3 +105,7 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
         )
     )
     assert tom.says(capsys, "trade", "show", "toaster")["legs"][0]["total_minor"] == 700
+    code = until(lambda: ida.says(capsys, "trade", "show", "toaster")["code"])
+    until(lambda: "handover" in told(tom, capsys, "trade show toaster"))
+    told(tom, capsys, f"handover toaster {code}")
+    says(tom, "receive toaster --money --paid 5", "the other 2.00 EUR are then no longer owed")

@@ -83,6 +83,10 @@ def test_where_nothing_is_known_nothing_is_said(anna: Browser) -> None:
     assert words(anna.post_file("/photo/names", "photo", photo(BLUE))) == ""
 
 
+def test_a_file_that_is_no_photo_is_told_at_once(anna: Browser) -> None:
+    assert "cannot be read" in words(anna.post_file("/photo/names", "photo", b"a note"))
+
+
 def test_a_known_bar_code_wins_and_its_name_stays_a_name(anna: Browser) -> None:
     keep(anna, "7 Up for 2 euro", gtin="4012345111118")
     code = photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0)
