@@ -72,36 +72,42 @@ def fetch(file: Path, source: HubFile = HUB) -> None:
     Raises:
         FetchError: it has not come.
     """
-    part, new = file.with_suffix(".part"), file.with_suffix(".new")
     try:
         for folder in (file.parent.parent, file.parent):
             folder.mkdir(0o700, parents=True, exist_ok=True)
-        with part.open("a+b", buffering=0) as kept:
-            fcntl.flock(kept, fcntl.LOCK_EX)  # that of a node which was killed may still run
-            if file.exists():
-                part.unlink(missing_ok=True)
-                return
-            # The ledger lives on this disk, too.
-            if shutil.disk_usage(part).free < 2 * source.fetched - kept.seek(0, os.SEEK_END):
+        # That of a node which was killed may still run. The files come and go; their folder stays.
+        turn = os.open(file.parent, os.O_RDONLY)
+        try:
+            fcntl.flock(turn, fcntl.LOCK_EX)
+            if not file.exists():
+                _fetch(file, source)
+        finally:
+            os.close(turn)
+    except OSError:
+        raise FetchError(Failed.DISK) from None
+
+
+def _fetch(file: Path, source: HubFile) -> None:
+    part, new = file.with_suffix(".part"), file.with_suffix(".new")
+    try:
+        with part.open("a+b") as kept:
+            if shutil.disk_usage(part).free < 2 * source.fetched - kept.tell():
                 raise FetchError(Failed.DISK)
-            while (has := kept.seek(0, os.SEEK_END)) < source.fetched:
-                in_half = has - source.head_end
-                span = (
-                    (has, source.head_end)
-                    if in_half < 0
-                    else (source.half_at + in_half, source.size)
-                )
-                for piece in _pieces(source, *span):
-                    kept.write(piece)
+            while (has := kept.tell()) < source.fetched:
+                at = has - source.head_end
+                span = (has, source.head_end) if at < 0 else (source.half_at + at, source.size)
+                kept.writelines(_pieces(source, *span))
             kept.seek(0)
             if hashlib.file_digest(kept, "sha256").hexdigest() != source.sha256:
                 part.unlink()
                 raise FetchError(Failed.CHECKSUM)
-            _make_small(part, source.head_end, new)
-            new.replace(file)
-            part.unlink()
-    except OSError:
-        raise FetchError(Failed.DISK) from None
+        _make_small(part, source.head_end, new)
+        new.replace(file)
+    except OSError:  # the ledger lives on this disk, too, and needs the room back
+        new.unlink(missing_ok=True)
+        part.unlink(missing_ok=True)
+        raise
+    part.unlink()
 
 
 def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
@@ -121,6 +127,8 @@ def _pieces(source: HubFile, begin: int, end: int) -> Iterator[bytes]:
         asked = Request(address, headers=headers)  # noqa: S310 - the person's own setting
         timeout = int(silent_s) if silent_s.isdigit() else HUB_SILENT_S
         with urlopen(asked, timeout=timeout, context=trusted) as answer:  # noqa: S310 - the same
+            if answer.headers.get_content_type() == "text/html":  # a proxy's page would spoil all
+                raise FetchError(Failed.REFUSED)
             # A mirror may know no ranges, and send all.
             at = begin if answer.status == HTTPStatus.PARTIAL_CONTENT else 0
             while at < end and (piece := answer.read(min(_PIECE, end - at))):

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import resource
 import ssl
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -38,7 +40,10 @@ class Answering(BaseHTTPRequestHandler):
         if self.path.endswith("/some/model/resolve/1/model.safetensors"):
             self.send_response(hub.status)
             self.send_header("Location", "/stored")
+            self.send_header("Content-Type", "text/html; charset=utf-8")
             self.end_headers()
+            with suppress(OSError):
+                self.wfile.write(b"<p>Not this way")
             return
         first, last = map(int, self.headers["Range"].removeprefix("bytes=").split("-"))
         body = hub.data[first : last + 1] if hub.knows_ranges else hub.data + bytes(2**20)
@@ -111,6 +116,35 @@ def test_one_wrong_byte_and_all_is_fetched_anew(hub: Hub, file: Path) -> None:
     hub.data = WHOLE
     fetch(file, SOURCE)
     assert is_whole(file)
+
+
+def test_a_page_in_the_place_of_the_model_is_not_kept(hub: Hub, file: Path) -> None:
+    hub.status = 200
+    assert failure(file) is Failed.REFUSED
+    hub.status = 302
+    fetch(file, SOURCE)
+    assert is_whole(file)
+
+
+@pytest.mark.usefixtures("hub")
+def test_a_disk_that_takes_no_more_gets_its_room_back(file: Path) -> None:
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (SOURCE.fetched - 1, before[1]))
+    try:
+        assert failure(file) is Failed.DISK
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+    assert list(file.parent.iterdir()) == []
+
+
+def test_of_two_at_once_each_has_its_own_try_and_it_comes_once(hub: Hub, file: Path) -> None:
+    hub.data = WHOLE[:-1] + b"\1"
+    with ThreadPoolExecutor() as pool:
+        assert list(pool.map(failure, [file] * 2)) == [Failed.CHECKSUM] * 2
+        hub.data, hub.sent = WHOLE, 0
+        list(pool.map(fetch, [file] * 2, [SOURCE] * 2))
+    assert is_whole(file)
+    assert hub.sent == SOURCE.fetched
 
 
 def test_each_failure_is_told_by_its_cause(
