@@ -26,7 +26,10 @@ async def look(visit: Visit) -> Response:
     found = await _found(visit, picture, several="several" in visit.query)
     mine, lots = list[Any](), dict[str, Any]()
     if found["names"] is not None and "several" not in visit.query:
-        mine = (await photos.mine(picture))["things"]
+        try:
+            mine = (await photos.mine(picture))["things"]
+        except LocalError as error:  # the names and the offers stand without it
+            found["fault"] = found["fault"] or shown_error(error)["message"]
         for one in found["names"]:
             book = await visit.node.lots.book(own=False, text=one["name"], limit=_SHOWN)
             lots |= {lot["id"]: lot for lot in book["lots"]}
@@ -103,7 +106,8 @@ async def _for_form(visit: Visit, named: PhotoName) -> dict[str, Any]:
     """Return a name with what stands for it in a form: in quotes, if its words would say more."""
     name, price = named["name"], named["price"]
     lot = (await understood(visit, {"what": name}, "offer")).lot
-    what = name if lot is not None and lot["name"] == name else f'"{name}"'
+    inside = name.replace('"', "\N{DOUBLE PRIME}")  # its own would end the quotes
+    what = name if lot is not None and lot["name"] == name else f'"{inside}"'
     return {**named, "what": what, "price": words.money(**price) if price else ""}
 
 

@@ -84,10 +84,13 @@ def test_where_nothing_is_known_nothing_is_said(anna: Browser) -> None:
 
 
 def test_a_known_bar_code_wins_and_its_name_stays_a_name(anna: Browser) -> None:
-    keep(anna, "7 Up for 2 euro", gtin="4012345111118")
+    keep(anna, '7" Up for 2 euro', gtin="4012345111118")
     code = photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0)
-    page = html.unescape(anna.post_file("/photo/names", "photo", code).page)
-    assert 'value=""7 Up for 2 euro"" data-price="" data-sure' in page
+    page = anna.post_file("/photo/names", "photo", code).page
+    (what,) = re.findall(r'value="([^"]*)" data-price="" data-sure', page)
+    anna.post("/offer", what=html.unescape(what))
+    offered = {one["name"]: one["price"] for one in anna.home.get("/v1/book", own=1)["lots"]}
+    assert offered["7\N{DOUBLE PRIME} Up for 2 euro"]["minor"] == 0
 
 
 def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
@@ -158,6 +161,10 @@ def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Brows
     said = words(bo.post_file("/photo/names", "photo", photo(RED)))
     assert "damaged, and is deleted" in said
     assert "Fetch the model" in said
+    file.write_bytes(data)
+    keep(bo, "Lemonade", gtin="4012345111118")
+    code = handed_in(bo, photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0))
+    assert re.search("Lemonade .* damaged, and is deleted", bo.read("/photo", picture=code))
     put_model(bo.home.home.path)
     bo.post("/photo/model")
     assert list(file.parent.iterdir()) == []
