@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing, neighbours
+from tests.node.features.photos.colour_model import photo
+from tests.node.features.photos.test_photos import RED, put_model
 
 from passby.node.lab import demo
 
@@ -40,6 +42,28 @@ def test_after_one_yes_two_taps_make_an_offer(
         page.wait_for_url("**/thing/*")
         (lot,) = anna.get("/v1/book", own=1)["lots"]
         assert (lot["name"], lot["category"], len(lot["pictures"])) == ("Football", "sports", 1)
+
+
+def test_a_thing_at_home_is_named_also_where_the_browser_makes_no_photo_small(
+    browser: Browser, tmp_path: Path
+) -> None:
+    (tmp_path / "red.jpg").write_bytes(photo(RED))
+    with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
+        put_model(anna.home.path)
+        form = f"{page.url}at-home/add"
+        for _ in range(2):
+            page.goto(form)
+            page.locator("summary", has_text="A photo").first.click()
+            with page.expect_response("**/at-home/add?live=*"):
+                page.get_by_label("Take or choose a photo").set_input_files(tmp_path / "red.jpg")
+            expect(page.get_by_role("button", name="Frying pan", pressed=True)).to_be_visible()
+            expect(page.locator("#what")).to_have_value("Frying pan")
+            assert page.locator("[name=photo]").evaluate("field => field.files.length") == 1
+            # As browsers do that keep pages from telling them apart.
+            page.add_init_script(
+                "CanvasRenderingContext2D.prototype.getImageData ="
+                " (x, y, wide, high) => new ImageData(wide, high)"
+            )
 
 
 def test_without_a_network_it_says_so_and_the_form_stays(

@@ -9,7 +9,7 @@
   const filled = {};
   let asked = 0;
 
-  const isFree = (name) => ["", filled[name]].includes(form.elements[name]?.value);
+  const isFree = (name) => ["", filled[name] ?? ""].includes(form.elements[name]?.value);
 
   const put = (name, value) => { form.elements[name].value = filled[name] = value; };
 
@@ -45,12 +45,18 @@
     }
   };
 
-  form.addEventListener("shrunk", ({ target: { files: [photo] } }) => {
+  const chosen = ({ files: [photo] }) => {
     if (!photo) return;
     for (const name in filled) if (isFree(name)) put(name, "");
     shown.replaceChildren(shown.dataset.looking);
     shown.hidden = false;
     ask({ photo });
+  };
+
+  form.addEventListener("shrunk", ({ target }) => chosen(target));
+  // A browser that does not draw truly makes no photo small.
+  form.addEventListener("change", ({ target }) => {
+    if (target.name === "photo" && !target.closest(".shows")) chosen(target);
   });
   shown.addEventListener("click", ({ target }) => {
     if (target.name === "wanted") ask({ pictures: shown.firstElementChild.value, wanted: "yes" });
