@@ -44,7 +44,7 @@ def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
         return
     line = chosen_line(session, question, [(about[verb], [verb, *words]) for verb in verbs])
     show_first()
-    run_line(session, line)
+    run_line(session, [*ALIASES.get(line[0], line[:1]), *line[1:]])
 
 
 def is_talk(words: Sequence[str]) -> bool:

@@ -28,7 +28,7 @@ def relabelled(
     found = _with_units(_with_months(tagged, text), text)
     found = _with_more(found, text) if is_edit else found
     found = _with_sizes(_with_list(found, text), text) if is_published else found
-    leading = {"time": _RATHER} | ({} if is_published else {"thing": _REMAINING})
+    leading = {"time": _RATHER, "amount": _THE} | ({} if is_published else {"thing": _REMAINING})
     return [_without(one, text, leading.get(one.label)) for one in _with_vessels(found, text)]
 
 
@@ -39,6 +39,7 @@ def _without(one: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
 
 
 _RATHER: Final = re.compile(r"(?i)(?:preferably|rather|ideally|lieber|am liebsten|liever) ")
+_THE: Final = re.compile(rf"(?i)the (?=(?:{'|'.join(sorted(CONTAINERS))})$)")
 _REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
 
 

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 _HAGGLED_MAX: Final = 3
 """How many times as much or as little as was named a bare number may be, and still be a price."""
 _ORDERS: Final = words("refuse reject decline cancel withdraw lehne storniere")
+_CANNOT: Final = words("can't cannot nicht niet")
 _HOUR_MS: Final = 3_600_000
 _UNITS: Final = {"H87": "piece", "GRM": "g", "MLT": "ml"}
 """What a reading calls the units of the API in which goods are counted."""
@@ -241,7 +242,8 @@ def _accept(asked: _StepSaid) -> StepLine | None:
     one, said = asked.one, asked.said
     if said.is_question or (said.time and said.has(known.NOT_THEN)):
         return None
-    if any(word in known.DENYING and then in known.HAVING for word, then in pairwise(said.bare)):
+    is_withheld = any(one in _CANNOT and then in known.HAVING for one, then in pairwise(said.bare))
+    if is_withheld and not said.has(("i can't", "i cannot", "we can't", "we cannot")):
         return None  # "Cem cannot have it"
     if (much := asked.other_amount) and asked.other_price is None:
         if not one.amount or much[0] > one.amount or much[1] != _UNITS.get(one.unit):

@@ -235,11 +235,13 @@ def _parted(text: str, around: Situation, before: Subject | None, joints: int) -
 def _is_counted_apart(said: Clause, joint: str, rest: str) -> bool:
     """Tell whether a list is of two offers: "10 boxes and a lamp" has no one amount.
 
-    A price or a time may be meant for both together, as of "a table and 4 chairs for 50".
+    A price or a time may be meant for both together, as of "a table and 4 chairs for 50", and
+    "a bike with a lock and a pump" is one.
     """
     word = plain(rest.split(maxsplit=1)[0])
     is_counted = word in known.A or meanings.amount(word) is not None
-    return is_counted and joint.strip() != "," and not (said.prices or said.numbers or said.time)
+    is_one = said.prices or said.numbers or said.time or said.has(("with", "mit", "met", "avec"))
+    return is_counted and joint.strip() != "," and not is_one
 
 
 def _completed(first: Clause, rest: str, around: Situation) -> tuple[str, bool]:
@@ -390,8 +392,12 @@ def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
     """Tell whether the second part is a step beside the first, and no more of the same."""
     one, other = first.found[0], second.found[0]
     is_priced = second.said.prices or second.said.numbers
-    if one.step == "refuse" and is_priced and other.subject == one.subject:
+    is_haggling = one.step == "refuse" and first.said.has(known.TOO_LITTLE)
+    if is_haggling and is_priced and other.subject == one.subject:
         return False  # "too little, tell Bo I can do 22" names another price
+    is_opening = is_comma and one.step in ("accept", "take") and not first.said.things
+    if is_opening and is_priced and other.step == "bid" and not second.said.people:
+        return False  # "ok Bo, 20 for the guitar" is no yes to something else
     if _is_told(second.words):
         return True
     if _is_told(first.words):  # all the rest is the message, but for an order

@@ -70,6 +70,10 @@ NOT_ASKED: Final = {
     "GET /v1/ledger/export",
     "GET /v1/pictures/{id}",  # `tests/node/web` shows photos
     "POST /v1/pictures",
+    "GET /v1/photo-model",  # `tests/node/features/photos` has a model
+    "POST /v1/photo-model",
+    "GET /v1/pictures/{id}/names",
+    "GET /v1/pictures/{id}/mine",
     "GET /v1/phones",  # `tests/node/web` tells one
     "POST /v1/passes/{id}/tell",
     "POST /v1/lots/{id}/share",  # the same shares one

@@ -93,6 +93,7 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     told(ida, capsys, "request cake tin")
     until(lambda: "cake tin" in told(tom, capsys, "book --wanted"))
     assert ": I have a round one" in told(tom, capsys, "ask cake tin I have a round one")
+    assert "Nothing like that is here" in at_terminal(tom, "walnut sideboard", "1")
     assert "Usage" in told(tom, capsys, "help bid")
     assert "quote" in told(tom, capsys, "read 6 is too little, I could do 7")
     says(tom, "6 is too little, I could do 7", "7.00 EUR")

@@ -58,6 +58,17 @@
   form.addEventListener("change", ({ target }) => {
     if (target.name === "photo" && !target.closest(".shows")) chosen(target);
   });
+  // Without a name the form would only come back with a complaint, a moment before it has one.
+  form.addEventListener("submit", (sent) => {
+    const isLooking = shown.textContent === shown.dataset.looking;
+    if (!isLooking || form.elements.what.value) return;
+    sent.preventDefault();
+    sent.stopImmediatePropagation();
+    shown.scrollIntoView({ block: "center" });
+  }, { capture: true });
+  form.elements.what.addEventListener("input", () => {
+    for (const one of shown.querySelectorAll("[aria-pressed]")) one.ariaPressed = false;
+  });
   shown.addEventListener("click", ({ target }) => {
     if (target.name === "wanted") ask({ pictures: shown.firstElementChild.value, wanted: "yes" });
     else if (target.hasAttribute("aria-pressed")) take(target);
