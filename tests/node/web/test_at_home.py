@@ -61,7 +61,8 @@ def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser])
     assert (read.status, 'value="4006381333931"' in read.page) == (200, True)
     assert 'value="Glue"' in read.page
     none = anna.post_file("/at-home/add", "code-photo", photo(), **sent)
-    assert "code" in words(none).partition("What do you have?")[2][:200]
+    assert "Bar code" in words(none).partition("What do you have?")[2]
+    assert (none.status, "4006381333931" in none.page) == (200, False)
     assert "Glue" not in anna.read("/things")
 
 
