@@ -150,7 +150,7 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
         is_step = not part.is_sure and best.step in _ANSWERING
         # `ask` finds no trade, and `say` nobody with whom nothing was spoken.
         kind = best.subject.kind if best.subject else ""
-        is_new = kind in STEPS_OF_LOTS and not part.said.prices  # a price is a bid to `say`
+        is_new = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)  # `say` makes a bid
         is_traded = kind == "trade" if first in _ASKING else is_new
         is_named = (
             part.is_sure

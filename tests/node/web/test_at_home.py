@@ -62,7 +62,7 @@ def test_a_photo_of_a_bar_code_fills_in_its_field(both: tuple[Browser, Browser])
     assert 'value="Glue"' in read.page
     none = anna.post_file("/at-home/add", "code-photo", photo(), **sent)
     assert "Bar code" in words(none).partition("What do you have?")[2]
-    assert (none.status, "4006381333931" in none.page) == (200, False)
+    assert (none.status, "4006381333931" in none.page) == (422, False)
     assert "Glue" not in anna.read("/things")
 
 
