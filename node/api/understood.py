@@ -41,9 +41,10 @@ from passby.node.home.places import OwnPlaces
 from passby.node.reading.choices import Situation
 from passby.node.reading.meant import as_json, meant
 from passby.node.reading.offered import CARRIED, offer_text
+from passby.node.reading.plain_meaning import beside
 from passby.node.reading.reader import KnownHere, read
 from passby.node.reading.reading import Question
-from passby.node.reading.steps import beside, steps_in
+from passby.node.reading.steps import steps_in
 from passby.node.reading.subjects import Subject
 from passby.protocol.errors import UsageError
 

@@ -339,9 +339,9 @@ def _later(asked: _StepSaid) -> StepLine | None:
     day = wanted.replace("T", " ")
     is_theirs = any(_names_their_day(asked, one) for one in asked.said.labels.get("old", ()))
     is_bare = not asked.said.labels.get("why") and "," not in asked.said.text
-    # The step asks for the day in words of its own.
     found = when(asked.said.time, asked.now)
     is_bare = is_bare and not (found and _is_part_of_day(asked.said.time, found.fields))
+    # The step asks for the day in words of its own.
     told = [] if is_bare and asked.said.is_question else asked.with_time
     return asked.told(["later", asked.one.id, day, *told], day, is_theirs=is_theirs)
 
@@ -440,8 +440,8 @@ def _paid(asked: _StepSaid) -> StepLine | None:
     ):
         return asked.told(["pay", one.id], say("how to pay"))
     told = say("I have paid {price}.", price=asked.money(asked.other_price or one.minor))
-    text = told if said.people and not said.labels.get("why") else said.text
-    text = said.text if said.has(known.TO_COME) else text
+    says_more = said.labels.get("why") or said.has(known.TO_COME)
+    text = told if said.people and not says_more else said.text
     if asked.other_price is not None:  # the step says that all is paid
         return asked.told(["say", one.id, text], say("only a message"))
     line = ["receive", "--money", one.id, f"--text={text}"]

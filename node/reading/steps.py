@@ -18,19 +18,16 @@ from passby.node.reading.choices import StepChoice, choices
 from passby.node.reading.clause import Clause, clause_of, without_code
 from passby.node.reading.command_phrases import plain
 from passby.node.reading.meanings import ARTICLES
-from passby.node.reading.meant import OF_THE_READER
 from passby.node.reading.reader import PUBLISHED, read
 from passby.node.reading.reading import Question
 from passby.node.reading.step_lines import StepLine, line_for
-from passby.node.reading.subjects import STEPS_OF_LOTS
 from passby.node.reading.when import when
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Iterator
 
     from passby.node.reading.choices import Situation
-    from passby.node.reading.meant import Meant
     from passby.node.reading.subjects import Subject
 
 AHEAD: Final = 1.9
@@ -39,7 +36,7 @@ LIKELY_MIN: Final = 0.08
 """A step that is less likely than this is only offered."""
 SAID_MIN: Final = 0.5
 """How likely each part of a sentence must say a step, for it to be parted there."""
-_SAID_SURE: Final = 0.4
+SAID_SURE: Final = 0.4
 """How likely words must say a step for it to be meant, though nothing else fits."""
 CHOICES_MAX: Final = 4
 """Steps that a person looks over."""
@@ -53,7 +50,7 @@ _DUTCH: Final = words("het een ik jij hij zij voor van heeft heb mag niet ook mi
 _HIM: Final = known.HIM | words("them ihnen to that dass")
 _ALL: Final = r"\b(?:both|all|every(?:thing|body|one)|beiden?|alle[ns]?|allebei)\b"
 _EVERY: Final = re.compile(rf"(?i)(?<!\bis )(?<!'s )(?<!\bist ){_ALL}(?! good| right| klar| gut)")
-_EXCEPT: Final = re.compile(
+EXCEPT: Final = re.compile(
     rf"(?i){_ALL}(,? (?:but|except|apart from|not|au(?:ß|ss)er|bis auf|behalve) )(?!only)"
 )
 """What stands before those who are left out of all."""
@@ -132,70 +129,7 @@ def _for_each(text: str, around: Situation) -> list[Part]:
     return [whole for part in parts for whole in _in_full(part, parts, around)]
 
 
-def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[Part]:
-    """Return the parts, unless the sentence means what it would where nothing is open.
-
-    Args:
-        found: what it means by itself.
-        parts: what `steps_in` has returned.
-        commands: every first word that is a command.
-    """
-    if len(parts) != 1:
-        return parts
-    (part,), command = parts, found.line[0] if found.line else ""
-    best, first = part.found[0], plain(part.words.split()[0])
-    if _EXCEPT.search(part.words) and best.step in ("accept", "decline"):
-        return parts  # a command would take the name for who is meant
-    if _is_told(part.words):
-        is_step = not part.is_sure and best.step in _ANSWERING
-        # `ask` finds no trade, and `say` nobody with whom nothing was spoken.
-        kind = best.subject.kind if best.subject else ""
-        is_new = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)  # `say` makes a bid
-        is_traded = kind == "trade" if first in _ASKING else is_new
-        is_named = (
-            part.is_sure
-            and best.told.is_words
-            and best.subject
-            and ": " not in part.words
-            and (part.said.names(best.subject.name) or first in _ASKING - {*commands} or is_traded)
-        )
-        return parts if part.said.people and (is_step or is_named) else []
-    if "--code" in best.told.line:
-        return [] if first in commands else parts
-    is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
-    is_noted = is_lot and "--text" in best.told.line[2:3]
-    if part.is_sure and (is_noted or best.step in ("matches", "state")):
-        return parts  # a phrase cannot know what there is of that name
-    if (first in commands and first not in _NO_ORDER) or command not in OF_THE_READER | {""}:
-        return []
-    if found.is_sure and command and best.told.is_words and command in _LOOKING:
-        return []
-    if (
-        is_lot
-        and best.step != "supply"
-        and found.is_sure
-        and found.step[:1] == tuple(best.told.line[:1]) != ()
-    ):
-        return []  # a phrase says more than the reader
-    is_weak = best.said < _SAID_SURE and best.told.is_sure and not best.told.is_words
-    is_open = is_lot or best.subject is None or (is_weak and best.step != "cancel")
-    is_same = is_open and best.told.line[:1] == [command] and found.is_sure
-    if (
-        is_same
-        and not part.said.things[1:]
-        and all(one.step == best.step or one.told.is_words for one in part.found)
-    ):
-        return []  # its command asks which one, by all that tells them apart
-    has_line = any(one.told.line for one in (part.found[:1] if part.is_sure else part.found))
-    return parts if has_line else []
-
-
-_NO_ORDER: Final = words("give say")
-"""Commands with which sentences begin that mean another: "give Bo five stars"."""
-_LOOKING: Final = words("book totals owed")
-
-
-def _is_told(text: str) -> bool:
+def is_told_to(text: str) -> bool:
     """Tell whether words say whom to tell something; "say yes to Bo" does not."""
     first, *rest = map(plain, text.split())
     return first in _TELLING and not (rest[1:2] == ["to"] and rest[0] in known.YES | known.NO)
@@ -280,7 +214,7 @@ _BETWEEN: Final = words("of to for from too at von auf fur auch van naar voor oo
 
 def _part(said: Clause, around: Situation, before: Subject | None) -> Part:
     """Return what one clause may mean."""
-    if _is_told(said.text) and (told := _told(said, around, before)):
+    if is_told_to(said.text) and (told := _told(said, around, before)):
         return told
     best, *others = choices(said, around, before)
     rivals = [one for one in others if one.likely * AHEAD > best.likely and one.told.line]
@@ -291,7 +225,7 @@ def _part(said: Clause, around: Situation, before: Subject | None) -> Part:
     is_alone = not said.people or (best.step == "nobody_came" and best.said >= SAID_MIN)
     if best.subject is None and all(one.told.is_words and is_alone for one in rivals):
         return Part(said, [best], is_sure=True)
-    is_said = best.said >= _SAID_SURE or best.step in ("counter", "agree")
+    is_said = best.said >= SAID_SURE or best.step in ("counter", "agree")
     if best.told.is_words and best.subject:  # words need somebody whom they are for
         is_called = said.people or said.time or said.bare[0] in _OPENING or before
         is_said = bool(is_called or best.subject.is_unanswered or said.names(best.subject.name))
@@ -332,7 +266,7 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
     inner = clause_of(" ".join(rest), around.home)
     if inner is None or not people or not is_to:
         return None
-    if said.bare[0] in _ASKING:  # "ask Bo if he would take 60"
+    if said.bare[0] in ASKING:  # "ask Bo if he would take 60"
         inner = said._replace(text=inner.text)
     inner = inner._replace(people=people)
     found = choices(inner._replace(deeds=inner.deeds | {"say": _TOLD}), around, before)
@@ -341,7 +275,7 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
     if message is None:
         return None
     steps = [
-        one for one in found if one.step in _ANSWERING and one.told.line and not one.told.is_words
+        one for one in found if one.step in ANSWERING and one.told.line and not one.told.is_words
     ]
     steps = [one for one in steps if one.said > _TOLD and one.likely * AHEAD > steps[0].likely]
     if inner.time and _is_today(inner, around):  # who says when they come today moves no day
@@ -363,8 +297,8 @@ def _first_words(said: Clause, around: Situation) -> StepChoice | None:
 
 _TOLD: Final = 0.35
 """How likely a message must say a step, for the person to be asked which of the two is meant."""
-_ASKING: Final = words("ask frag frage vraag")
-_ANSWERING: Final = words("accept decline agree later take counter refuse bid")
+ASKING: Final = words("ask frag frage vraag")
+ANSWERING: Final = words("accept decline agree later take counter refuse bid")
 """Steps to which the other side can say yes; to mere words they cannot."""
 
 
@@ -383,7 +317,7 @@ def _is_step(part: Part, around: Situation) -> bool:
         # "I no longer need the sofa" is surely a step, though it may be one of two.
         steps = {one.step: one.said for one in part.found if one.subject and not one.told.is_words}
         is_said = sum(steps.values()) >= SAID_MIN if part.said.things else best.said >= SAID_MIN
-        return _is_told(part.words) or best.step == "ask" or (is_said and not best.told.is_words)
+        return is_told_to(part.words) or best.step == "ask" or (is_said and not best.told.is_words)
     found = read(part.words, around.now, around.home)
     is_whole = bool(best.told.line) or (not isinstance(found, Question) and not found.is_ad)
     return is_whole and best.said >= SAID_MIN
@@ -399,9 +333,9 @@ def _is_another(first: Part, second: Part, *, is_comma: bool) -> bool:
     is_opening = is_comma and one.step in ("accept", "take") and not first.said.things
     if is_opening and is_priced and other.step == "bid" and not second.said.people:
         return False  # "ok Bo, 20 for the guitar" is no yes to something else
-    if _is_told(second.words):
+    if is_told_to(second.words):
         return True
-    if _is_told(first.words):  # all the rest is the message, but for an order
+    if is_told_to(first.words):  # all the rest is the message, but for an order
         return second.said.bare[0] in _ORDERS and not other.told.is_words
     is_new = bool(second.said.things or second.said.people - first.said.people)
     if not is_new and one.step in ("cancel", "nobody_came") and other.step in ("resume", "repeat"):
@@ -484,7 +418,7 @@ def _coded(one: StepChoice, code: list[str]) -> StepChoice:
 def _in_full(part: Part, parts: list[Part], around: Situation) -> Iterator[Part]:
     """Yield a part; for "both" one for each, and before stars that the thing has come."""
     best, said = part.found[0], part.said
-    is_answer = said.deeds["accept"] + said.deeds["decline"] > _TOLD and not _is_told(said.text)
+    is_answer = said.deeds["accept"] + said.deeds["decline"] > _TOLD and not is_told_to(said.text)
     if _EVERY.search(said.text) and is_answer and not said.things:
         found = _to_everybody(said, around)
         unsure = Part(said, _with_words(part.found, said, around), is_sure=False)
@@ -500,7 +434,7 @@ def _in_full(part: Part, parts: list[Part], around: Situation) -> Iterator[Part]
 
 def _to_everybody(said: Clause, around: Situation) -> list[StepChoice]:
     """Return a yes, or a no, to each who waits for one; nothing where that is not plainly said."""
-    but = _EXCEPT.search(said.text)
+    but = EXCEPT.search(said.text)
     rest = clause_of(said.text[: but.start(1)], around.home) if but else said
     if rest is None or said.is_question or (but and not said.people):
         return []

@@ -15,8 +15,9 @@ from passby.node.formats.instants import to_ms
 from passby.node.formats.moments import Now
 from passby.node.reading.choices import Situation
 from passby.node.reading.meant import meant
+from passby.node.reading.plain_meaning import beside
 from passby.node.reading.reader import KnownHere
-from passby.node.reading.steps import beside, steps_in
+from passby.node.reading.steps import steps_in
 from passby.node.reading.subjects import STEPS_OF_LOTS, Subject
 
 ZONE = ZoneInfo("Europe/Amsterdam")
