@@ -293,7 +293,8 @@ def test_every_guest_goes_on_elsewhere_with_an_open_trade_when_the_host_is_gone(
                     expect(second.get_by_text("Your street")).to_be_visible()
         for page in (second, later):
             page.reload()
-            page.wait_for_function(IS_KEPT)
+            # Not `wait_for_function`, to which a promise is true whatever it comes to.
+            wait_for("the copy in the browser", lambda page=page: page.evaluate(IS_KEPT))
         devices = {name: gone.node(name).call("GET", "/v1/id")["author"] for name in words}
         for name, device in devices.items():
             (last,) = gone.node(name).call("GET", "/v1/ledger/log", query={"limit": 1})["entries"]

@@ -118,23 +118,24 @@ def screens(home: Household, most: int = 2) -> list[str]:
     ]
 
 
-@pytest.mark.parametrize("theme", ["light", "dark"])
+@pytest.mark.parametrize(("theme", "width"), [("light", WIDTHS[0]), ("dark", WIDTHS[-1])])
 def test_axe_finds_nothing_on_any_screen(
-    browser: Browser, street: list[Household], theme: str
+    browser: Browser, street: list[Household], theme: str, width: int
 ) -> None:
+    """Axe takes a second a screen, so it sees each theme in one width; the full home in a third."""
     faults: list[Any] = []
     with browsing(browser, street[0], color_scheme=theme) as page:
         home = page.url.rstrip("/")
         for path in screens(street[0]):
             page.goto(home + path)
-            for width in WIDTHS:
-                page.set_viewport_size({"width": width, "height": 900})
+            for each in sorted(WIDTHS, key=lambda one: one == width):
+                page.set_viewport_size({"width": each, "height": 900})
                 if page.evaluate(OVER) > 0:
-                    faults.append((path, width, "wider than the screen"))
-                faults += [
-                    (path, width, one["id"], one["nodes"][0]["html"][:200])
-                    for one in Axe().run(page).response["violations"]
-                ]
+                    faults.append((path, each, "wider than the screen"))
+            faults += [
+                (path, one["id"], one["nodes"][0]["html"][:200])
+                for one in Axe().run(page).response["violations"]
+            ]
     assert faults == []
 
 
@@ -144,7 +145,7 @@ def test_a_full_home_with_odd_names_breaks_no_screen(browser: Browser, tmp_path:
         home = page.url.rstrip("/")
         for path in screens(anna, FULL):
             page.goto(home + path)
-            for width in reversed(WIDTHS):
+            for width in sorted(WIDTHS, key=lambda one: one == WIDTHS[1]):
                 page.set_viewport_size({"width": width, "height": 900})
                 if page.evaluate(OVER) > 0:
                     faults.append((path, width, "wider than the screen"))

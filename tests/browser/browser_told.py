@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing
 from tests.node.features.push_service import PushedBrowser, push_service
 
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.street import Household, wait_for
 
 SUBSCRIBE = """(address) => {
   let held = null;
@@ -22,6 +22,11 @@ SUBSCRIBE = """(address) => {
     toJSON: () => address,
     unsubscribe: async () => { held = null; return true; },
   };
+}"""
+
+SHOWN = """async () => {
+  const worker = await navigator.serviceWorker.ready;
+  return (await worker.getNotifications()).map((one) => one.body);
 }"""
 
 
@@ -64,14 +69,7 @@ def test_a_browser_is_told_that_something_waits(browser: Browser, street: list[H
             )
             # Of two the newer stays; without words of the node's, those of the page.
             wanted = "Something waits for you" + ("!" if data else "")
-            page.wait_for_function(
-                """async (wanted) => {
-                  const worker = await navigator.serviceWorker.ready;
-                  const shown = await worker.getNotifications();
-                  return shown.length === 1 && shown[0].body === wanted;
-                }""",
-                arg=wanted,
-            )
+            wait_for("the notice", lambda wanted=wanted: page.evaluate(SHOWN) == [wanted])
         page.get_by_role("button", name="No more").click()
         expect(page.get_by_role("button", name="Tell me here")).to_be_visible()
         assert anna.get("/v1/phones")["told"] == []
