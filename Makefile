@@ -31,7 +31,7 @@ demo: .venv/.installed ## a page on which a neighbour asks, and five nodes that 
 test: .venv/.installed ## run the tests; T="tests/ledger -k fork" runs some
 	@sh scripts/mosquitto.sh
 	@sh scripts/routers.sh
-	@$(BIN)/python -m pytest $(or $(T),-n 4 --dist loadfile)
+	@$(BIN)/python -m pytest $(or $(T),-n 4 --dist loadfile --no-loadscope-reorder)
 
 browser: .venv/.installed ## try the pages in Chromium, which it installs if it may
 	@sh scripts/browser.sh $(T)

@@ -32,6 +32,9 @@ settings.register_profile("long", parent=settings.get_profile("local"), max_exam
 
 _home = pytest.StashKey[Path]()
 
+# Files and folders that take a minute or more. Begun last, they would keep one core waiting.
+LONGEST = ("test_crawl.py", "test_no_english.py", "stateful/", "sim/", "former/", "crash/", "host/")
+
 
 def pytest_configure(config: pytest.Config) -> None:
     """Choose the profile, and point whatever looks for a home at an empty one."""
@@ -66,6 +69,11 @@ def pytest_configure(config: pytest.Config) -> None:
     # Until all tests are collected there is next to no garbage, but a fifth of the time went to
     # looking for it.
     gc.disable()
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Begin with what takes longest."""
+    items.sort(key=lambda item: not any(part in item.nodeid.split("::")[0] for part in LONGEST))
 
 
 def pytest_collection_finish() -> None:

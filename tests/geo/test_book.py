@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
+from tests.examples import examples
 from tests.geo.lots_made import (
     DAY_MS,
     GTINS,
@@ -140,12 +141,12 @@ class BookAgainstDict(RuleBasedStateMachine):
 
 
 TestTheBookAgreesWithADict = BookAgainstDict.TestCase
-TestTheBookAgreesWithADict.settings = settings(max_examples=25, stateful_step_count=20)
+TestTheBookAgreesWithADict.settings = settings(max_examples=examples(25), stateful_step_count=20)
 
 
 @pytest.mark.parametrize("around", sorted(AROUND))
 @given(data=st.data())
-@settings(max_examples=40)
+@settings(max_examples=examples(40))
 def test_nothing_in_reach_is_missing(around: str, data: st.DataObject) -> None:
     where = places(*AROUND[around])
     book = Book(Side.OFFER)

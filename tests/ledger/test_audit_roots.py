@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Sequence
 
 import pytest
 from tests.ledger.authors import NOW_MS, Author
@@ -18,20 +17,6 @@ from passby.protocol.entry import Entry, Record
 
 ANNA, BO = Person("anna"), Person("bo")
 Stores = MemoryStore | SqliteStore
-
-
-@pytest.fixture(params=["memory", "sqlite"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Stores]:
-    made = MemoryStore() if request.param == "memory" else SqliteStore(tmp_path / "l.db")
-    yield made
-    made.close()
-
-
-@pytest.fixture
-def sqlite(tmp_path: Path) -> Iterator[SqliteStore]:
-    made = SqliteStore(tmp_path / "ledger.db")
-    yield made
-    made.close()
 
 
 def take(store: Stores, records: Sequence[Record]) -> None:

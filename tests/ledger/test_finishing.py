@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
-
 import pytest
 from tests.ledger.authors import Author, replace_stock
 
@@ -15,22 +12,13 @@ from passby.ledger.chain import ProofTopic as EvidenceKind
 from passby.ledger.draft import Draft, Resolve, compose
 from passby.ledger.ingest import SignatureCheck, accuse, admit
 from passby.ledger.proof import FORK_RULE
-from passby.ledger.store_sqlite import MemoryStore, SqliteStore
+from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError
 from passby.protocol.limits import TRADE_STEPS_MAX
 from passby.protocol.types import EntryType
 
 STRANGER = b"t" * 32
-
-
-@pytest.fixture(params=["memory", "sqlite"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[SqliteStore]:
-    made: SqliteStore = (
-        MemoryStore() if request.param == "memory" else SqliteStore(tmp_path / "l.db")
-    )
-    yield made
-    made.close()
 
 
 def outcome(

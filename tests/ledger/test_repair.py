@@ -2,27 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from pathlib import Path
+from collections.abc import Sequence
 
 import pytest
 from tests.ledger.authors import SALT, Author
 
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.salvage import Rechecked, completed, recheck
-from passby.ledger.store_sqlite import MemoryStore, SqliteStore
+from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol.entry import Record, parse_entry
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES
-
-
-@pytest.fixture(params=["memory", "sqlite"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[SqliteStore]:
-    made: SqliteStore = (
-        MemoryStore() if request.param == "memory" else SqliteStore(tmp_path / "l.db")
-    )
-    yield made
-    made.close()
 
 
 def take(

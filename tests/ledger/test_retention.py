@@ -41,22 +41,6 @@ LATER_MS: Final = NOW_MS + 10**9
 PAST_MS: Final = NOW_MS - 1
 
 
-@pytest.fixture(params=["memory", "sqlite"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[SqliteStore]:
-    made: SqliteStore = (
-        MemoryStore() if request.param == "memory" else SqliteStore(tmp_path / "l.db")
-    )
-    yield made
-    made.close()
-
-
-@pytest.fixture
-def sqlite(tmp_path: Path) -> Iterator[SqliteStore]:
-    made = SqliteStore(tmp_path / "ledger.db")
-    yield made
-    made.close()
-
-
 def take(
     store: SqliteStore, records: Sequence[Record], check: SignatureCheck = SignatureCheck.RUNS
 ) -> None:

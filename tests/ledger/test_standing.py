@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
@@ -21,15 +21,6 @@ from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.statements import Opening, Seal
 
 ANNA, BO = Person("anna"), Person("bo")
-
-
-@pytest.fixture(params=["memory", "sqlite"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[SqliteStore]:
-    made: SqliteStore = (
-        MemoryStore() if request.param == "memory" else SqliteStore(tmp_path / "l.db")
-    )
-    yield made
-    made.close()
 
 
 def take(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
@@ -20,7 +20,7 @@ from passby.ledger.checkpoint import (
 )
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.salvage import salvage
-from passby.ledger.store_sqlite import MemoryStore, SqliteReader, SqliteStore
+from passby.ledger.store_sqlite import SqliteReader, SqliteStore
 from passby.ledger.tree import BLOCK, consistency_proof, inclusion_proof, root_at, rows_of
 from passby.ledger.witness import EMPTY, AddCheckpoint, Cosign, CosignedTree, witness
 from passby.protocol.entry import Record
@@ -45,22 +45,6 @@ IDS: Final = [record.entry.id for record in ADA.records]
 ROWS: Final = rows_of(IDS)
 ORIGIN: Final = origin_of(ADA.public)
 WITNESSES: Final = [WitnessKey(SigningKey(bytes([at]) * 32)) for at in (1, 2, 3)]
-
-
-@pytest.fixture(params=["memory", "sqlite"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[SqliteStore]:
-    made: SqliteStore = (
-        MemoryStore() if request.param == "memory" else SqliteStore(tmp_path / "l.db")
-    )
-    yield made
-    made.close()
-
-
-@pytest.fixture
-def sqlite(tmp_path: Path) -> Iterator[SqliteStore]:
-    made = SqliteStore(tmp_path / "ledger.db")
-    yield made
-    made.close()
 
 
 def take(store: SqliteStore, records: Sequence[Record]) -> None:

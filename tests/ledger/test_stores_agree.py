@@ -7,6 +7,7 @@ from pathlib import Path
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 from tests.ledger.authors import NOW_MS, Author, replace_stock
 from tests.ledger.model_store import ModelStore
 
@@ -76,7 +77,7 @@ def said(store: SqliteReader) -> object:
 
 
 @given(frames)
-@settings(max_examples=60)
+@settings(max_examples=examples(60))
 def test_both_stores_say_the_same_after_any_frames(
     told: list[tuple[list[tuple[int, int, int]], SignatureCheck]],
 ) -> None:

@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from tests.examples import examples
 from tests.ledger import c2sp_vectors as public
 
 from passby.ledger.checkpoint import (
@@ -437,7 +438,7 @@ class Witnessed(RuleBasedStateMachine):
 
 
 TestWitnessed = Witnessed.TestCase
-TestWitnessed.settings = settings(max_examples=100, stateful_step_count=40, deadline=None)
+TestWitnessed.settings = settings(max_examples=examples(100), stateful_step_count=40, deadline=None)
 
 
 def test_storing_without_comparing_would_cosign_a_fork() -> None:

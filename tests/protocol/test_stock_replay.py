@@ -7,6 +7,7 @@ from itertools import pairwise
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 
 from passby.protocol.entry import Body, Entry
 from passby.protocol.limits import AMOUNT_MAX
@@ -164,7 +165,7 @@ def bent(chain: Chain, entry: Entry, data: st.DataObject) -> Entry:
 
 
 @given(st.data(), st.integers(1, 25))
-@settings(max_examples=150)
+@settings(max_examples=examples(150))
 def test_the_rule_agrees_with_a_full_replay_on_honest_and_dishonest_histories(
     data: st.DataObject, length: int
 ) -> None:

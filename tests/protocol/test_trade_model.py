@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 from tests.protocol.chains import DAY, HANDOVER_UNTIL, HOUR, MINUTE, RESPOND_BY, T0, Deal, Party
 
 from passby.protocol.entry import Entry
@@ -353,7 +354,7 @@ seeds = st.integers(0, 2**32 - 1)
 
 
 @given(seeds)
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 def test_whoever_keeps_to_the_turns_is_never_at_fault_and_never_stuck(seed: int) -> None:
     world = World(seed)
     world.run()
@@ -366,7 +367,7 @@ def test_whoever_keeps_to_the_turns_is_never_at_fault_and_never_stuck(seed: int)
 
 
 @given(seeds)
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 def test_who_calls_off_is_marked_and_nobody_else(seed: int) -> None:
     world = World(seed)
     world.run()
@@ -378,7 +379,7 @@ def test_who_calls_off_is_marked_and_nobody_else(seed: int) -> None:
 
 
 @given(seeds)
-@settings(max_examples=40)
+@settings(max_examples=examples(40))
 def test_no_part_of_a_history_frames_the_honest_or_takes_a_fault_back(seed: int) -> None:
     world = World(seed)
     world.run()
@@ -396,7 +397,7 @@ def test_no_part_of_a_history_frames_the_honest_or_takes_a_fault_back(seed: int)
 
 
 @given(seeds)
-@settings(max_examples=150)
+@settings(max_examples=examples(150))
 def test_who_trades_with_a_forker_is_judged_by_the_branch_that_its_own_entries_name(
     seed: int,
 ) -> None:
@@ -423,7 +424,7 @@ def test_who_trades_with_a_forker_is_judged_by_the_branch_that_its_own_entries_n
 
 
 @given(seeds)
-@settings(max_examples=50)
+@settings(max_examples=examples(50))
 def test_parties_that_hold_the_same_entries_agree(seed: int) -> None:
     world = World(seed)
     world.run()

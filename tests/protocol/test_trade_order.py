@@ -6,6 +6,7 @@ from datetime import UTC
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 from tests.protocol.chains import CONFIRM_BY, DAY, HANDOVER_UNTIL, HOUR, T0, Deal, Party, digest
 
 from passby.protocol.entry import Body, Entry, parse_entry, sign
@@ -43,7 +44,7 @@ STORIES = [_history(topology) for topology in range(3)]
 
 
 @given(st.sampled_from(STORIES), st.data())
-@settings(max_examples=150)
+@settings(max_examples=examples(150))
 def test_the_order_of_arrival_changes_nothing(deal: Deal, data: st.DataObject) -> None:
     now_ms = data.draw(st.sampled_from([T0, CONFIRM_BY + 1, HANDOVER_UNTIL + 1, T0 + 30 * DAY]))
     shuffled = data.draw(st.permutations([*deal.entries, deal.entries[0]]))
@@ -51,7 +52,7 @@ def test_the_order_of_arrival_changes_nothing(deal: Deal, data: st.DataObject) -
 
 
 @given(st.sampled_from(STORIES), st.data())
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 def test_no_fault_is_withdrawn_when_more_arrives(deal: Deal, data: st.DataObject) -> None:
     order = data.draw(st.permutations(deal.entries))
     proven: set[tuple[bytes, str]] = set()
@@ -69,7 +70,7 @@ numbers = st.one_of(
 
 
 @given(st.sampled_from(STORIES), st.data())
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 def test_entries_of_any_shape_never_raise(deal: Deal, data: st.DataObject) -> None:
     ids = [entry.id for entry in deal.entries] + [deal.propose.id, digest("unknown")]
     hashes = st.sampled_from([*ids, *deal.secrets.values(), bytes(16)])

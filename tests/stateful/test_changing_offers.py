@@ -26,6 +26,7 @@ from hypothesis.stateful import (
     rule,
     run_state_machine_as_test,
 )
+from tests.examples import examples
 from tests.stateful.test_trades import DAY, HOUR, MINUTE, OPEN, T0, quick, wait_for
 
 from passby.geo.cells import cell_at
@@ -364,9 +365,6 @@ class ChangingOffers(RuleBasedStateMachine):
 
 
 def test_offers_that_change_are_never_promised_twice() -> None:
-    by_default = settings.default
-    assert by_default is not None
-    count = max(40, by_default.max_examples) if by_default.max_examples > 100 else 40
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
-        ChangingOffers, settings=settings(max_examples=count, stateful_step_count=25)
+        ChangingOffers, settings=settings(max_examples=examples(40), stateful_step_count=25)
     )

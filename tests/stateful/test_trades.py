@@ -31,6 +31,7 @@ from hypothesis.stateful import (
     rule,
     run_state_machine_as_test,
 )
+from tests.examples import examples
 from tests.node.networks import MemoryMaker
 from trio.testing import MockClock
 
@@ -541,11 +542,8 @@ class Trades(RuleBasedStateMachine):
 
 
 def test_every_way_a_trade_can_go_ends_and_adds_up() -> None:
-    by_default = settings.default
-    assert by_default is not None
-    count = max(40, by_default.max_examples) if by_default.max_examples > 100 else 40
     run_state_machine_as_test(  # type: ignore[no-untyped-call]  # Hypothesis gives it no types
-        Trades, settings=settings(max_examples=count, stateful_step_count=20)
+        Trades, settings=settings(max_examples=examples(40), stateful_step_count=20)
     )
 
 

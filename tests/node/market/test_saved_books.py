@@ -9,6 +9,7 @@ import pytest
 import trio
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 
 from passby.geo.book import Book
 from passby.geo.cells import cell_at
@@ -93,7 +94,7 @@ def test_a_damaged_file_is_no_book_and_goes(shelved: Path, at: float) -> None:
     assert not shelved.exists()
 
 
-@settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=examples(60), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(data=st.data())
 def test_no_damage_raises_anything(shelved: Path, data: st.DataObject) -> None:
     raw = bytearray(shelved.read_bytes()) if shelved.exists() else bytearray(b"gone")

@@ -12,6 +12,7 @@ import pytest
 import trio
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 from tests.ledger.authors import NOW_MS, UNTIL_MS, Author
 from tests.node.overload import fall_behind
 from tests.node.street import BRAKE_FLUID
@@ -238,7 +239,7 @@ async def tell(store: SqliteStore, data: st.DataObject) -> None:
 
 
 @pytest.mark.parametrize("opened", [memory, sqlite])
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=examples(60), deadline=None)
 @given(data=st.data())
 def test_books_put_away_at_any_moment_come_back_as_those_that_are_read_anew(
     opened: Callable[[], Any], data: st.DataObject

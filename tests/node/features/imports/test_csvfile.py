@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 
 from passby.node.features.imports.readers import BadRow, Columns, LotDraft, Reading, read_file
 from passby.node.features.imports.readers.listed import lot_of
@@ -114,7 +115,7 @@ def test_a_table_without_a_header_is_refused(content: str, tmp_path: Path) -> No
         read_file(table(tmp_path, content), READING, FREE)
 
 
-@settings(max_examples=200, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=examples(200), suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     st.binary(max_size=120)
     | st.lists(st.text(max_size=8), max_size=14).map(

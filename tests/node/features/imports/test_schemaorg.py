@@ -10,6 +10,7 @@ import msgspec
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
+from tests.examples import examples
 
 import passby.node
 from passby.node.features.imports.readers import BadRow, LotDraft, Reading, line_count, read_file
@@ -234,7 +235,7 @@ def _paths(value: Any, path: tuple[str | int, ...] = ()) -> Iterable[tuple[str |
         yield from _paths(member, (*path, key))
 
 
-@settings(max_examples=400, suppress_health_check=[HealthCheck.too_slow])
+@settings(max_examples=examples(400), suppress_health_check=[HealthCheck.too_slow])
 @given(
     st.sampled_from([OFFER, DEMAND]).flatmap(
         lambda entry: st.tuples(
@@ -261,14 +262,14 @@ def test_random_json_in_place_of_a_field_makes_a_lot_or_a_bad_row(
             assert row.amount >= 1
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(st.text(max_size=60) | json_values.map(json.dumps))
 def test_random_text_for_a_document_makes_bad_rows(text: str) -> None:
     for row in _drafts(text, READING):
         assert isinstance(row, BadRow)
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(st.integers(0, 2000), st.text(max_size=3))
 def test_a_document_with_a_scratch_is_read_or_refused(at: int, scratch: str) -> None:
     whole = json.dumps({"@context": "https://schema.org", "@graph": [OFFER, DEMAND]})

@@ -1,0 +1,24 @@
+"""A ledger on the disk. One in memory is the same code, and needs no second run of each test."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from passby.ledger.store_sqlite import SqliteStore
+
+
+@pytest.fixture
+def sqlite(tmp_path: Path) -> Iterator[SqliteStore]:
+    made = SqliteStore(tmp_path / "ledger.db")
+    yield made
+    made.close()
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[SqliteStore]:
+    made = SqliteStore(tmp_path / "l.db")
+    yield made
+    made.close()
