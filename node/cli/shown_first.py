@@ -147,7 +147,7 @@ def _of_trade(trade: Json, step: str, body: Json) -> str:
             return say("Tell {who} that you have paid {price} for {thing}", **told)
         case "refund":
             return say("Tell {who} that you gave {price} back for {thing}", **told)
-        case "rate":
+        case "rate" if trade["state"] in {"SETTLED", "RETURNED"}:  # else the node says why not
             stars = "★" * body["stars"] + (f" “{body['text']}”" if "text" in body else "")
             return say("Give {who} {stars} for {thing}, for all to read", **told, stars=stars)
         case _:
