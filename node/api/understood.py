@@ -30,7 +30,7 @@ from passby.node.formats.said_lot import (
     changed_fields,
     loan_notes,
     lot_facts,
-    lot_name,
+    name_for_all,
     said_besides,
     with_hour,
 )
@@ -120,7 +120,7 @@ class UnderstoodApi(RunningPart):
         amount = filled_in("amount", reader.amount, said.amount)
         lot: dict[str, Any] = {
             "side": body.side,
-            "name": lot_name(said, amount),
+            "name": name_for_all(said, amount),
             "unit": amount.unit.value,
             "amount": amount.value,
             "price": filled_in(

@@ -88,14 +88,14 @@ def read_lot(
         otherwise: the price where nothing names one; None asks for it.
         lend: whether it is lent, where the command says so.
     """
-    from passby.node.formats.said_lot import loan_notes, lot_name, said_besides
+    from passby.node.formats.said_lot import loan_notes, name_for_all, said_besides
 
     words = given["name"]
     said = _sentence_of(session, price or otherwise, given, lend=lend)
     amount = said.amount
     if given["amount"]:
         amount = amount_option(session, given["amount"], given["measure"])
-    name = lot_name(said, amount)
+    name = name_for_all(said, amount)
     if price is None and said.price is not None:
         terms = terms_json(said.price.price(amount))
     else:

@@ -31,5 +31,5 @@ WITH: Final = words(_TABLES["with"])
 UNITS: Final = meanings_of(_TABLES["units"])
 ENGLISH_CONTAINERS: Final = words(_TABLES["english_containers"])
 CONTAINERS: Final = ENGLISH_CONTAINERS | words(_TABLES["containers"])
-
+PACKS: Final = words(_TABLES["packs"])
 OTHER_MEASURES: Final = words(_TABLES["other_measures"])

@@ -7,6 +7,7 @@ import unicodedata
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from passby.node.formats.amount_words import PACKS
 from passby.node.formats.amounts import TypedAmount
 from passby.node.formats.changes import LotFacts, TypedChange
 from passby.node.formats.lot_fields import terms_json
@@ -49,6 +50,22 @@ def lot_name(said: Sentence, amount: TypedAmount) -> str:
             "Say the rest with --text." if name else "Say what it is in a few words.",
         )
     return name
+
+
+def name_for_all(said: Sentence, amount: TypedAmount) -> str:
+    """Return `lot_name` with the crates in which it is counted: neighbours see only pieces.
+
+    Raises:
+        UsageError: as `lot_name`.
+    """
+    name = lot_name(said, amount)
+    typed = getattr(said.amount, "words", "").split() if amount is said.amount else []
+    packs = typed[-1] if 1 <= len(typed) <= _NUMBER_AND_PACK and amount.unit is Unit.PIECE else ""
+    is_unsaid = packs.casefold() in PACKS and packs not in name
+    return f"{name}, {packs}"[:NAME_MAX] if is_unsaid else name
+
+
+_NUMBER_AND_PACK: Final = 2
 
 
 def said_besides(

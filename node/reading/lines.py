@@ -151,7 +151,8 @@ def _told_when(found: ReadSentence, fields: tuple[str, ...] = ("at",)) -> list[s
     told = dict.fromkeys(found.words[key] for key in said)
     for key in fields if told else ():
         found.values.get(key)
-    return ["--text", " ".join(told)] if told else []
+    text = ", ".join(filter(None, (" ".join(told), *(found.because if told else ()))))
+    return ["--text", text] if text else []
 
 
 def _when(values: dict[str, Any]) -> str:

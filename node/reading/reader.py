@@ -50,6 +50,11 @@ _TOLD: Final = words("""
     answer
 """)
 """Deeds to which it does not matter when something was."""
+_LOANS: Final = words("lend borrow")
+_A_WHILE: Final = re.compile(
+    r"(?i)(?:for|für|voor) (?:a few|some|several|ein paar|einige|een paar) (?:days|tage|dagen)"
+)
+"""No length, but words for the others: a loan lasts a week unless more is said."""
 _NAMES: Final = words("thing who place name for about")
 _COMING: Final = re.compile(r"(?i)\b(?:com(?:e|ing)|drop|pop|stop(?:ping)?|swing|pass) $")
 """What makes a "by" behind it no end: "I'll come by tomorrow"."""
@@ -347,6 +352,7 @@ class _CollectedValues:
         self._times: list[str] = []
         self._told: tuple[int, int] | None = None
         self._thing_end = 0
+        self._listed = 0
         self._jars_at: int | None = None
         self._jars = ""
         self._unsure = ""
@@ -401,6 +407,9 @@ class _CollectedValues:
             is_counted = before.casefold() in CONTAINERS  # "plates of soup"; Dutch "of" is "or"
             if gap in _AND and self.do not in PUBLISHED and not is_counted:
                 raise left_over(f"{before} {gap} {name}")  # two things; a step is about one
+            self._listed += gap == ","
+            if self._listed > 1:
+                raise UnclearError(say("Are these several things? Say each in a sentence."), raw)
             if gap in _JOINING:
                 name = f"{before} {gap} {name}"
             elif before.casefold() not in CONTAINERS:  # "5 more jars to the honey"
@@ -484,7 +493,8 @@ class _CollectedValues:
             self.values["per"] = 1  # 4 pairs of mittens are counted as pairs, and so priced
         if self._unsure and self.do in _REFUSING and "thing" not in self.values:
             raise left_over(self._unsure)
-        if self._times and self.do in _TOLD:
+        is_vague = self.do in _LOANS and _A_WHILE.fullmatch(" ".join(self._times))
+        if self._times and (self.do in _TOLD or is_vague):
             self.because += self._times
         elif self._times:
             self._take_times()

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Final
 
 from passby.node.formats.amount_words import CONTAINERS
 from passby.node.formats.calendar_words import MONTHS
+from passby.node.formats.money_words import EACH
+from passby.node.formats.word_tables import words
 from passby.node.reading import meanings
 
 if TYPE_CHECKING:
@@ -27,7 +29,8 @@ def relabelled(
     """
     found = _with_units(_with_months(tagged, text), text)
     found = _with_more(found, text) if is_edit else found
-    found = _with_sizes(_with_list(found, text), text) if is_published else found
+    if is_published:
+        found = _with_each(_with_whole_name(_with_sizes(_with_list(found, text), text), text), text)
     leading = {"time": _RATHER, "amount": _THE} | ({} if is_published else {"thing": _REMAINING})
     return [_without(one, text, leading.get(one.label)) for one in _with_vessels(found, text)]
 
@@ -38,7 +41,8 @@ def _without(one: Tagged, text: str, leading: re.Pattern[str] | None) -> Tagged:
     return one._replace(start=found.end()) if found else one
 
 
-_RATHER: Final = re.compile(r"(?i)(?:preferably|rather|ideally|lieber|am liebsten|liever) ")
+_RATHER: Final = re.compile(r"(?i)(?:far|preferably|rather|ideally|lieber|am liebsten|liever) ")
+"""Words before a time that are no part of it; "far" is what "so far" leaves."""
 _THE: Final = re.compile(rf"(?i)the (?=(?:{'|'.join(sorted(CONTAINERS))})$)")
 _REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
 
@@ -88,6 +92,32 @@ _MINE: Final = re.compile(r"(?i)\b(?:my|our|meine?n?|unsere?n?|mijn) $")
 _LENGTH: Final = re.compile(r"(?i)[\d.,]+ ?(?:c?m|met(?:er|re)|ft|foot) (?!of\b)")
 _COUNTED: Final = re.compile(r"(?i)(?:kg|kilo|g|lb|pound|pack|bag|box|sack|bottle|jar|can)$")
 """Behind "a" these still say how much there is: "a 5 kg bag"."""
+
+
+def _with_whole_name(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a word between a number and a name as part of it: "4 seat covers"."""
+    for at, (much, one, thing) in enumerate(zip(tagged, tagged[1:], tagged[2:], strict=False)):
+        is_between = (much.label, one.label, thing.label) == ("amount", "", "thing")
+        word = text[one.start : one.end].casefold()
+        if is_between and text[much.end - 1].isdecimal() and word.isalpha() and word not in _BEFORE:
+            return [*tagged[: at + 1], thing._replace(start=one.start), *tagged[at + 3 :]]
+    return tagged
+
+
+_BEFORE: Final = meanings.ARTICLES | words("""
+    x mal times of von van de more extra spare free leftover weitere meiner meine unserer
+""")
+"""What stands there and says nothing of the thing."""
+
+
+def _with_each(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with "each" before a price as what it is for: "je 25 Euro"."""
+    for at, (idle, price) in enumerate(pairwise(tagged)):
+        last = text[idle.start : idle.end].rpartition(" ")[2]
+        if (idle.label, price.label) == ("", "price") and last.casefold() in EACH:
+            each = idle._replace(label="per", start=idle.end - len(last))
+            return [*tagged[:at], idle._replace(end=each.start), each, *tagged[at + 1 :]]
+    return tagged
 
 
 def _with_list(tagged: list[Tagged], text: str) -> list[Tagged]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from passby.node.formats.calendar_words import DAYS_ON
 from passby.node.formats.instants import from_ms
 from passby.node.formats.prices import show_money
 from passby.node.formats.word_tables import lines_of, tables, words
@@ -287,6 +288,8 @@ def _wanted_day(asked: _StepSaid) -> str | None:
     found = when(said.time, asked.now) or when(_AFTER_WORK.sub("", said.time), asked.now)
     if found is None or found.doubt:
         return said.time if found else None  # the command knows the hour that was agreed
+    if hour := _BARE_HOUR.fullmatch(said.time):
+        return hour[1]  # the command knows the hour that was agreed, and so the half of the day
     if "lasts" in found.fields and not found.fields.keys() & set(_MOMENTS):
         if one.back_ms is None:
             return None
@@ -306,6 +309,7 @@ def _is_part_of_day(time: str, fields: Mapping[str, object]) -> bool:
     return bool(begins[2]) and begins[0] == ends[0] and not re.search(r"\d", time)
 
 
+_BARE_HOUR: Final = re.compile(r"(?i)(?:at|um|om) (\d|1[0-2])")
 _MOMENTS: Final = ("at", "from", "until")
 _AFTER_WORK: Final = re.compile(r" (?:after|before|nach|vor) (?:de[rm] )?[^\W\d]+$")
 """An hour that only the other person can tell, who reads all the words."""
@@ -341,9 +345,10 @@ def _later(asked: _StepSaid) -> StepLine | None:
     is_bare = not asked.said.labels.get("why") and "," not in asked.said.text
     found = when(asked.said.time, asked.now)
     is_bare = is_bare and not (found and _is_part_of_day(asked.said.time, found.fields))
+    about = say("ask for another day: {day}", day=day)
     # The step asks for the day in words of its own.
     told = [] if is_bare and asked.said.is_question else asked.with_time
-    return asked.told(["later", asked.one.id, day, *told], day, is_theirs=is_theirs)
+    return asked.told(["later", asked.one.id, day, *told], about, is_theirs=is_theirs)
 
 
 def _take(asked: _StepSaid) -> StepLine | None:
@@ -406,12 +411,19 @@ def _handed(step: str, about: Callable[[], str]) -> Callable[[_StepSaid], StepLi
     def make(asked: _StepSaid) -> StepLine | None:
         if asked.said.is_question or (asked.said.is_denied and not asked.other_amount):
             return None
+        if _is_ahead(asked):
+            return None  # "Cem brings it back tomorrow"
         if (much := asked.other_amount) is None or step == "return":
             return asked.told([step, asked.one.id], about())
         line = [step, asked.one.id, "--amount", amount_typed(*much)]
         return asked.told(line, f"{about()}: {line[-1]}", is_sure=False)
 
     return make
+
+
+def _is_ahead(asked: _StepSaid) -> bool:
+    """Tell whether words name a day that can only be still to come; a weekday may be past."""
+    return DAYS_ON.get(plain(asked.said.time.partition(" ")[0]), 0) > 0
 
 
 def _got_paid(asked: _StepSaid) -> StepLine | None:

@@ -9,6 +9,7 @@ import pytest
 
 from passby.node.formats.amounts import show_amount
 from passby.node.formats.prices import TypedPrice, show_money
+from passby.node.formats.said_lot import name_for_all
 from passby.node.formats.sentence import read_sentence
 from passby.node.formats.times import to_ms
 
@@ -226,3 +227,17 @@ def test_money_is_found_wherever_it_stands(text: str, price: str, name: str) -> 
     assert found.price is not None
     assert show_money(found.price.minor, found.price.currency) == price
     assert (found.amount, found.name) == ((1, "H87"), name)
+
+
+@pytest.mark.parametrize(
+    ("words", "name"),
+    [
+        ("3 crates of beer, 8 euro each", "beer, crates"),
+        ("1 Kiste Bilderbücher, 2 euro", "Bilderbücher, Kiste"),
+        ("3 jars of jam, 2 euro each", "jam"),
+        ("5 kg potatoes, 2 euro", "potatoes"),
+    ],
+)
+def test_neighbours_read_that_a_piece_is_a_crate(words: str, name: str) -> None:
+    said = read_sentence(words, NOW, TZ, "EUR")
+    assert name_for_all(said, said.amount) == name
