@@ -31,19 +31,20 @@ class Recognition(NodeFeature):
     async def want(self, wanted: bool = True) -> ModelState:  # noqa: FBT001, FBT002  # a question of the API
         """Begin to fetch the model from the Hugging Face hub; or delete it."""
         self._model.want(wanted=wanted)
-        self._looks = None
         return self._model.state()
 
     @route("GET /v1/pictures/{id}/names")
     async def names(self, id: str, several: bool = False) -> PhotoNames:  # noqa: FBT001, FBT002  # the same
         """Return three names for what a photo shows; with `several`, one for each thing in it."""
         looks = self._looking()
-        return {"names": await (looks.several(id) if several else looks.names(id))}
+        return (
+            {"names": await looks.several(id), "gtin": None} if several else await looks.names(id)
+        )
 
     @route("GET /v1/pictures/{id}/mine")
     async def mine(self, id: str) -> LikeThings:
-        """Return which things at home a photo may show."""
-        return {"things": await self._looking().mine(id)}
+        """Return which things at home a photo may show; ask again while photos are `left`."""
+        return await self._looking().mine(id)
 
     def _looking(self) -> Looks:
         from passby.node.features.photos.looks import Looks

@@ -32,9 +32,10 @@ class PhotoName(TypedDict):
 
 
 class PhotoNames(TypedDict):
-    """The likeliest first; none where nothing is known."""
+    """The likeliest first; none where nothing is known. `gtin`: of a bar code in the photo."""
 
     names: list[PhotoName]
+    gtin: str | None
 
 
 class LikeThing(TypedDict):
@@ -47,9 +48,10 @@ class LikeThing(TypedDict):
 
 
 class LikeThings(TypedDict):
-    """The likeliest first."""
+    """The likeliest first; `left`: photos of things that further questions will compare."""
 
     things: list[LikeThing]
+    left: int
 
 
 class PhotoPart(NamedTuple):

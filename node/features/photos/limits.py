@@ -12,13 +12,13 @@ HUB_SILENT_S: Final = 30
 FETCH_WITHIN_S: Final = 4 * 3600
 """The whole model over a line of 256 kbit/s. What has come by then is kept."""
 LOOK_WITHIN_S: Final = 90
-"""A small computer needs five seconds for a photo, and up to seven are looked at in one go."""
+"""A small computer needs five seconds for a photo, and up to four are looked at in one go."""
 SHOWN: Final = 3
 """Names to choose from: one line on a phone."""
 COMPARED_AT_ONCE: Final = 4
 """Photos of own things that one question looks at for the first time: each takes a second."""
-LOOKS_KEPT: Final = 256
-"""Photos of which it is remembered what they show, 4 KB each: the things of a household."""
+LOOKS_KEPT: Final = 16
+"""The last photos, of which it is remembered what they show, 4 KB each: pages ask again."""
 
 
 class Failed(IntEnum):

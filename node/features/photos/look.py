@@ -17,7 +17,7 @@ from zipfile import BadZipFile
 
 import msgspec
 import numpy as np
-from PIL import Image
+from PIL import Image, ImageFile
 
 from passby.node.features.photos.answers import PhotoPart, Sighting
 from passby.node.features.photos.limits import LOOK_WITHIN_S, Failed
@@ -48,6 +48,7 @@ def main(model: Path) -> int:
         ThingVectors(),
     )
     Image.preinit()
+    ImageFile.LOAD_TRUNCATED_IMAGES = True  # one broken photo must not hold up those beside it
     with model.open("rb") as file:
         fcntl.flock(file, fcntl.LOCK_EX)  # a host's guests take turns
         try:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
+from pathlib import Path
 from statistics import median_low
 from typing import Final
 
@@ -15,14 +15,18 @@ from passby.geo.words.meaning import SAME, alike_things, called
 from passby.node.api.service import Service
 from passby.node.features.photos.answers import (
     LikeThing,
+    LikeThings,
     MedianPrice,
     PhotoName,
+    PhotoNames,
     PhotoPart,
     Sighting,
 )
 from passby.node.features.photos.limits import COMPARED_AT_ONCE, LOOKS_KEPT, SHOWN
 from passby.node.features.photos.model import PhotoModel
 from passby.node.features.things import Keeping
+from passby.node.formats.gtin import gtin_or_none
+from passby.node.home.files import in_thread, replace_private, unwritable
 from passby.node.market.meanings import listed_names
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.language import say, spoken_tag
@@ -40,38 +44,38 @@ class Looks:
 
     def __init__(self, node: Service, model: PhotoModel) -> None:
         self._node, self._model = node, model
-        self._seen: OrderedDict[str, Sighting] = OrderedDict()
+        self._seen: dict[str, Sighting] = {}
+        self._comparing = trio.Lock()
 
-    async def names(self, picture: str) -> list[PhotoName]:
+    async def names(self, picture: str) -> PhotoNames:
         """Return what a photo may show; a bar code of a known product says it."""
-        jpeg, coded = await self._jpeg(picture), list[str]()
+        jpeg = await self._jpeg(picture)
+        seen, fault = Sighting([], is_sure=False, vector=b""), None
 
-        async def read_code() -> None:
-            coded.extend(await self._coded(jpeg))
-
-        seen: Sighting | LocalError
-        async with trio.open_nursery() as nursery:
-            nursery.start_soon(read_code)
+        async def look() -> None:
+            nonlocal seen, fault
             try:
-                (seen,) = await self._look([picture])
+                seen = await self._look(picture)
             except LocalError as error:  # out of a nursery it would come as a group
-                seen = error
-        if isinstance(seen, LocalError) and not coded:
-            raise seen
-        is_sure = bool(coded) or (isinstance(seen, Sighting) and seen.is_sure)
-        names = dict.fromkeys(
-            [*coded[:1], *(_called(seen.things) if isinstance(seen, Sighting) else ())]
-        )
-        return [
+                fault = error
+
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(look)
+            gtin, coded = await self._coded(jpeg)
+        if fault is not None and not coded:
+            raise fault
+        is_sure = bool(coded) or seen.is_sure
+        names = [
             await self._named(name, is_sure=is_sure and not number)
-            for number, name in enumerate(list(names)[:SHOWN])
+            for number, name in enumerate(dict.fromkeys([*coded[:1], *_called(seen.things)]))
         ]
+        return {"names": names[:SHOWN], "gtin": gtin}
 
     async def several(self, picture: str) -> list[PhotoName]:
         """Return a name for each thing that is seen in a photo."""
         jpeg = await self._jpeg(picture)
         parts = [
-            *await self._look([picture]),
+            await self._look(picture),
             *await self._model.look([PhotoPart(jpeg, box) for box in QUARTERS]),
         ]
         found, taken = [], set[str]()
@@ -81,9 +85,9 @@ class Looks:
                 found.append(await self._named(_called(seen.things)[0], is_sure=seen.is_sure))
         return found
 
-    async def mine(self, picture: str) -> list[LikeThing]:
+    async def mine(self, picture: str) -> LikeThings:
         """Return the things at home that look like a photo, or are called what it shows."""
-        (seen,) = await self._look([picture])
+        seen = await self._look(picture)
         things = (await self._node.feature(Keeping).every())["things"]
         kinds = _with_alike(seen.things)
         named = await trio.to_thread.run_sync(
@@ -94,15 +98,12 @@ class Looks:
             }
         )
         things.sort(key=lambda one: one["id"] not in named)
-        photos = {
-            one["id"]: one["notes"]["pictures"][0] for one in things if one["notes"].get("pictures")
-        }
-        new = [one for one in photos.values() if one not in self._seen and self._is_kept(one)]
-        await self._look(new[:COMPARED_AT_ONCE])
+        photos = {one["id"]: (one["notes"].get("pictures") or [""])[0] for one in things}
+        kept = [one for one in dict.fromkeys(photos.values()) if self._is_kept(one)]
+        alike = await self._compared(seen, kept)
         found: list[LikeThing] = []
         for one in things:
-            other = self._seen.get(photos.get(one["id"], ""))
-            likeness = None if other is None else round(_cosine(seen, other), 3)
+            likeness = alike.get(photos[one["id"]])
             if one["id"] in named or (likeness or 0) >= SAME_THING:
                 place = one["notes"].get("place", [])
                 found.append(
@@ -114,7 +115,23 @@ class Looks:
                     }
                 )
         # What has only its name to show stands between those that look alike and those that do not.
-        return sorted(found, key=lambda one: -(one["likeness"] or SAME_THING))
+        found.sort(key=lambda one: -(one["likeness"] or SAME_THING))
+        return {"things": found, "left": len(kept) - len(alike)}
+
+    async def _compared(self, seen: Sighting, pictures: list[str]) -> dict[str, float]:
+        """Return the likeness of the photos that were looked at before, and of a few more."""
+        folder = self._model.seen
+        async with self._comparing:
+            try:
+                alike = await trio.to_thread.run_sync(_kept_likeness, folder, seen, pictures)
+                if new := [one for one in pictures if one not in alike][:COMPARED_AT_ONCE]:
+                    parts = [PhotoPart(await self._jpeg(one)) for one in new]
+                    for one, other in zip(new, await self._model.look(parts), strict=True):
+                        await in_thread(replace_private, folder / one, other.vector)
+                        alike[one] = _cosine(seen.vector, other.vector)
+            except OSError as error:
+                raise unwritable(folder, error) from None
+        return alike
 
     def _is_kept(self, picture: str) -> bool:
         """Tell whether a photo is here; notes that other programs wrote name files instead."""
@@ -131,36 +148,28 @@ class Looks:
             raise RefusedError(say("This photo is not here any more."))
         return bytes((await self._node.photos.jpeg(picture)).body)
 
-    async def _look(self, pictures: Sequence[str]) -> list[Sighting]:
-        found = {one: self._seen[one] for one in pictures if one in self._seen}
-        if new := [one for one in pictures if one not in found]:
-            found |= zip(
-                new,
-                await self._model.look([PhotoPart(await self._jpeg(one)) for one in new]),
-                strict=True,
-            )
-        for picture, seen in found.items():
-            self._seen[picture] = seen
-            self._seen.move_to_end(picture)
-        while len(self._seen) > LOOKS_KEPT:
-            self._seen.popitem(last=False)
-        return [found[one] for one in pictures]
+    async def _look(self, picture: str) -> Sighting:
+        if picture not in self._seen:
+            (seen,) = await self._model.look([PhotoPart(await self._jpeg(picture))])
+            self._seen = dict([*self._seen.items(), (picture, seen)][-LOOKS_KEPT:])
+        return self._seen[picture]
 
-    async def _coded(self, jpeg: bytes) -> list[str]:
-        """Return what the product of a photo's bar code is called: at home, in facts, in offers."""
+    async def _coded(self, jpeg: bytes) -> tuple[str | None, list[str]]:
+        """Return the GTIN in a photo, and its product's names: at home, in facts, in offers."""
 
         async def whole() -> AsyncIterator[bytes]:
             yield jpeg
 
-        keeping, found = self._node.feature(Keeping), list[str]()
+        keeping, gtin, found = self._node.feature(Keeping), None, list[str]()
         with suppress(LocalError):  # most photos have none
             for code in (await keeping.codes_in(whole()))["codes"][:1]:
+                gtin = gtin_or_none(code["gtin"])
                 found += [(await keeping.get(one))["product"]["name"] for one in code["things"][:1]]
                 found.append((code["facts"] or {}).get("name", ""))
-                if code["gtin"]:
-                    book = await self._node.lots.book(gtin=code["gtin"], limit=1)
+                if gtin:
+                    book = await self._node.lots.book(gtin=gtin, limit=1)
                     found += [lot["name"] for lot in book["lots"]]
-        return list(filter(None, found))
+        return gtin, list(filter(None, found))
 
     async def _named(self, name: str, *, is_sure: bool) -> PhotoName:
         price = await self._price(name)
@@ -196,6 +205,18 @@ def _with_alike(things: Sequence[str]) -> set[str]:
     return set(things).union(*(group for group in alike_things() if set(group) & set(things)))
 
 
-def _cosine(one: Sighting, other: Sighting) -> float:
-    ours, theirs = (memoryview(seen.vector).cast("f") for seen in (one, other))
-    return float(sum(a * b for a, b in zip(ours, theirs, strict=True)))
+def _kept_likeness(folder: Path, seen: Sighting, pictures: list[str]) -> dict[str, float]:
+    """Return the likeness of the photos whose vectors are in `folder`; delete all else there."""
+    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    alike = {}
+    for file in folder.iterdir():
+        if file.name in pictures and file.stat().st_size == len(seen.vector):
+            alike[file.name] = _cosine(seen.vector, file.read_bytes())
+        else:
+            file.unlink()
+    return alike
+
+
+def _cosine(one: bytes, other: bytes) -> float:
+    ours, theirs = (memoryview(vector).cast("f") for vector in (one, other))
+    return round(float(sum(a * b for a, b in zip(ours, theirs, strict=True))), 3)

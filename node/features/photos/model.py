@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -31,6 +32,8 @@ class PhotoModel:
         host = home.parent.parent
         self._is_own = not (home.parent.name == "guests" and Home(host).config_path.exists())
         self._file = (home if self._is_own else host) / FILE
+        self.seen = (home / FILE).with_suffix(".seen")
+        """A folder with the vector of each photo of an own thing."""
         self._fetching: trio.CancelScope | None = None
         self._wanted = trio.Event()
         self._failed = 0
@@ -58,6 +61,7 @@ class PhotoModel:
             if self._fetching is not None:
                 self._fetching.cancel()
             self._fetching = None
+            shutil.rmtree(self.seen, ignore_errors=True)
             try:
                 for ending in (".part", ".new", ".npz"):
                     self._file.with_suffix(ending).unlink(missing_ok=True)

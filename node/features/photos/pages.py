@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Final
 
 from markupsafe import Markup
@@ -24,10 +25,11 @@ async def look(visit: Visit) -> Response:
     """Show what a photo shows, who offers that, and which own thing it is."""
     photos, picture = visit.node.feature(Recognition), visit.query.get("picture", "")
     found = await _found(visit, picture, several="several" in visit.query)
-    mine, lots = list[Any](), dict[str, Any]()
+    mine, left, lots = list[Any](), 0, dict[str, Any]()
     if found["names"] is not None and "several" not in visit.query:
         try:
-            mine = (await photos.mine(picture))["things"]
+            own = await photos.mine(picture)
+            mine, left = own["things"], own["left"]
         except LocalError as error:  # the names and the offers stand without it
             found["fault"] = found["fault"] or shown_error(error)["message"]
         for one in found["names"]:
@@ -36,7 +38,7 @@ async def look(visit: Visit) -> Response:
             if one["is_sure"]:
                 break
     near = await with_stars(visit, list(lots.values())[:_SHOWN])
-    return await visit.page("photo", found=found, mine=mine[:_SHOWN], near=near)
+    return await visit.page("photo", found=found, mine=mine[:_SHOWN], left=left, near=near)
 
 
 @with_photos
@@ -92,16 +94,16 @@ def _first(visit: Visit) -> str:
 async def _found(visit: Visit, picture: str, *, several: bool = False) -> dict[str, Any]:
     """Return what templates show of the model, and of a photo once it can be looked at."""
     photos = visit.node.feature(Recognition)
-    found: dict[str, Any] = {"picture": picture, "fault": "", "names": None}
-    if picture and (await photos.model())["state"] == "here":
+    found: dict[str, Any] = {"picture": picture, "fault": "", "names": None, "gtin": ""}
+    model = await photos.model()
+    if picture and model["state"] == "here":
         try:
-            found["names"] = [
-                await _for_form(visit, one)
-                for one in (await photos.names(picture, several))["names"]
-            ]
+            said = await photos.names(picture, several)
+            found["names"] = [await _for_form(visit, one) for one in said["names"]]
+            found["gtin"] = said["gtin"] or ""
         except LocalError as error:
             found["fault"] = shown_error(error)["message"]
-    model = await photos.model()
+        model = await photos.model()  # one that is damaged is gone now
     return found | {"model": model, "fault": model["fault"] or found["fault"]}
 
 
@@ -114,19 +116,12 @@ async def _for_form(visit: Visit, named: PhotoName) -> dict[str, Any]:
     return {**named, "what": what, "price": words.money(**price) if price else ""}
 
 
-async def _can_be_had(visit: Visit) -> bool:
+async def _beside(template: str, visit: Visit) -> Markup:
+    """Return a piece for another page, to those who have the model or may fetch it."""
     if not visit.is_owner:
-        return False
+        return Markup()
     model = await visit.node.feature(Recognition).model()
-    return model["is_own"] or model["state"] == "here"
-
-
-async def _below_photo(visit: Visit) -> Markup:
-    return visit.piece("below_photo") if await _can_be_had(visit) else Markup()
-
-
-async def _link(visit: Visit) -> Markup:
-    return visit.piece("photo_link") if await _can_be_had(visit) else Markup()
+    return visit.piece(template) if model["is_own"] or model["state"] == "here" else Markup()
 
 
 PATHS: Final[list[Path]] = [
@@ -136,4 +131,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/photo/names", names),
     ("POST", "/photo/offers", offer_all),
 ]
-BESIDE: Final = {"photo": _below_photo, "near-end": _link, "things": _link}
+BESIDE: Final = {"photo": partial(_beside, "below_photo"), "find": partial(_beside, "photo_link")}

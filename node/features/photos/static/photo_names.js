@@ -11,15 +11,17 @@
 
   const isFree = (name) => ["", filled[name] ?? ""].includes(form.elements[name]?.value);
 
-  const put = (name, value) => { form.elements[name].value = filled[name] = value; };
-
-  const take = (button) => {
+  const fill = (values) => {
     // An answer that is under way would bring back the words from before.
     form.dispatchEvent(new Event("htmx:abort"));
-    put("what", button.value);
-    if (isFree("price")) put("price", button.dataset.price);
-    for (const one of shown.querySelectorAll("[aria-pressed]")) one.ariaPressed = one === button;
+    for (const name in values) form.elements[name].value = filled[name] = values[name];
     form.dispatchEvent(new Event("input"));
+  };
+
+  const take = (button) => {
+    const { price } = button.dataset;
+    fill({ what: button.value, ...isFree("price") && { price, usual: price } });
+    for (const one of shown.querySelectorAll("[aria-pressed]")) one.ariaPressed = one === button;
   };
 
   const ask = async (fields) => {
@@ -34,8 +36,10 @@
     } catch {}
     if (turn !== asked) return;
     shown.innerHTML = text;
-    shown.hidden = !shown.querySelector("p");
-    if (!form.elements.price) shown.querySelector("[data-several]")?.remove();
+    if (!form.elements.price) for (const one of shown.querySelectorAll("[data-offer]")) one.remove();
+    shown.hidden = !shown.querySelector("p, button");
+    const gtin = shown.firstElementChild?.dataset.gtin;
+    if (gtin && isFree("gtin")) fill({ gtin });
     const sure = shown.querySelector("[data-sure]");
     if (sure && isFree("what")) take(sure);
     // The button for the model is none of the form's.
@@ -47,7 +51,7 @@
 
   const chosen = ({ files: [photo] }) => {
     if (!photo) return;
-    for (const name in filled) if (isFree(name)) put(name, "");
+    for (const name in filled) if (isFree(name)) fill({ [name]: "" });
     shown.replaceChildren(shown.dataset.looking);
     shown.hidden = false;
     ask({ photo });

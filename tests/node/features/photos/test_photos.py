@@ -67,6 +67,11 @@ def keep(browser: Browser, name: str, *pictures: str, **product: str) -> None:
     browser.home.post("/v1/things", {"things": [thing]})
 
 
+def offered(browser: Browser, **form: str) -> dict[str, Any]:
+    lot = browser.post("/offer", **form).goes_to.removeprefix("/thing/").partition("?")[0]
+    return dict(browser.home.get(f"/v1/lots/{lot}"))
+
+
 def test_a_photo_is_named_with_its_category_and_what_neighbours_ask(
     anna: Browser, bo: Browser
 ) -> None:
@@ -92,9 +97,27 @@ def test_a_known_bar_code_wins_and_its_name_stays_a_name(anna: Browser) -> None:
     code = photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0)
     page = anna.post_file("/photo/names", "photo", code).page
     (what,) = re.findall(r'value="([^"]*)" data-price="" data-sure', page)
-    anna.post("/offer", what=html.unescape(what))
-    offered = {one["name"]: one["price"] for one in anna.home.get("/v1/book", own=1)["lots"]}
-    assert offered["7\N{DOUBLE PRIME} Up for 2 euro"]["minor"] == 0
+    assert 'data-gtin="4012345111118"' in page
+    assert "check digit" in words(anna.post("/offer", what="Tea", gtin="4012345111119"))
+    lot = offered(anna, what=html.unescape(what), gtin="4012345111118")
+    said = lot["name"], lot["price"]["minor"], lot["gtin"]
+    assert said == ("7\N{DOUBLE PRIME} Up for 2 euro", 0, "4012345111118")
+
+
+def test_the_category_follows_the_name_until_one_is_chosen(anna: Browser) -> None:
+    assert '<option value="">Tools (suggested)<' in anna.get("/offer", what="Hammer").page
+    assert 'value="toys" selected' in anna.get("/offer", what="Hammer", category="toys").page
+    assert offered(anna, what="Hammer", category="")["category"] == "tools"
+    assert offered(anna, what="Hammer", category="toys")["category"] == "toys"
+
+
+def test_the_usual_price_gives_way_to_any_other(anna: Browser) -> None:
+    def minor(**typed: str) -> int:
+        form = {"what": "Pot", "price": "€ 4", "usual": "€ 4", **typed}
+        return int(offered(anna, **form)["price"]["minor"])
+
+    assert (minor(), minor(what="Pot, 9 euro"), minor(price="€ 5")) == (400, 900, 500)
+    assert (minor(what="Pot, free"), minor(way="lend")) == (0, 0)
 
 
 def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
@@ -120,8 +143,25 @@ def test_a_photo_finds_offers_and_own_things_and_nothing_of_it_leaves(
     secrets = [named[:16], named[32:], picture[:16].encode(), b"\xab" * 16, b"rying", b"kitchen"]
     assert [one for one in (*secrets, *pixels) if one in sent] == []
     assert folder.with_suffix(".dialled").read_bytes() == dialled
-    seen(bo, anna.post("/offer", what="Frying pan", pictures=picture).goes_to[7:].partition("?")[0])
+    seen(bo, offered(anna, what="Frying pan", pictures=picture)["id"])
     assert named in folder.with_suffix(".sent").read_bytes()
+
+
+def test_all_own_photos_are_compared_once_and_meanwhile_that_is_said(anna: Browser) -> None:
+    for number in range(5):
+        keep(anna, f"Heirloom {number}", handed_in(anna, photo((number * 5, 240, 0))))
+    picture, folder = handed_in(anna, photo(GREEN)), PhotoModel(anna.home.home.path).seen
+    assert "Still looking" in anna.read("/photo", picture=picture)
+    page = anna.read("/photo", picture=picture)
+    assert (page.count("Heirloom"), "Still looking" in page) == (5, False)
+    # What is on the disk counts, unless it is cut short, or of no thing any more.
+    cut, *whole = folder.iterdir()
+    written = [one.stat().st_mtime_ns for one in whole]
+    cut.write_bytes(b"\0")
+    (folder / ("ab" * 44)).write_bytes(whole[0].read_bytes())
+    assert anna.read("/photo", picture=picture) == page
+    assert set(folder.iterdir()) == {cut, *whole}
+    assert [one.stat().st_mtime_ns for one in whole] == written
 
 
 def test_several_things_become_several_offers_once_or_none_does(anna: Browser, bo: Browser) -> None:
@@ -147,7 +187,7 @@ def test_several_things_become_several_offers_once_or_none_does(anna: Browser, b
 
 def test_without_the_model_a_yes_is_asked_for_and_a_failure_is_told(bo: Browser) -> None:
     asked = bo.post_file("/photo/names", "photo", photo(RED))
-    assert "Fetch the model (372 MB)" in words(asked)
+    assert "Yes, download it (372 MB)" in words(asked)
     assert not (bo.home.home.path / FILE).parent.exists()
     with pytest.raises(LocalError, match="model for photos is not here"):
         names(bo, photo(RED))
@@ -164,7 +204,7 @@ def test_a_damaged_model_is_deleted_and_a_whole_one_when_that_is_asked(bo: Brows
     file.write_bytes(data)
     said = words(bo.post_file("/photo/names", "photo", photo(RED)))
     assert "damaged, and is deleted" in said
-    assert "Fetch the model" in said
+    assert "Yes, download it" in said
     file.write_bytes(data)
     keep(bo, "Lemonade", gtin="4012345111118")
     code = handed_in(bo, photo_of_code("4012345111118", zxingcpp.BarcodeFormat.EAN13, 0))
