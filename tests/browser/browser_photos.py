@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import time
 from pathlib import Path
 
 import pytest
@@ -11,10 +12,20 @@ from tests.browser.street import browsing, neighbours
 from tests.node.features.photos.colour_model import photo
 from tests.node.features.photos.test_photos import RED, put_model
 
+from passby.node.features.photos.limits import LOOK_WITHIN_S
 from passby.node.lab import demo
+from passby.node.lab.demo.street import Household
 
 PHOTOS = Path(demo.__file__).parent / "photos"
-FETCHED_WITHIN_MS = 280_000
+NAMED_WITHIN_MS = (LOOK_WITHIN_S + 30) * 1000
+"""Longer than the node itself waits for a look."""
+
+
+def wait_for_model(home: Household) -> None:
+    """Wait for as long as the model is coming; the node gives up on a hub that is silent."""
+    while (model := home.get("/v1/photo-model"))["state"] == "coming":
+        time.sleep(0.5)
+    assert model["state"] == "here", model["fault"]
 
 
 def choose(page: Page, name: str) -> None:
@@ -29,15 +40,19 @@ def test_after_one_yes_two_taps_make_an_offer(
         form, what = f"{page.url}offer", page.get_by_label("What is it?")
         page.goto(form)
         choose(page, "pancakes.jpg")
-        page.get_by_role("button", name="Fetch the model").click()
-        expect(what).to_have_value("Pancakes", timeout=FETCHED_WITHIN_MS)
+        with page.expect_response("**/photo/names"):
+            page.get_by_role("button", name="Yes, download it").click()
+        wait_for_model(anna)
+        expect(what).to_have_value("Pancakes", timeout=NAMED_WITHIN_MS)
         other = page.get_by_role("group", name="What the photo may show").get_by_role("button").last
         other.click()
-        expect(what).to_have_value(other.get_attribute("value") or "")
+        # The preview is the last that is asked for: no answer is under way when the page is left.
+        expect(page.locator("aside h3")).to_have_text(other.inner_text())
 
         page.goto(form)
         choose(page, "football.jpg")
-        expect(page.locator("aside h3")).to_have_text("Football")
+        expect(page.locator("aside h3")).to_have_text("Football", timeout=NAMED_WITHIN_MS)
+        expect(page.get_by_label("Category").locator(":checked")).to_contain_text("Sports")
         page.get_by_role("button", name="Offer it").click()
         page.wait_for_url("**/thing/*")
         (lot,) = anna.get("/v1/book", own=1)["lots"]
@@ -54,10 +69,9 @@ def test_a_thing_at_home_is_named_also_where_the_browser_makes_no_photo_small(
         for _ in range(2):
             page.goto(form)
             page.locator("summary", has_text="A photo").first.click()
-            with page.expect_response("**/at-home/add?live=*"):
-                page.get_by_label("Take or choose a photo").set_input_files(tmp_path / "red.jpg")
+            page.get_by_label("Take or choose a photo").set_input_files(tmp_path / "red.jpg")
+            expect(page.locator(".fine")).to_contain_text("Frying pan", timeout=NAMED_WITHIN_MS)
             expect(page.get_by_role("button", name="Frying pan", pressed=True)).to_be_visible()
-            expect(page.locator("#what")).to_have_value("Frying pan")
             assert page.locator("[name=photo]").evaluate("field => field.files.length") == 1
             # As browsers do that keep pages from telling them apart.
             page.add_init_script(
@@ -77,8 +91,9 @@ def test_without_a_network_it_says_so_and_the_form_stays(
         with neighbours(tmp_path, "Anna") as (anna,), browsing(browser, anna) as page:
             page.goto(f"{page.url}offer")
             page.get_by_label("What is it?").fill("Ball, 3 euro")
+            expect(page.locator("aside h3")).to_have_text("Ball")
             choose(page, "football.jpg")
-            page.get_by_role("button", name="Fetch the model").click()
+            page.get_by_role("button", name="Yes, download it").click()
             expect(page.get_by_text("The model’s server cannot be reached.")).to_be_visible()
             page.get_by_role("button", name="Offer it").click()
             page.wait_for_url("**/thing/*")

@@ -11,10 +11,8 @@ from pathlib import Path
 
 import psutil
 from playwright.sync_api import sync_playwright
-from tests.browser.browser_photos import FETCHED_WITHIN_MS, choose
+from tests.browser.browser_photos import choose, wait_for_model
 from tests.browser.street import browsing, chromium, neighbours
-
-from passby.node.lab.demo.street import wait_for
 
 if __name__ == "__main__":
     with (
@@ -24,11 +22,7 @@ if __name__ == "__main__":
         browsing(chromium(playwright), anna) as page,
     ):
         anna.post("/v1/photo-model")
-        wait_for(
-            "the model",
-            lambda: anna.get("/v1/photo-model")["state"] == "here",
-            FETCHED_WITHIN_MS / 1000,
-        )
+        wait_for_model(anna)
         form, node = f"{page.url}offer", psutil.Process(anna.pid)
         for name in ("football.jpg", "pancakes.jpg", "sunflower.jpg", "paintbrushes.jpg"):
             page.goto(form)
