@@ -237,6 +237,7 @@ async def _at_home(visit: Visit) -> Markup:
         "kept_things",
         here=visit.here,
         at_home=len(kept),
+        ways_to_find=await visit.beside("find"),
         is_long=len(kept) > _AT_A_GLANCE,
         rooms=sorted({_room(one) for one in kept} - {""}),
         shelves=_shelves(found[:SHOWN_OWN]),
