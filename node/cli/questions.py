@@ -42,8 +42,7 @@ def asked_at_door(session: Session, trade: dict[str, Any]) -> str:
     )
     if not session.can_ask:
         raise UsageError(told, session.line(f"return {identity} FOUR WORDS"))
-    click.echo(told)
-    words: str = click.prompt(say("The four words"))
+    words: str = click.prompt(say("The four words that {who} reads you", who=who))
     return words
 
 

@@ -237,9 +237,13 @@ def take_opening(text: str) -> tuple[str, str]:
         for known, said in ((SAYS_LEND, "lend"), (SAYS_GIVE, "give"), (SAYS_OFFER, "offer")):
             if first in known:
                 return _END.sub(r"\1", text[words[size].start :], count=1), said
-    return text, ""
+    return _FOR_SALE.sub("", text, count=1), ""
 
 
+_FOR_SALE: Final = re.compile(
+    r"(?<=\w) (?:for sale|zu verkaufen|te koop|à vendre|en venta)(?=[,;:])", re.IGNORECASE
+)
+"""What ends a name, and is no part of it."""
 _END: Final = re.compile(
     r"^([0-9]+ [^,;]+?) (?:weg|ab|away|left|over|übrig)(?=\s*(?:$|[,;]))", re.IGNORECASE
 )

@@ -76,7 +76,8 @@ def _line(found: ReadSentence, left: set[str], text: str) -> list[str] | None:
         return ["dispute", " ".join(_about(found)).strip(), text]
     named = found.words.get("thing", "").casefold().split()
     is_theirs = "who" in found.values or (named and named[0] in _THEIRS)
-    if found.do == "borrow" and (_BORROWING.issuperset(first) or is_theirs):
+    is_order = _BORROWING.issuperset(first) and "price" not in found.values  # a limit is asked for
+    if found.do == "borrow" and (is_order or is_theirs):
         return ["buy", "--lent", *_about(found), *_how_much(found), *_told_when(found, _TIMES)]
     if found.do == "close" and _ENDING.issuperset(first) and first and "amount" not in found.values:
         return ["close", *_thing(found.values)]
@@ -214,6 +215,13 @@ def _counted(values: dict[str, Any], field: str, unit: str) -> list[str]:
 
 def _seats(found: ReadSentence) -> list[str]:
     return ["ride", *offer_text(found).removeprefix("ride ").split()]
+
+
+def _remind(found: ReadSentence) -> list[str]:
+    """Return the reminder for oneself; without words and one moment, a phrase knows more."""
+    if not found.values.keys() >= {"text", "at"}:
+        return []
+    return ["reminder", "add", str(found.values["text"]), f"--when={_clock(found.values['at'])}"]
 
 
 def _buy(found: ReadSentence) -> list[str]:
@@ -374,6 +382,7 @@ _LINES: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "swap": _swap,
     "seats": _seats,
     "buy": _buy,
+    "remind": _remind,
     "bid": _bid,
     "quote": _quote,
     "ask": _said("ask"),

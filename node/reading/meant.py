@@ -155,6 +155,8 @@ def _meant(words: Sequence[str], commands: Collection[str], now: Now, known: Kno
         return Meant(tuple(said.line) if said else ())
     # Without a verb it may answer somebody, or bid for what a neighbour offers.
     line = (not found.is_ad and line_of(found, text)) or ()
+    if said and found.do == "rule" and said.line[0] == "edit":
+        said = None  # "from now on decline …" changes no offer
     if said and (not line or _says_more(said, found, line)):
         is_same = not line or line[0] == said.line[0]
         return Meant(tuple(said.line), reading=found, step=() if is_same else tuple(line))

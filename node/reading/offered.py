@@ -57,7 +57,8 @@ def counted(thing: str) -> tuple[str, str]:
 
 def _what(values: dict[str, Any]) -> str:
     if place := values.get("place"):
-        seats = f", {values['amount']} seats" if "amount" in values else ""
+        is_counted = "amount" in values and values.get("unit", "seat") == "seat"
+        seats = f", {values['amount']} seats" if is_counted else ""
         return f"ride to {place}{seats}"
     jars, name = counted(str(values["thing"]))
     named = f'"{name}"'

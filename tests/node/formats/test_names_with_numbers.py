@@ -241,3 +241,8 @@ def test_money_is_found_wherever_it_stands(text: str, price: str, name: str) -> 
 def test_neighbours_read_that_a_piece_is_a_crate(words: str, name: str) -> None:
     said = read_sentence(words, NOW, TZ, "EUR")
     assert name_for_all(said, said.amount) == name
+
+
+def test_for_sale_is_no_part_of_a_name() -> None:
+    said = read_sentence("rain barrel for sale, 200 litres, 30 euros", NOW, TZ, "EUR")
+    assert said.name == "rain barrel, 200 litres"
