@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 RELEASE: Final = "0.1.0"
-"""The last version that CHANGELOG names; it is raised in the commit that gets the tag."""
+"""The last version that was handed out; it is raised in the commit that gets the tag."""
 _ARCHIVED: Final = "$Format:%ct %H %D$"
 """`git archive` writes its commit here, see gitattributes(5)."""
 _GIT_WITHIN_S: Final = 10

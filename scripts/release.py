@@ -337,12 +337,13 @@ def main() -> None:
     os.umask(0o022)  # everybody runs what is packed
     for folder in (WHEELS, asked.folder):
         folder.mkdir(parents=True, exist_ok=True)
-    sums = []
+    path = None
     for path in packages(asked.folder, only_here=asked.here):
         print(f"{path}  {path.stat().st_size / 1e6:.0f} MB", flush=True)
-        sums.append(f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n")
-    if not sums:
+    if path is None:
         sys.exit(1)
+    there = sorted(asked.folder.glob("passby_*"))  # those of an earlier run keep their sums
+    sums = (f"{hashlib.sha256(one.read_bytes()).hexdigest()}  {one.name}\n" for one in there)
     (asked.folder / "SHA256SUMS").write_text("".join(sums))
 
 

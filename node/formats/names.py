@@ -321,7 +321,9 @@ def count_things(name: str) -> int:
         if not words or len(words) > _LONG:
             return 1
         number = NUMBERS.get(words[0].low)
-        if words[0].text.isdecimal() and len(words) > 1:
+        if words[1:] and words[1].low in UNITS and (number or words[0].text.isdecimal()):
+            total += 1  # 500 g honey
+        elif words[0].text.isdecimal() and len(words) > 1:
             total += int(words[0].text[:3])
         elif number is not None and len(words) > 1:
             total += int(number)

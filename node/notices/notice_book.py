@@ -29,7 +29,6 @@ Kind = Literal[
     "ask",
     "yes",
     "ended",
-    "done",
     "day",
     "message",
     "price",
@@ -45,12 +44,11 @@ Kind = Literal[
     "reminder",
 ]
 """recall: something at home is dangerous or faulty. ask: somebody wants something. yes: and gets
-it. ended: a request came to nothing. done: a trade is paid, or a loan back. day: another day is
-asked for. message, price: words, or a bid or quote. changed, gone: a thing of which one has spoken.
-wish: one is on offer. ends: something does so soon. maker: the maker of something at home has news
-of it. rule: one of one's rules proposes something, or has done it. flag: somebody warns of an
-offer. mailbox: a neighbour no longer keeps one's messages. hint: an offer that may suit. reminder:
-what one wanted to be told now."""
+it. ended: a request came to nothing. day: another day is asked for. message, price: words, or a bid
+or quote. changed, gone: a thing of which one has spoken. wish: one is on offer. ends: something
+does so soon. maker: the maker of something at home has news of it. rule: one of one's rules
+proposes something, or has done it. flag: somebody warns of an offer. mailbox: a neighbour no longer
+keeps one's messages. hint: an offer that may suit. reminder: what one wanted to be told now."""
 
 _COUNTED: Final[dict[str, tuple[str, str]]] = {
     "reminder": ("{number} reminder of yours.", "{number} reminders of yours."),
@@ -58,7 +56,6 @@ _COUNTED: Final[dict[str, tuple[str, str]]] = {
     "ask": ("{number} request for your things.", "{number} requests for your things."),
     "yes": ("{number} yes to your requests.", "{number} times yes to your requests."),
     "ended": ("{number} request came to nothing.", "{number} requests came to nothing."),
-    "done": ("{number} trade is finished.", "{number} trades are finished."),
     "day": ("{number} other day to meet.", "{number} other days to meet."),
     "message": ("{number} new message.", "{number} new messages."),
     "price": ("{number} new price.", "{number} new prices."),

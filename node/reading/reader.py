@@ -408,8 +408,8 @@ class _CollectedValues:
             if gap in _AND and self.do not in PUBLISHED and not is_counted:
                 raise left_over(f"{before} {gap} {name}")  # two things; a step is about one
             self._listed += gap == ","
-            if self._listed > 1:
-                raise UnclearError(say("Are these several things? Say each in a sentence."), raw)
+            if self._listed > 1 or (gap == "," and before.casefold() in CONTAINERS):
+                raise _several(raw)
             if gap in _JOINING:
                 name = f"{before} {gap} {name}"
             elif before.casefold() not in CONTAINERS:  # "5 more jars to the honey"
@@ -422,6 +422,8 @@ class _CollectedValues:
         found = self._meaning(label, raw)
         has_number = self.text[: end - len(raw)].rstrip()[-1:].isdecimal()
         if found is None and raw.casefold() in CONTAINERS and label == "amount" and not has_number:
+            if "thing" in self.values and self.text[self._thing_end : end - len(raw)] == ", ":
+                raise _several(raw)  # "plates, cups"
             self._jars_at, self._jars = end - len(raw), raw  # "my box of comics"
             return
         if found is None or _MINUS.search(self.text[: end - len(raw)]):
@@ -437,6 +439,10 @@ class _CollectedValues:
             self._jars = jars.text
             if is_one and label == "amount":
                 return
+        elif label == "amount" and self.do in PUBLISHED and found.fields.keys() == {"amount"}:
+            _, *named = words_of(raw)
+            if named[1:] and named[-1].low in CONTAINERS:  # "3 big crates" of beer
+                self._jars_at = end - len(raw) + named[0].start
         if found.fields.get("unit") == "seat" and self.do not in ("ride", "seats"):
             raise left_over(raw)  # chairs for two people
         for field, value in found.fields.items():
@@ -516,6 +522,10 @@ class _CollectedValues:
         fields = {key: value for key, value in found.fields.items() if key != "day"}
         self.values = fields | self.values
         self.said |= dict.fromkeys(fields, raw)
+
+
+def _several(last: str) -> UnclearError:
+    return UnclearError(say("Are these several things? Say each in a sentence."), last)
 
 
 def _owner(word: str) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from passby.node.formats.calendar_words import DAYS_ON
+from passby.node.formats.calendar_words import MONTHS, WEEKDAYS
 from passby.node.formats.instants import from_ms
 from passby.node.formats.prices import show_money
 from passby.node.formats.word_tables import lines_of, tables, words
@@ -422,8 +422,19 @@ def _handed(step: str, about: Callable[[], str]) -> Callable[[_StepSaid], StepLi
 
 
 def _is_ahead(asked: _StepSaid) -> bool:
-    """Tell whether words name a day that can only be still to come; a weekday may be past."""
-    return DAYS_ON.get(plain(asked.said.time.partition(" ")[0]), 0) > 0
+    """Tell whether words name a day still to come; a weekday or a date may be past."""
+    time = asked.said.time
+    if time not in re.split(r"[,;] | (?:and|und) ", asked.said.text)[0]:
+        return False  # "gave Bo the lamp, he pays next week"
+    if not time or any(plain(word) in WEEKDAYS or plain(word) in MONTHS for word in time.split()):
+        return False
+    found, today = when(time, asked.now), asked.now.today().isoformat()
+    moments = (str(found.fields.get(key, "")) for key in _MOMENTS) if found else ()
+    return any(one[: len(today)] > today for one in moments) and not _HOUR_ONLY.fullmatch(time)
+
+
+_HOUR_ONLY: Final = re.compile(r"(?i)(?:\w+ )?(?:the )?[\d:.]+ ?(?:[ap]m|uhr|uur|st|nd|rd|th)?")
+"""An hour or a day of the month by itself, which is read as the next one."""
 
 
 def _got_paid(asked: _StepSaid) -> StepLine | None:

@@ -282,7 +282,7 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
         steps = [one for one in steps if one.step != "later"]
     if before is not None:
         steps = [one for one in steps if one.subject != before]
-    is_day = [one.step for one in steps] == ["later"]
+    is_day = [one.step for one in steps] == ["later"] and not inner.has(("would have", "gewesen"))
     if is_day and steps[0].said > _PLAIN and steps[0].told.is_sure:
         return Part(said, steps, is_sure=True)  # it only asks for the day, and the words go along
     return Part(

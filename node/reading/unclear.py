@@ -118,6 +118,9 @@ def ask_if_unclear(
     is_part = values.get("unit") in ("g", "ml") and values.get("amount", _WHOLE) < _WHOLE
     if do in ("sell", "seats") and is_open and values.get("amount", 1) != 1 and not is_part:
         raise UnclearError(say('Is "{price}" for each, or for all?', price=price), price)
+    is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _WHOLE
+    if do == "sell" and is_weighed and values.get("per") == 1 and "per_unit" not in values:
+        raise left_over(said["per"])  # "2 kg apples, 3 euro each": a kilo, or an apple
     field = next((key for key in ("until", "at", "from") if key in values), "")
     present = from_ms(now.ms, now.tz).isoformat()
     if do in _AHEAD and "T" in str(values.get(field)) and values[field] <= present:

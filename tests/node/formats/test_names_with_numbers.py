@@ -243,6 +243,11 @@ def test_neighbours_read_that_a_piece_is_a_crate(words: str, name: str) -> None:
     assert name_for_all(said, said.amount) == name
 
 
+def test_a_weight_counts_no_things() -> None:
+    said = read_sentence("500 g honey, 6 euro each", NOW, TZ, "EUR")
+    assert (said.name, said.amount.value) == ("500 g honey", 1)
+
+
 def test_for_sale_is_no_part_of_a_name() -> None:
     said = read_sentence("rain barrel for sale, 200 litres, 30 euros", NOW, TZ, "EUR")
     assert said.name == "rain barrel, 200 litres"

@@ -19,7 +19,7 @@ def news_of(household: Household) -> NoticeBook:
 
 
 def ends(book: NoticeBook) -> list[str]:
-    return [one.text for one in book.latest() if one.kind == "done"]
+    return [one.text for one in book.latest() if one.kind == "reminder"]
 
 
 async def test_who_has_lent_hears_that_it_is_back_and_not_on_offer() -> None:
