@@ -13,7 +13,9 @@ from starlette.requests import Request
 from passby.node.api.service import Service
 from passby.node.features.makers import MakersAndOwners
 from passby.node.features.rides import OwnRides
+from passby.node.features.sharing import Sharing
 from passby.node.features.things import Keeping
+from passby.node.former_names import service_parts
 from passby.node.home.folder import Home
 from passby.node.home.passes import Pass
 from passby.node.lab.simulate.network import MemoryWorld
@@ -85,6 +87,12 @@ async def test_former_functions_answer_as_they_did(tmp_path: Path) -> None:
         assert make_auto_buy(home, service) is make_auto_buy(home, service)
         tell_mailbox(service.notices, node, "a peer", None)
         assert "no longer keeps your messages" in service.notices.latest()[0].text
+
+        for name in service_parts():
+            assert getattr(service, name) is getattr(service, name)
+        assert service.sums.deals_of == service.deals_of
+        assert service.sharing is service.feature(Sharing)
+        assert not hasattr(service, "nothing")
 
         devices = OwnDevices(node)
         request = asked(f"/v1/lots/{offer['id']}/close", id=offer["id"])

@@ -13,9 +13,9 @@ from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.home.config import PORT
 from passby.node.network.interface import NobodyAnswersError
+from passby.node.network.opened_ports import OpenedPorts, PortState
 from passby.node.network.subnets import ip_in, is_at_home
 from passby.node.participant import Participant
-from passby.node.router.ports import PortState, RouterPorts
 from passby.node.trust.invite_link import Invite
 from passby.node.trust.joining import InviteAnswer
 from passby.protocol.errors import LocalError, RefusedError, UsageError
@@ -298,7 +298,7 @@ def router_json(node: Participant) -> Json:
     return {"state": str(ports.state), "open": outside, "text": text}
 
 
-def router_words(ports: RouterPorts) -> str:
+def router_words(ports: OpenedPorts) -> str:
     """Return what the home's router does for this node; "" if none is in between."""
     opened = ports.opened()
     match ports.state:
@@ -330,7 +330,7 @@ def router_words(ports: RouterPorts) -> str:
     return say("{said}; by IPv6 it lets them in at {address}", said=said, address=by_v6.outer)
 
 
-def keeps_out(ports: RouterPorts) -> bool:
+def keeps_out(ports: OpenedPorts) -> bool:
     """Tell whether the router surely lets nobody in whom no other way leads here."""
     shut = (PortState.BEHIND, PortState.REFUSED, PortState.SILENT)
     return ports.state in shut and not ports.outside()

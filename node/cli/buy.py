@@ -11,10 +11,9 @@ import click
 from passby.node.api.seen import seen_in_lot
 from passby.node.cli import show
 from passby.node.cli.command import Session, agree, command, run_instead
-from passby.node.cli.known import anyway_option, tell_known
 from passby.node.cli.lot_lines import is_single, listed_by, loan, named, price_of, taking
 from passby.node.cli.market import found_otherwise
-from passby.node.cli.questions import question
+from passby.node.cli.questions import anyway_option, question, tell_known
 from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
 from passby.node.cli.trade_steps import ask_for
 from passby.node.cli.typed import (

@@ -73,7 +73,7 @@ def up_command(
         answer = start_in_background(session, join=join, listen=listen)
         session.out(answer, lambda: _up_lines(session, answer))
         return
-    _renew_trip(session)
+    renew_if_due(session)
     import gc
 
     # What is loaded stays: looking for garbage in it took a tenth of the start, and more later.
@@ -89,12 +89,24 @@ def up_command(
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])  # noqa: S606 - itself
 
 
-def _renew_trip(session: Session) -> None:
-    """Begin a trip device anew, if its settings ask for that and it is due."""
-    if session.home.is_trip:
-        from passby.node.cli.own_devices import renew_if_due
+def renew_if_due(session: Session) -> None:
+    """Give a trip device new keys if they are older than `trip_hours` and nothing is open."""
+    home = session.home
+    hours = home.config().trip_hours if home.is_trip else 0
+    if not hours or time.time() - home.key_paths[0].stat().st_mtime < hours * 3600:
+        return
+    from passby.node.home.create import bindings, renew
 
-        renew_if_due(session)
+    if any(bindings(home, show.now_ms())):
+        session.note(
+            say(
+                "  Trades or offers are open, "
+                "so this device keeps its keys until they are finished."
+            )
+        )
+        return
+    former = renew(home, show.now_ms())
+    session.note(say("  New keys for a new day. Your old home is {former}.", former=former))
 
 
 def _check_address(address: str) -> None:
@@ -130,7 +142,7 @@ def start_in_background(
     """
     import subprocess
 
-    _renew_trip(session)
+    renew_if_due(session)
     home = session.home
     # -P: no file of the working folder is imported by mistake.
     arguments = [sys.executable, "-P", "-m", "passby.node.cli", "up", "--json"]

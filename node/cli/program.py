@@ -76,13 +76,22 @@ FURTHER: Final = {task: _modules(said) for task, said in lines_of(_TABLES["furth
 
 UNLISTED: Final = _modules(_TABLES["unlisted"])
 
+
+def _of_feature(package: str, said: str) -> dict[str, str]:
+    """Return the commands of "repair doctor_commands.doctor", each with its module."""
+    named = (one.rpartition(".") for one in said.split())
+    return {name: f"{package}.{module or 'commands'}" for module, _, name in named}
+
+
 for _package, _lines in texts("commands.txt"):
     for _line in takewhile(bool, _lines):
         _task, _, _names = _line.partition(": ")
         _names, _, _unlisted = _names.partition("; ")
-        _first = dict.fromkeys(_names.split(), f"{_package}.commands")
-        FURTHER[_task] = _first | FURTHER.get(_task, {})
-        UNLISTED.update(dict.fromkeys(_unlisted.split(), f"{_package}.commands"))
+        _names, _, _after = _names.partition(" after ")
+        _held = list(FURTHER.get(_task, {}).items())
+        _at = list(FURTHER[_task]).index(_after) + 1 if _after else 0
+        FURTHER[_task] = dict(_held[:_at]) | _of_feature(_package, _names) | dict(_held[_at:])
+        UNLISTED.update(_of_feature(_package, _unlisted))
 
 COMMANDS: Final[dict[str, str]] = {
     name: module for task in (*DAILY.values(), *FURTHER.values()) for name, module in task.items()

@@ -11,7 +11,7 @@ import click
 
 from passby.node.api.seen import seen_in_trade
 from passby.node.cli import show
-from passby.node.cli.command import Session, agree, clean
+from passby.node.cli.command import Session, agree, beside, clean
 from passby.node.cli.shown_first import much_of
 from passby.node.cli.trade_state import day, seen
 from passby.node.cli.typed import moment_option
@@ -396,3 +396,21 @@ def note_left_off(session: Session, trade: dict[str, Any], reason: str) -> None:
                     command=session.line(f"resume {show.short(leg['lot'])}"),
                 )
             )
+
+
+# What features know of an offer is shown before anybody asks for it.
+
+anyway_option = click.option(
+    "--anyway", is_flag=True, help="Also if it is recalled, or somebody else offers the same."
+)
+
+
+def tell_known(session: Session, *lots: str | None, anyway: bool) -> None:
+    """Show who has signed what of offers, and what speaks against them.
+
+    Raises:
+        UsageError: that is grave, nobody can be asked, and `anyway` was not said.
+    """
+    for tell in beside("asking"):
+        for lot in filter(None, lots):
+            tell(session, lot, anyway=anyway)

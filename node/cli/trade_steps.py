@@ -9,9 +9,9 @@ import click
 
 from passby.node.cli import show
 from passby.node.cli.command import Session, agree, command
-from passby.node.cli.known import anyway_option, tell_known
 from passby.node.cli.pay import how_to_pay, paid_trade, tell_paid
 from passby.node.cli.questions import (
+    anyway_option,
     ask_another_day,
     asked_at_door,
     at_most,
@@ -25,6 +25,7 @@ from passby.node.cli.questions import (
     reason_in,
     said_at_return,
     says_nobody_came,
+    tell_known,
     tell_nobody_came,
     without_asking,
     yes_to_day,

@@ -10,9 +10,9 @@ from typing import Any, Final, NamedTuple
 
 import click
 
+from passby.node.cli.changes import is_ad, is_talk, offer_as_said
 from passby.node.cli.command import Session
 from passby.node.cli.heard_line import heard as read_words
-from passby.node.cli.small_ads import is_ad, is_talk, offer_as_said
 from passby.node.cli.trade_state import day, day_to_agree, seen
 from passby.node.cli.typed import moment_option
 from passby.node.cli.which import chosen_line

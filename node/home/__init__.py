@@ -3,5 +3,4 @@
 folder, create, config, files           the folder, its settings and how its files are written
 head_guard, backup                      an old copy of a ledger must never sign again
 followed, runs                          small files: who is followed, how the daemon ended
-renew_trip                              devices that do not show whose they are
 """

@@ -21,7 +21,6 @@ from pathlib import Path
 from typing import IO, Final, Generic, ParamSpec, Protocol, TypeVar
 
 from passby.node.home.damaged_file import is_run_here, make_way, read_or_begin, set_aside
-from passby.node.home.limits import PRIVATE_FILE_MAX
 from passby.protocol.errors import ConfigError, Exit, LocalError, RefusedError
 from passby.protocol.language import say
 from passby.protocol.saved_text import in_utf_8
@@ -492,3 +491,18 @@ def whole_file(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
     # A folder may take files and show nobody what is in it.
     with suppress(PermissionError):
         sync_folder(place.parent)
+
+
+# How large the home's own files may grow, each bound with its reason.
+#
+# Sizes are bytes, times carry their unit in the name.
+
+# --- files -------------------------------------------------------------------------------
+PRIVATE_FILE_MAX: Final = 4 * 2**20
+"""One of the home's own files, such as followed.json or rides.json: each is held in memory."""
+RULES_FILE_MAX: Final = 65_536
+"""rules.toml: more than RULES_MAX rules of each kind take."""
+
+# --- what stands in them -----------------------------------------------------------------
+FOLLOWED_MAX: Final = 512
+"""Authors followed by name: half of SCOPE_AUTHORS_MAX; the rest is for parties of own trades."""

@@ -9,8 +9,7 @@ from typing import Annotated
 import msgspec
 
 from passby.node.callbacks import Callbacks
-from passby.node.home.files import PrivateFile
-from passby.node.home.limits import FOLLOWED_MAX
+from passby.node.home.files import FOLLOWED_MAX, PrivateFile
 from passby.protocol.errors import RefusedError
 from passby.protocol.language import say
 

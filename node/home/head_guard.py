@@ -36,11 +36,16 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, Self
+from typing import TYPE_CHECKING, Final, Self
 
 from passby.ledger.chain import Head
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError
 from passby.protocol.language import say
+
+if TYPE_CHECKING:
+    from passby.ledger.audit_chain import Finding
+    from passby.ledger.reader_sqlite import SqliteReader
+    from passby.node.home.folder import Home
 
 NAME: Final = "head.guard"
 _SLOT_BYTES: Final = 192
@@ -320,3 +325,24 @@ def _failed(path: Path, error: OSError) -> LocalError:
         " but nobody was told of it yet.",
         Exit.IO,
     )
+
+
+def own_loss(home: Home, reader: SqliteReader) -> Finding | None:
+    """Return what is missing at the end of the own chain, which the chain alone cannot show."""
+    from passby.ledger.audit_chain import Finding, Severity
+
+    written = written_to(home.path / NAME)
+    try:
+        own = home.ledger_key().public
+        # Read after the guard: a running node may write in between, and nothing is lost then.
+        head = reader.head(own)
+    except DamagedError:
+        # Other checks report damage: of the keys in `doctor`, of the ledger in `audit`.
+        return None
+    seq = head.seq if head is not None else 0
+    if seq >= written:
+        return None
+    text = say(
+        "the own chain ends at entry {seq}, though {written} were written", seq=seq, written=written
+    )
+    return Finding(Severity.INCOMPLETE, text, own)

@@ -1,9 +1,8 @@
-"""Sealed messages between devices, and the mailboxes that hold them for readers who are away.
+"""Sealed messages between devices, and the backups that they keep for one another.
 
 messenger                               writes and reads messages; begin reading here
-delivery, message_filter                bring them to their readers; judge those of others
+delivery                                brings them to their readers
 message_store                           keeps them
 sealing                                 lets only the parties read a text
-mailbox_client                          uses mailboxes
-mailbox_server, mailbox_store           are a mailbox for others
+daily_backup, backup_keeper             leave a backup with others; keep theirs
 """

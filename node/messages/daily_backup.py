@@ -21,8 +21,8 @@ from passby.node.formats.json_value import HexText
 from passby.node.home.files import PrivateFile
 from passby.node.home.folder import SEED_BYTES
 from passby.node.messages.backup_keeper import BACKUP_PROTOCOL
+from passby.node.messages.delivery import NamedMailboxes
 from passby.node.messages.limits import BACKUP_CARRY_S
-from passby.node.messages.mailbox_client import MailboxClient
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
@@ -102,7 +102,7 @@ class DailyBackup:
         chains: Chains,
         who: PeerIdentities,
         circle: Circle,
-        mailbox: MailboxClient,
+        mailbox: NamedMailboxes,
         certificate: Certificate | None,
         key: SigningKey,
         make: MakeBackup,

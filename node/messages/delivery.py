@@ -36,6 +36,7 @@ from passby.node.network.interface import Network, PeerId
 from passby.node.network.request import ask
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import RemoteError
+from passby.protocol.payloads import Posted
 from passby.protocol.sealed import KEY_ID_BYTES
 from passby.protocol.talk import (
     RECEIPT_BYTES,
@@ -70,6 +71,21 @@ class MailboxRoute(Protocol):
 
     async def __call__(self, message: Message, errand: MailboxErrand) -> MailStatus:
         """Go to the mailbox of a message's reader, and return what became of the message there."""
+
+
+class NamedMailboxes:
+    """Knows which mailbox a device names: none, unless a feature uses mailboxes."""
+
+    def __init__(self) -> None:
+        self.may_hold: Callable[[PeerId], bool] = lambda _peer: False
+        """Whether a connected peer may take the place of a mailbox that holds nothing any more."""
+
+    def named_by(self, author: bytes) -> Posted | None:
+        del author
+        return None
+
+    def look(self) -> None:
+        """Note that other peers are connected now."""
 
 
 class Delivery:

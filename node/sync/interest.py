@@ -19,8 +19,8 @@ from typing import Final
 
 from passby.ledger.limits import SPOKEN_CELLS_MAX
 from passby.node.callbacks import Callbacks
+from passby.node.home.files import FOLLOWED_MAX
 from passby.node.home.followed import FollowedAuthors
-from passby.node.home.limits import FOLLOWED_MAX
 from passby.node.network.interface import PeerId
 from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains

@@ -41,10 +41,10 @@ from passby.node.language.catalogue import catalogue
 from passby.node.trust.invite_link import Invite
 from passby.node.web import houses
 from passby.node.web.brought_copy import opened
-from passby.node.web.limits import PLACES_SHOWN
 from passby.node.web.security import hosts_of, is_foreign, keep_pass, only_looks, user_of
 from passby.node.web.server import listen
 from passby.node.web.serving import (
+    PLACES_SHOWN,
     RESTORE,
     STATIC,
     SentForm,

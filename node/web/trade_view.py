@@ -13,7 +13,7 @@ from typing import Any, Final, Literal, NamedTuple
 from passby.node.formats.word_tables import lines_of, tables
 from passby.node.web import words
 from passby.node.web.forms import shown_trade
-from passby.node.web.thing_view import picture_of
+from passby.node.web.thing_details import picture_of
 from passby.protocol.language import say
 from passby.protocol.units import Unit
 

@@ -15,8 +15,7 @@ from passby.node.formats.amounts import parse_amount
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.market.listing import UNSAID
 from passby.node.web import words
-from passby.node.web.thing_details import facts_of
-from passby.node.web.thing_view import ThingView, thing_view
+from passby.node.web.thing_details import ThingView, facts_of, thing_view
 from passby.node.web.visit import Visit, shown_error
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.language import say

@@ -15,10 +15,8 @@ from tests.node.street import Household, Street, street
 
 from passby.ledger.draft import Draft
 from passby.node.clock import machine_clock
-from passby.node.home.files import write_private
-from passby.node.messages.limits import MAIL_AUTHOR_MAX, MAIL_BOX_MAX, MAIL_FOR_S, TALK_WAITING_MAX
-from passby.node.messages.mailbox_server import MAIL_PEER_BURST, MAIL_PROTOCOL, MailboxUsers
-from passby.node.messages.mailbox_store import (
+from passby.node.features.mailbox.mailbox_server import MAIL_PEER_BURST, MAIL_PROTOCOL, MailboxUsers
+from passby.node.features.mailbox.mailbox_store import (
     MAIL_AUTHOR_ALL_MAX,
     MAIL_BYTES_MAX,
     MAIL_CROWD_ALL_MAX,
@@ -28,6 +26,8 @@ from passby.node.messages.mailbox_store import (
     MAIL_TOLD_MAX,
     MailboxStore,
 )
+from passby.node.home.files import write_private
+from passby.node.messages.limits import MAIL_AUTHOR_MAX, MAIL_BOX_MAX, MAIL_FOR_S, TALK_WAITING_MAX
 from passby.node.messages.messenger import MailboxErrand
 from passby.node.network.interface import Stream
 from passby.node.network.request import Buckets, ask, read_framed
@@ -283,7 +283,7 @@ async def test_a_mailbox_that_is_none_is_dialled_seldom_and_only_where_it_was_na
 async def test_an_author_that_names_ever_new_mailboxes_makes_nobody_look_for_ever(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.messages.mailbox_client.MAIL_MOVES_MAX", 3)
+    monkeypatch.setattr("passby.node.features.mailbox.mailbox_client.MAIL_MOVES_MAX", 3)
     (ann,) = await lane.settle("ann")
     using = ann.participant.mailbox_client
     for number in range(3):
@@ -373,7 +373,7 @@ async def test_who_leaves_mail_holds_nothing_up_while_it_is_written(
         assert may_go_on.wait(30)
         write_private(path, data)
 
-    monkeypatch.setattr("passby.node.messages.mailbox_store.replace_private", slow)
+    monkeypatch.setattr("passby.node.features.mailbox.mailbox_store.replace_private", slow)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(room.put, owner, junk(1), "peer", None)
         nursery.start_soon(room.put, owner, junk(1), "peer", None)
@@ -449,7 +449,7 @@ async def test_the_room_is_bounded_in_all_in_each_box_and_in_time(tmp_path: Path
 async def test_answers_are_kept_up_to_a_bound_and_torn_ones_are_passed_over(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.messages.mailbox_store.MAIL_TOLD_MAX", 8)
+    monkeypatch.setattr("passby.node.features.mailbox.mailbox_store.MAIL_TOLD_MAX", 8)
     assert MAIL_TOLD_MAX >= TALK_WAITING_MAX
     path, owner = tmp_path / "mail", b"o" * 32
     room = MailboxStore(path, machine_clock)

@@ -10,7 +10,11 @@ from pathlib import Path
 
 from tests.container.image import ROOT, left_out, steps
 
-from passby.node.daemon.systemd_unit import DAEMON_FILES_MAX, DAEMON_MEMORY_MAX, HOST_ENDS_WITHIN_S
+from passby.node.features.autostart.units import (
+    DAEMON_FILES_MAX,
+    DAEMON_MEMORY_MAX,
+)
+from passby.node.features.guests.limits import HOST_ENDS_WITHIN_S
 from passby.node.home.config import PORT
 
 

@@ -7,8 +7,12 @@ from ipaddress import IPv4Address
 
 from tests.fuzz.target import Target
 
-from passby.node.router.pcp import parse_address_answer, parse_pcp_answer, parse_port_answer
-from passby.node.router.upnp import read_location
+from passby.node.features.discovery.ports import (
+    parse_address_answer,
+    parse_pcp_answer,
+    parse_port_answer,
+)
+from passby.node.features.discovery.upnp import read_location
 
 PCP_GIVEN = bytes.fromhex(
     "02810000 000004b0 0000002a 000000000000000000000000"
@@ -31,27 +35,27 @@ TARGETS = [
         parse_pcp_answer,
         None,
         (PCP_GIVEN, bytes.fromhex("0081000100000000")),
-        ("node.router.pcp.parse_pcp_answer",),
+        ("node.features.discovery.ports.parse_pcp_answer",),
     ),
     Target(
         "nat-pmp-port",
         parse_port_answer,
         None,
         (PORT_GIVEN, bytes.fromhex("0082000200000000")),
-        ("node.router.pcp.parse_port_answer",),
+        ("node.features.discovery.ports.parse_port_answer",),
     ),
     Target(
         "nat-pmp-address",
         parse_address_answer,
         None,
         (ADDRESS_GIVEN,),
-        ("node.router.pcp.parse_address_answer",),
+        ("node.features.discovery.ports.parse_address_answer",),
     ),
     Target(
         "upnp-location",
         partial(read_location, router=ROUTER),
         None,
         (FOUND,),
-        ("node.router.upnp.read_location",),
+        ("node.features.discovery.upnp.read_location",),
     ),
 ]

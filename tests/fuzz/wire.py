@@ -45,7 +45,7 @@ from passby.ledger.witness import (
 )
 from passby.node.features.learning.searches import encode_searches, parse_searches
 from passby.node.features.reports.bundle import check_bundle, decode_bundle, encode_bundle
-from passby.node.features.things.standards.minted_code import read_minted_code
+from passby.node.features.things.standards.scanned_code import read_minted_code
 from passby.protocol import talk, whereabouts
 from passby.protocol.codec import Value, decode, encode, read_uvarint
 from passby.protocol.entry import (
@@ -775,7 +775,7 @@ TARGETS = [
         lambda data: read_minted_code(data.decode("utf-8", "surrogateescape")),
         None,
         tuple(code.encode() for code in NOTICES["codes"]),
-        ("node.features.things.standards.minted_code.read_minted_code",),
+        ("node.features.things.standards.scanned_code.read_minted_code",),
         LocalError,
         text=True,
     ),

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.things.standards.minted_code import read_minted_code
+from passby.node.features.things.standards.scanned_code import read_minted_code
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.maker_notice import (
     AnswerMail,

@@ -13,9 +13,9 @@ from ipaddress import ip_address
 
 import trio
 
+from passby.node.features.discovery.ports import give_back, open_by_nat_pmp, open_port
+from passby.node.network.opened_ports import AskedBy, NotOpened, OpenedPort, WantedPort
 from passby.node.network.subnets import Address, router_v4, router_v6
-from passby.node.router.opened import AskedBy, NotOpened, OpenedPort, WantedPort
-from passby.node.router.ports import give_back, open_by_nat_pmp, open_port
 
 NONCE = b"n" * 12
 

@@ -66,9 +66,9 @@ async def ask() -> None:
     """Print the outer address of a port, and give it back when a line comes."""
     from ipaddress import ip_address
 
+    from passby.node.features.discovery import upnp
+    from passby.node.network.opened_ports import OpenedPort, WantedPort
     from passby.node.network.subnets import Router
-    from passby.node.router import upnp
-    from passby.node.router.opened import OpenedPort, WantedPort
 
     upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # patience with a busy machine
     wanted = WantedPort(Router(ip_address(ROUTER)), ip_address("192.168.1.2"), 4411)

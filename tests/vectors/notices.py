@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from passby.ledger.thing_history import SerialTree, serial_leaf
-from passby.node.features.things.standards.minted_code import minted_codes
+from passby.node.features.things.standards.scanned_code import minted_codes
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
 from passby.protocol.keys import SigningKey
 from passby.protocol.maker_notice import (

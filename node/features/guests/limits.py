@@ -1,11 +1,17 @@
-"""What guests may take of a machine, each with its reason.
+"""What guests may take of a machine, each with its reason; and whether there is room for one more.
 
 Sizes are bytes, times carry their unit in the name.
 """
 
 from __future__ import annotations
 
-from typing import Final
+import os
+import shutil
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from passby.protocol.errors import RefusedError
+from passby.protocol.language import say
 
 GUESTS_MAX: Final = 50
 """Guests of one machine: at 40 MiB each they take 2 GiB, beside the operator's own node."""
@@ -85,3 +91,102 @@ ANSWER_WITHIN_S: Final = 60.0
 """A silent guest's node is given up after that; an open page hears something every 20 s."""
 SETTLE_EVERY_S: Final = 2
 """Between two tries to make a new guest known to the operator's node."""
+HOST_LOOK_S: Final = 2
+"""Between two looks whether the process of the guests' nodes still runs."""
+HOST_AGAIN_S: Final = 2
+"""Until it is started again: one that cannot start fills no log within a night."""
+HOST_ENDS_WITHIN_S: Final = 12
+"""How long the operator's node waits for it at its end: `passby down` waits for 20 s."""
+
+
+# Whether a machine has room for one more guest, and what its guests take.
+
+
+class MachineRoom(NamedTuple):
+    """What a machine has left: load on average of a minute, memory and disk in bytes."""
+
+    load: float
+    memory: int
+    disk: int
+
+
+def room_at(path: Path) -> MachineRoom:
+    """Return what the machine has left, on the disk that holds `path`."""
+    return MachineRoom(os.getloadavg()[0], _free_memory(), shutil.disk_usage(path).free)
+
+
+def check_load(room: MachineRoom) -> None:
+    """Refuse to invite one more guest to a machine that is busy.
+
+    Raises:
+        RefusedError: it is.
+    """
+    if room.load >= LOAD_MAX:
+        raise RefusedError(
+            say("This machine is too busy for another guest just now."),
+            say("Try it again later, or add --anyway."),
+        )
+
+
+def why_full(room: MachineRoom) -> str | None:
+    """Return why nobody new can come just now; None if somebody can."""
+    try:
+        check_space(room)
+        check_load(room)
+    except RefusedError as error:
+        return error.message
+    return None
+
+
+def check_space(room: MachineRoom) -> None:
+    """Refuse one more guest for whom there is no room.
+
+    Raises:
+        RefusedError: the machine is short of memory or disk.
+    """
+    hint = say("Try it again later, or ask another neighbour with a machine.")
+    if room.memory < MEMORY_LEFT_MIN:
+        raise RefusedError(say("This machine has no memory left for another guest."), hint)
+    if room.disk < DISK_LEFT_MIN:
+        raise RefusedError(say("This machine’s disk has no room left for another guest."), hint)
+
+
+def memory_of(pid: int) -> int:
+    """Return the memory that a process takes, bytes: shared pages in parts (PSS, proc(5)).
+
+    0 if there is no such process, or the system does not tell.
+    """
+    try:
+        text = Path(f"/proc/{pid}/smaps_rollup").read_text("ascii")
+    except OSError:
+        return 0
+    return _kibibytes(text, "Pss:")
+
+
+def children_of(pid: int) -> set[int]:
+    """Return the processes that a process has started; none where the system does not tell."""
+    try:
+        return {*map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text("ascii").split())}
+    except OSError:
+        return set()
+
+
+def folder_size(path: Path) -> int:
+    """Return what the files below a folder take on the disk, bytes."""
+    total = 0
+    for folder, _, names in os.walk(path):
+        for name in names:
+            try:
+                total += (Path(folder) / name).lstat().st_blocks * 512
+            except OSError:  # gone meanwhile
+                continue
+    return total
+
+
+def _free_memory() -> int:
+    return _kibibytes(Path("/proc/meminfo").read_text("ascii"), "MemAvailable:")
+
+
+def _kibibytes(text: str, name: str) -> int:
+    line = next((one for one in text.splitlines() if one.startswith(name)), "")
+    return int(line.split()[1]) * 1024 if line else 0

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from passby.node.features.guests.guest_settings import moved_out as restored
+from passby.node.features.guests.guests import moved_out as restored
 
 __all__ = ["restored"]

@@ -21,8 +21,8 @@ from passby.node.formats.json_value import Json
 from passby.node.formats.times import local_zone
 from passby.node.network.request import Buckets
 from passby.node.web import houses
-from passby.node.web.limits import SHARED_AT_ONCE, SHARED_PER_MINUTE
-from passby.node.web.thing_view import thing_view
+from passby.node.web.serving import SHARED_AT_ONCE, SHARED_PER_MINUTE
+from passby.node.web.thing_details import thing_view
 from passby.node.web.visit import Path, Visit, host_origin_in
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.language import say

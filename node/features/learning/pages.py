@@ -21,7 +21,7 @@ from passby.node.features.sensors.conditions import RunsOut, lasts_words
 from passby.node.market.limits import LISTED_FOR_S
 from passby.node.web import words
 from passby.node.web.map import map_view
-from passby.node.web.thing_view import thing_view
+from passby.node.web.thing_details import thing_view
 from passby.node.web.visit import Path, Visit
 from passby.protocol.errors import LocalError
 from passby.protocol.language import say, say_number

@@ -1,7 +1,7 @@
 """Makers: they reach whoever has their things, and number what they make; owners answer them.
 
 Nobody learns who has a thing. What is kept stands in `makers.db` of the home, with the notices of
-all makers, which the core carries (`messages/maker_notices.py`).
+all makers, which each node carries for the others (`maker_notices.py`).
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from passby.node.features.makers.contact import GivenAnswer
     from passby.node.features.things.own_things import OwnThing
     from passby.node.formats.json_value import Json
+    from passby.node.participant import Participant
     from passby.protocol.entry import Record
     from passby.protocol.maker_notice import NoticeFit, SignedNotice
 
@@ -30,6 +31,7 @@ class MakersAndOwners(NodeFeature):
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.makers.contact import MakerContact, tell_of_makers
+        from passby.node.features.makers.maker_answers import MakerNotices
         from passby.node.features.things import Keeping
 
         self._node = node.participant
@@ -40,6 +42,14 @@ class MakersAndOwners(NodeFeature):
         node.tasks["the notices of makers"] = self._makers.run
         keeping.recalls = self._makers.concerned.recalls
         keeping.mints = self._makers.minting.entries
+        node.at_end.append(self._node.part(MakerNotices).kept.close)
+
+    @staticmethod
+    def take_part(node: Participant) -> None:
+        from passby.node.features.makers.maker_answers import MakerNotices
+
+        carried = MakerNotices(node.private.makers_path, node.network, node.chains, node.circle.has)
+        node.add("maker_notices", carried, carried.run)
 
     # --- as an owner -------------------------------------------------------------------------
 
@@ -218,7 +228,7 @@ class MakersAndOwners(NodeFeature):
         """Return what was minted together, with every serial number; `short`: and its code."""
         import trio
 
-        from passby.node.features.things.standards.minted_code import short_codes
+        from passby.node.features.things.standards.scanned_code import short_codes
 
         found, key = self._makers.minting.find(id), self._node.identity.key
         told = {**_mint(found.record), "serials": list(found.serials)}
@@ -231,7 +241,7 @@ class MakersAndOwners(NodeFeature):
     @route("GET /v1/mints/{id}/codes")
     async def codes(self, id: str, skip: int = 0, limit: int = _CODES_SHOWN) -> Json:
         """Return the codes of some of what was minted together, from a place on."""
-        from passby.node.features.things.standards.minted_code import minted_codes
+        from passby.node.features.things.standards.scanned_code import minted_codes
 
         found, end = self._makers.minting.find(id), skip + limit
         codes = islice(minted_codes(found.record, found.serials), skip, end)
@@ -280,7 +290,7 @@ def _given(answer: GivenAnswer | None) -> Json | None:
 def _mint(mint: Record) -> Json:
     import msgspec
 
-    from passby.node.features.things.standards.minted_code import minted_product
+    from passby.node.features.things.standards.scanned_code import minted_product
     from passby.node.formats.json_value import plain
     from passby.protocol.entry import encode_record
 

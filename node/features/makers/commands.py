@@ -258,7 +258,7 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     """Write serial number, link and code of each thing, which takes a second for 10,000."""
     import csv
 
-    from passby.node.features.things.standards.minted_code import minted_codes
+    from passby.node.features.things.standards.scanned_code import minted_codes
     from passby.node.formats.spreadsheet import text_cell
     from passby.protocol.entry import read_record
 

@@ -14,8 +14,8 @@ import trio
 
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
+from passby.node.features.makers.maker_notices import NoticeSet
 from passby.node.features.things.own_things import OwnThing, OwnThings
-from passby.node.messages.maker_notices import NoticeSet
 from passby.protocol.maker_notice import NoticeFit, NoticeKind, SignedNotice, fits
 from passby.protocol.product import Product
 

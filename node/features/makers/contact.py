@@ -1,9 +1,9 @@
 """Makers and owners, in touch without a list of customers.
 
-A maker's notice goes to every node (`messages/maker_notices`), and each looks whether it is about
+A maker's notice goes to every node (`maker_notices`), and each looks whether it is about
 something here (`concerned`). An owner may answer under a name for that one thing (`answers`); the
 answer goes back from neighbour to neighbour, and so does a number of homes with noise in it
-(`messages/maker_answers`).
+(`maker_answers`).
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from passby.ledger.reader_sqlite import SqliteReader
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.features.makers.concerned import Concern, Concerned
+from passby.node.features.makers.maker_answers import OWN, MakerNotices
 from passby.node.features.makers.minting import Minting
 from passby.node.features.things.own_things import THINGS_MAX, OwnThings
 from passby.node.formats.times import local_zone
-from passby.node.messages.maker_answers import OWN, MakerNotices
 from passby.node.network.interface import PeerId
 from passby.node.notices.notice_book import Kind, Notice, NoticeBook, notice_id, shortened
 from passby.node.participant import Participant
@@ -78,7 +78,7 @@ class MakerContact:
         self._chains = home.chains
         self._blocking = home.blocking
         self._clock = home.chains.now_ms
-        self._carried = carried = home.maker_notices
+        self._carried = carried = home.part(MakerNotices)
         self._kept = kept = carried.kept
         self._muted = kept.map("muted", int, MUTED_MAX)
         self._counted = kept.map("counted", int, THINGS_MAX)
@@ -165,7 +165,7 @@ class MakerContact:
         return notice.author == self._chains.author or self.concerned.is_heard(notice)
 
     def _count(self, new: Sequence[SignedNotice], concerns: Sequence[Concern]) -> None:
-        """Have this home counted for notices that are new; see `messages/maker_answers`."""
+        """Have this home counted for notices that are new; see `maker_answers`."""
         now_ms = self._clock()
         about = {concern.notice.id: concern.things for concern in concerns}
         for notice in new:

@@ -11,10 +11,10 @@ import trio
 
 from passby.ledger.draft import Draft
 from passby.ledger.thing_history import SerialTree, serial_leaf
+from passby.node.features.things.kept_maps import KeptMaps
 from passby.node.features.things.own_things import OwnThing, OwnThings
-from passby.node.features.things.standards.minted_code import code_length, minted_product
+from passby.node.features.things.standards.scanned_code import code_length, minted_product
 from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.node.home.kept_maps import KeptMaps
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import HASH_BYTES, Record
 from passby.protocol.errors import RefusedError, UsageError

@@ -9,7 +9,7 @@ from starlette.responses import Response
 
 from passby.node.features.makers import MakersAndOwners
 from passby.node.features.things import Keeping
-from passby.node.features.things.kept_thing import kept_thing
+from passby.node.features.things.life_moments import kept_thing
 from passby.node.web import words
 from passby.node.web.visit import HomeRow, Path, Visit
 from passby.protocol.language import say

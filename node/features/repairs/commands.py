@@ -1,4 +1,4 @@
-"""repair: what in your home cannot be read, and what becomes of it."""
+"""repair, upgrade: what in your home cannot be read, and the way back to the version before."""
 
 from __future__ import annotations
 
@@ -6,12 +6,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from passby.node.cli.command import CommandGroup, Session, asks, clean
+from passby.node.cli import show
+from passby.node.cli.command import CommandGroup, Session, asks, clean, command
 from passby.node.features.repairs import Repairs
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
     from passby.node.features.repairs.answers import HomeFaults
+    from passby.node.storage.upgrade import Upgrade
 
 repair_command = CommandGroup(
     "repair", help="See which files of your home cannot be read, and bring them back."
@@ -47,3 +49,85 @@ def repair_leave(session: Session, *, file: str) -> None:
     """Go on without a file, and hear of it no more. It stays in the home, under another name."""
     answer = session.call(Repairs.decide, file, leave=True)
     session.out(answer, lambda: [say("You hear of it no more.")])
+
+
+# upgrade: what is kept from before the last one, and the way back to the version before.
+
+
+@command("upgrade", "passby upgrade", "passby upgrade --undo")
+@click.option(
+    "--undo", is_flag=True, help="Give your home the form that the version before can read."
+)
+def upgrade_command(session: Session, *, undo: bool) -> None:
+    """Show how to get a new version, and whether you can go back to the one before.
+
+    Stop your node, install the new version, and start it again. It changes your home at its first
+    start, and keeps what was there for two weeks.
+    """
+    from passby.node.storage.upgrade import Upgrade
+    from passby.node.version import own_version
+
+    home = session.home
+    upgrade = Upgrade(home.path)
+    said_since = upgrade.said_since(home.ledger_key().public)
+    if undo:
+        if said_since:
+            session.note(_reads_only(said_since))
+            if session.can_ask:
+                click.confirm(say("Go back all the same?"), abort=True)
+        with home.lock():
+            upgrade.go_back(home.ledger_key().public)
+        session.out(
+            {"undone": True},
+            lambda: [
+                say("Your home has the form of the version before. Nothing that you said is lost."),
+                say("Install that version now, before you start your node again."),
+            ],
+        )
+        return
+    session.out(
+        {
+            "version": own_version(),
+            "kept_until_ms": upgrade.kept_until_ms(),
+            "said_since": said_since,
+        },
+        lambda: _upgrade_lines(session, upgrade, said_since),
+    )
+
+
+def _reads_only(said_since: int) -> str:
+    """Say what the version before cannot do at first, and until when."""
+    return say(
+        "An old version may only read at first: you see all that it knows, and cannot offer, ask or"
+        " answer. That ends once a neighbour's node has given back what yours has signed since the"
+        " upgrade: {count}.",
+        count=show.count(said_since, "entry", "entries"),
+    )
+
+
+def _upgrade_lines(session: Session, upgrade: Upgrade, said_since: int) -> list[str]:
+    from passby.node.version import own_version
+
+    until_ms = upgrade.kept_until_ms()
+    if until_ms is None:
+        return [
+            say(
+                "This is passby {version}. There is no version before to go back to.",
+                version=own_version(),
+            ),
+            *show.facts(
+                [
+                    ("for a new one", session.line("down")),
+                    ("then", say("install it, as you installed this one")),
+                    ("and", session.line("up")),
+                ]
+            ),
+        ]
+    return [
+        say("This is passby {version}.", version=own_version()),
+        say("You can go back to the version before until {time}.", time=show.moment(until_ms)),
+        *show.facts(
+            [("first", session.line("down")), ("then", session.line("upgrade --undo"))],
+        ),
+        *([_reads_only(said_since)] if said_since else []),
+    ]

@@ -124,8 +124,8 @@ def audit_command(
     from passby.ledger.audit import audit
     from passby.ledger.reader_sqlite import SqliteReader
     from passby.ledger.schema import open_reader
-    from passby.node.cli.doctor import own_loss
     from passby.node.features.reports import words
+    from passby.node.home.head_guard import own_loss
 
     now_ms = show.now_ms()
     policy = _policy(policy_file or session.home.policy_path, must_exist=policy_file is not None)
@@ -187,7 +187,7 @@ def _held_still(reader: SqliteReader, entries: int, *, signatures: bool) -> Iter
 
 def _policy(path: Path, *, must_exist: bool) -> Policy | None:
     from passby.ledger.policy import parse_policy
-    from passby.node.trust.policy_file import read_policy
+    from passby.node.trust.witness_key import read_policy
 
     try:
         return parse_policy(read_policy(path))

@@ -8,7 +8,7 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.features.sensors import Sensing
 from passby.node.features.sensors.quantities import QUANTITIES, converted
-from passby.node.features.things.kept_thing import VESSELS, unit_of
+from passby.node.features.things.life_moments import VESSELS, unit_of
 from passby.node.web import words
 from passby.node.web.visit import Visit
 from passby.protocol.language import say

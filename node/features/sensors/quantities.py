@@ -11,7 +11,7 @@ from enum import StrEnum
 from fractions import Fraction
 from typing import Final, NamedTuple
 
-from passby.node.features.sensors.limits import AHEAD_MAX_S
+from passby.node.features.sensors.values import AHEAD_MAX_S
 from passby.node.formats.word_tables import meanings_of, tables
 from passby.protocol.language import say
 

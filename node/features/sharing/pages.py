@@ -23,9 +23,8 @@ from passby.node.formats.times import local_zone
 from passby.node.home.passes import Pass
 from passby.node.network.request import Bucket
 from passby.node.web import qr_code, words
-from passby.node.web.limits import SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
-from passby.node.web.serving import FOLDER
-from passby.node.web.thing_view import drawing_of, thing_view
+from passby.node.web.serving import FOLDER, SHARED_AT_ONCE, SHARED_PER_MINUTE, SHOWN_OWN
+from passby.node.web.thing_details import drawing_of, thing_view
 from passby.node.web.visit import Path, Visit
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.language import say

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Literal
 from msgspec import Meta
 
 from passby.node.feature import NodeFeature, route
+from passby.node.features.mailbox import Mailbox
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.language import say, speaking
 from passby.protocol.types import FlagReason
@@ -43,6 +44,7 @@ class ServedStreet(NodeFeature):
         from passby.node.home.folder import Home
 
         self._service, self._node = node, node.participant
+        self._mailbox = node.feature(Mailbox).server
         self._since = PrivateFile(Home(node.home).street_path, int, 0)
         if node.config().metrics != "off":
             node.tasks["the figures for a monitor"] = self._show_metrics
@@ -63,10 +65,10 @@ class ServedStreet(NodeFeature):
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
 
         node, relayed = self._node, self._service.relay_use()
-        mail, backups = node.mailbox_server.room.all(), self._service.others_backups.all()
+        mail, backups = self._mailbox.room.all(), self._service.others_backups.all()
         ways: dict[str, set[bytes]] = {
             "relay": {one for peer in relayed.peers if (one := node.peer_identities.of(peer))},
-            "mailbox": node.mailbox_server.users(),
+            "mailbox": self._mailbox.users(),
             "witness": set(node.own_witness.served()),
             "backup": {held.device for held in backups},
         }
@@ -108,7 +110,7 @@ class ServedStreet(NodeFeature):
         elif self._service.config().relay_for == "nobody":
             own.change("relay_for", "circle")
         own.change("witness", "true" if on else "false")
-        self._node.mailbox_server.serve_all(on=on)
+        self._mailbox.serve_all(on=on)
         self._since.write((self._since.read() or self._node.clock()) if on else 0)
         await self._service.serve_anew()
         ok, text, mend = await self._service.peering.reach() if on else (True, "", "")

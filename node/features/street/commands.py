@@ -7,9 +7,9 @@ from typing import Any, Final, Literal
 import click
 
 from passby.node.cli import show
-from passby.node.cli.autostart import start_with_computer
 from passby.node.cli.command import CommandGroup, Session, clean, command
 from passby.node.cli.which import spoken_of, which
+from passby.node.features.autostart.commands import start_with_computer
 from passby.node.features.street import OfferWarnings, ServedStreet
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.language import say

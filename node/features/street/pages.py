@@ -9,7 +9,7 @@ from starlette.responses import Response
 
 from passby.node.features.street import OfferWarnings, ServedStreet
 from passby.node.web import words
-from passby.node.web.thing_view import ThingView
+from passby.node.web.thing_details import ThingView
 from passby.node.web.visit import Path, Visit
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say

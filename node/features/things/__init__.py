@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.features.things.known import Recalls
     from passby.node.formats.json_value import Json
+    from passby.node.participant import Participant
     from passby.protocol.entry import Record
     from passby.protocol.life import Life
 
@@ -54,6 +55,14 @@ class Keeping(NodeFeature):
         self._parts = KeepingParts(node, lambda *asked: self.recalls(*asked))  # noqa: PLW0108  # makers set it later
         self.things = self._parts.things
         node.own_records["belongings"] = self._belongings
+
+    @staticmethod
+    def take_part(node: Participant) -> None:
+        from passby.node.market.histories import Histories
+
+        histories = Histories(node.network, node.peer_identities)
+        node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108  # `known` sets it later
+        node.add("histories", histories)
 
     async def _belongings(self) -> AsyncIterator[Json]:
         from passby.node.features.things.as_json import whole_thing

@@ -18,7 +18,7 @@ import msgspec
 
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.features.things.own_things import OwnThing, OwnThings
-from passby.node.features.things.standards.minted_code import minted_product
+from passby.node.features.things.standards.scanned_code import minted_product
 from passby.node.formats.json_value import Json
 from passby.node.formats.times import from_ms, local_zone
 from passby.protocol.entry import Record

@@ -11,10 +11,9 @@ from starlette.responses import Response
 
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.features.things import Keeping
-from passby.node.features.things.bought_thing import bought_thing
-from passby.node.features.things.kept_thing import KeptThing, kept_thing
-from passby.node.features.things.life_moments import in_short
-from passby.node.features.things.standards.minted_code import is_makers_code, read_minted_code
+from passby.node.features.things.life_moments import KeptThing, in_short, kept_thing
+from passby.node.features.things.standards.scanned_code import is_makers_code, read_minted_code
+from passby.node.features.things.standards.thing_draft import bought_thing
 from passby.node.formats.said_thing import SaidThing, name_and_notes, read_said_thing
 from passby.node.formats.times import parse_until
 from passby.node.web import words

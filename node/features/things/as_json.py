@@ -10,7 +10,7 @@ import msgspec
 from passby.ledger.thing_history import CheckedHistory, ThingHistory, thing_head
 from passby.node.features.things import NewThing
 from passby.node.features.things.own_things import BY_PERSON, OwnThing, OwnThings
-from passby.node.features.things.standards.minted_code import read_minted_code
+from passby.node.features.things.standards.scanned_code import read_minted_code
 from passby.node.features.things.standards.thing_draft import ThingDraft, ThingNotes
 from passby.node.formats.json_value import Json, plain
 from passby.protocol.errors import UsageError

@@ -10,23 +10,26 @@ from starlette.responses import Response
 
 from passby.node.features.things import Keeping
 from passby.node.features.things.adding_page import known_places, place_of
-from passby.node.features.things.kept_thing import (
+from passby.node.features.things.known_words import cautions, levels, offer_text, recalled_text
+from passby.node.features.things.life_moments import (
     FULL,
     VESSELS,
     KeptThing,
+    day_of,
+    in_short,
     kept_thing,
     level_of,
+    life_view,
     looks_of,
     unit_of,
+    with_recalls,
 )
-from passby.node.features.things.known_words import cautions, levels, offer_text, recalled_text
-from passby.node.features.things.life_moments import day_of, in_short, life_view, with_recalls
 from passby.node.features.things.standards.battery import battery_by_reader
 from passby.node.formats.said_lot import LENT_FOR_S
 from passby.node.formats.times import parse_until
 from passby.node.web import words
-from passby.node.web.limits import SHOWN_OWN
-from passby.node.web.thing_view import thing_view
+from passby.node.web.serving import SHOWN_OWN
+from passby.node.web.thing_details import thing_view
 from passby.node.web.understood import understood
 from passby.node.web.visit import Path, Visit, with_photos
 from passby.protocol.errors import UsageError

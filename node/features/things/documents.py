@@ -27,7 +27,6 @@ from passby.node.features.things.standards.epcis_in import (
 from passby.node.features.things.standards.epcis_out import epcis_document
 from passby.node.features.things.standards.epcis_words import mapping
 from passby.node.features.things.standards.gs1_keys import HOST
-from passby.node.features.things.standards.minted_code import is_makers_code, read_minted_code
 from passby.node.features.things.standards.product_passport import (
     Issuer,
     passport_notes,
@@ -35,7 +34,12 @@ from passby.node.features.things.standards.product_passport import (
     prove,
     read_passport,
 )
-from passby.node.features.things.standards.scanned_code import ScannedCode, read_code
+from passby.node.features.things.standards.scanned_code import (
+    ScannedCode,
+    is_makers_code,
+    read_code,
+    read_minted_code,
+)
 from passby.node.features.things.standards.thing_draft import BadThing, ThingDraft, ThingNotes
 from passby.node.formats.json_value import Json, plain
 from passby.node.formats.times import local_zone

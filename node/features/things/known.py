@@ -30,6 +30,7 @@ from passby.node.features.things.as_json import history_json
 from passby.node.features.things.known_words import cautions
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.formats.json_value import Json
+from passby.node.market.histories import Histories
 from passby.node.market.offer_entries import thing_named
 from passby.node.participant import Participant
 from passby.protocol.entry import Record
@@ -53,7 +54,7 @@ class ThingJudge:
         self._things = things
         self._recalls = recalls
         self.holders = Holders(node)
-        node.histories.warned_of = self._is_warned_of
+        node.part(Histories).warned_of = self._is_warned_of
 
     async def _is_warned_of(self, lot: bytes) -> bool:
         """Tell whether anything speaks against an offer, but for notices that nobody can prove."""
@@ -224,7 +225,7 @@ class Holders:
     """Knows what the offers around claim to be."""
 
     def __init__(self, node: Participant) -> None:
-        self._node = node
+        self._node, self._histories = node, node.part(Histories)
         self._watched: dict[bytes, Watched] = {}
         self._new: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
         self._news, self._rested = trio.Event(), trio.Event()
@@ -263,14 +264,14 @@ class Holders:
 
     async def _fetch_some(self) -> None:
         """Ask for a few of the histories that are due, first those that have failed least."""
-        now_s, before = trio.current_time(), self._node.histories.bytes_asked
+        now_s, before = trio.current_time(), self._histories.bytes_asked
         if now_s < self._paid_s:
             return
         due = (one for one in self._waiting() if one.next_s <= now_s)
         async with trio.open_nursery() as nursery:
             for one in nsmallest(ASKED_AT_ONCE, due, key=lambda one: one.wait_s):
                 nursery.start_soon(self._fetch, one)
-        cost_s = (self._node.histories.bytes_asked - before) / UNASKED_BYTES_PER_S
+        cost_s = (self._histories.bytes_asked - before) / UNASKED_BYTES_PER_S
         self._paid_s = max(self._paid_s, now_s - UNASKED_BURST / UNASKED_BYTES_PER_S) + cost_s
 
     def _waiting(self) -> list[Watched]:
@@ -304,7 +305,7 @@ class Holders:
         Raises:
             RemoteError: it is false, or of somebody else's thing.
         """
-        found = await self._node.histories.get(entry, lister)
+        found = await self._histories.get(entry, lister)
         person_of = self._node.chains.reader.person_of
         if found and person_of(found[0].thing.author) != person_of(lister):
             raise RemoteError(Code.BAD_LINK, "the history of somebody else's thing")

@@ -24,6 +24,7 @@ from passby.ledger.draft import Draft
 from passby.ledger.lives_sqlite import KeptLife, LifeChange
 from passby.ledger.thing_history import ThingHistory, encode_history, opening_of, thing_head
 from passby.node.callbacks import Callbacks
+from passby.node.features.things.kept_maps import StoreAccess
 from passby.node.features.things.lives import (
     OwnThing,
     ThingIndex,
@@ -33,7 +34,6 @@ from passby.node.features.things.lives import (
     open_lives,
 )
 from passby.node.features.things.standards.thing_draft import ThingDraft, ThingNotes
-from passby.node.home.kept_maps import StoreAccess
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Entry, parse_entry
 from passby.protocol.errors import RefusedError, UsageError

@@ -25,6 +25,7 @@ from passby.node.formats.amounts import TypedAmount, show_amount
 from passby.node.formats.json_value import Json
 from passby.node.home.files import PrivateFile
 from passby.node.home.folder import Home
+from passby.node.market.histories import Histories
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL, Chains
 from passby.node.storage.held_trades import lent_s
@@ -188,11 +189,11 @@ class ChangingHands:
 
     def __init__(self, things: OwnThings, node: Participant) -> None:
         self._things = things
-        self._histories = node.histories
+        self._histories = node.part(Histories)
         self._chains = node.chains
         self._waiting: dict[bytes, Trade] = {}
         self._news = trio.Event()
-        node.histories.own = things.history
+        self._histories.own = things.history
         node.prepare = lambda drafts: name_things(drafts, things, node.chains)
         node.desk.on_trade(self.see_trade)
 

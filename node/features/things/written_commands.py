@@ -15,8 +15,8 @@ from passby.node.cli.files import unreadable
 from passby.node.cli.typed import measure_option
 from passby.node.cli.typed_lot import read_words, until_clear
 from passby.node.cli.which import thing_in, which
-from passby.node.features.things.bought_thing import bought_thing
 from passby.node.features.things.lines import fact_lines, much_of, name_of
+from passby.node.features.things.standards.thing_draft import bought_thing
 from passby.node.features.things.typed_words import FILLING, OF, TOWARDS
 from passby.node.formats.times import local_zone
 from passby.protocol.errors import LocalError, RefusedError, UsageError
@@ -66,7 +66,7 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
 def _coded(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
     """Return the thing whose code is among the words; the others are a note, or its name."""
     from passby.node.features.things.standards.gs1_keys import link_path
-    from passby.node.features.things.standards.minted_code import is_makers_code
+    from passby.node.features.things.standards.scanned_code import is_makers_code
 
     code = next((word for word in words if is_makers_code(word) or link_path(word)), None)
     if code is None:

@@ -1,7 +1,8 @@
 """Wishes: requests that no neighbour hears of; and the garage, own things that products may fit.
 
 A wish is compared with every offer that comes, and buys by itself where a rule says so
-(`auto_buy.py`). The home keeps them in `wishes.json`, `taken.json` and `garage.json`.
+(`auto_buy.py`); where several want one lot they bid, and its lister's node decides (`auctions.py`).
+The home keeps them in `wishes.json`, `taken.json` and `garage.json`.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from passby.node.feature import NodeFeature, route
 if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.formats.json_value import Json
+    from passby.node.participant import Participant
 
 
 class WishList(NodeFeature):
@@ -22,6 +24,15 @@ class WishList(NodeFeature):
         from passby.node.features.wishes.parts import WishParts
 
         self._parts = WishParts(node)
+        self.wishes = self._parts.wishes
+
+    @staticmethod
+    def take_part(node: Participant) -> None:
+        from passby.node.features.wishes.auctions import Auctions
+
+        auctions = Auctions(node.messenger, node.quotes, node.rules, node.chains, node.clock)
+        node.desk.on_trade(auctions.see_trade)
+        node.add("auctions", auctions, auctions.run)
 
     @route("GET /v1/wishes")
     async def every(self, limit: int = 20) -> Json:

@@ -91,7 +91,7 @@ class AutoBuy:
         self._desk, self._chains, self._clock = node.desk, node.chains, node.clock
         self._tell = tell
         self._buying: dict[str, _BuyingWish] = {}
-        self._histories = node.histories
+        self._is_warned_of = node.is_warned_of
         self._warned: dict[bytes, int] = {}
         """Lots that are recalled or in doubt, and until when they are passed over."""
         self._wakeup = trio.Event()
@@ -282,7 +282,7 @@ class AutoBuy:
         self, buying: _BuyingWish, match: Match, amount: int, quoted_minor: int | None
     ) -> None:
         wish, lot = buying.wish, match.offer.id
-        if await self._histories.warned_of(lot):
+        if await self._is_warned_of(lot):
             self._warned[lot] = self._clock() + BID_EVERY_S * 1000
             self._withdraw_bid(buying, lot)
             self.look()

@@ -9,7 +9,7 @@ from markupsafe import Markup
 from starlette.responses import Response
 
 from passby.node.features.wishes import WishList
-from passby.node.web.thing_view import thing_view
+from passby.node.web.thing_details import thing_view
 from passby.node.web.understood import seen_by_others
 from passby.node.web.visit import HomeRow, HomeStep, Path, Visit
 from passby.protocol.language import say

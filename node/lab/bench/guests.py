@@ -19,9 +19,8 @@ from typing import Any, Final
 
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock
-from passby.node.features.guests.guest_settings import guest_config
-from passby.node.features.guests.guests import Guests
-from passby.node.features.guests.room import memory_of
+from passby.node.features.guests.guests import Guests, guest_config
+from passby.node.features.guests.limits import memory_of
 from passby.node.home.config import Config, with_value
 from passby.node.lab.bench.measuring import CELL, LOT, as_ms, cpu_s
 from passby.node.lab.demo.street import Household, free_ports, wait_for

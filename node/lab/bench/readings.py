@@ -24,11 +24,16 @@ import trio
 
 from passby.ledger.series_sqlite import DAY_S, HOUR_S, MINUTE_S, KeptReading, SeriesStore
 from passby.node.clock import machine_clock
-from passby.node.features.sensors.limits import HOURS_KEPT_S, MINUTES_KEPT_S, RAW_KEPT_S
 from passby.node.features.sensors.mqtt import Broker, BrokerAddress, BrokerMessage
 from passby.node.features.sensors.sensors import Sensors, SensorSaid
 from passby.node.features.sensors.topics import Topics
-from passby.node.features.sensors.values import SensorReading, sign_reading
+from passby.node.features.sensors.values import (
+    HOURS_KEPT_S,
+    MINUTES_KEPT_S,
+    RAW_KEPT_S,
+    SensorReading,
+    sign_reading,
+)
 from passby.node.lab.demo.shelf import Mosquitto
 from passby.protocol.keys import SigningKey, verify
 

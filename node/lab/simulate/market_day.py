@@ -26,7 +26,7 @@ from passby.node.features.things.known_words import cautions
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.features.things.parts import ChangingHands
 from passby.node.features.things.standards.epcis_in import draft_of as retold
-from passby.node.features.things.standards.minted_code import read_minted_code, short_codes
+from passby.node.features.things.standards.scanned_code import read_minted_code, short_codes
 from passby.node.features.things.standards.thing_draft import ThingDraft
 from passby.node.lab.simulate.network import MemoryWorld
 from passby.node.lab.simulate.network_stream import NetworkFaults

@@ -289,7 +289,7 @@ class VirtualHome:
                     self._api = LocalApi(make_app(service))
                     task_status.started()
             finally:
-                for close in (node.maker_notices.kept.close, *service.at_end):
+                for close in service.at_end:
                     close()
         self._gone.set()
 

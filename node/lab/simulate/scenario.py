@@ -11,7 +11,7 @@ import msgspec
 from msgspec import Meta
 
 from passby.node.formats.word_tables import lines_of, tables
-from passby.node.home.limits import FOLLOWED_MAX
+from passby.node.home.files import FOLLOWED_MAX
 from passby.protocol.errors import UsageError
 
 if TYPE_CHECKING:

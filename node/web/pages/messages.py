@@ -7,8 +7,8 @@ from typing import Any, Final, NamedTuple
 from starlette.responses import Response
 
 from passby.node.web import words
-from passby.node.web.limits import SHOWN_THREADS
-from passby.node.web.thing_view import picture_of
+from passby.node.web.serving import SHOWN_THREADS
+from passby.node.web.thing_details import picture_of
 from passby.node.web.trade_view import TradeView, trade_view
 from passby.node.web.visit import Path, Visit
 from passby.protocol.language import say

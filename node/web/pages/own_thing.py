@@ -9,10 +9,9 @@ from typing import Any, Final
 from starlette.responses import Response
 
 from passby.node.web import words
-from passby.node.web.limits import SHOWN_ENDED, SHOWN_OWN
-from passby.node.web.thing_details import can_stay, facts_of, left_of
+from passby.node.web.serving import SHOWN_ENDED, SHOWN_OWN
+from passby.node.web.thing_details import can_stay, facts_of, left_of, thing_view
 from passby.node.web.thing_life import asking, shares_of, stages_of, tally_of
-from passby.node.web.thing_view import thing_view
 from passby.node.web.trade_view import trade_view
 from passby.node.web.understood import seen_by_others
 from passby.node.web.visit import Path, Visit

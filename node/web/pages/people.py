@@ -11,9 +11,8 @@ from passby.node.formats.json_value import Json
 from passby.node.trust.invite_link import Invite, shown_seal
 from passby.node.web import qr_code
 from passby.node.web.houses import STREET_MAX
-from passby.node.web.limits import SHOWN_NEAR
-from passby.node.web.thing_details import judged, trust_of
-from passby.node.web.thing_view import thing_view
+from passby.node.web.serving import SHOWN_NEAR
+from passby.node.web.thing_details import judged, thing_view, trust_of
 from passby.node.web.visit import Path, Visit
 from passby.node.web.words import ago, moment
 from passby.protocol.errors import LocalError, RefusedError, UsageError

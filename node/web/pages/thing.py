@@ -14,23 +14,24 @@ from passby.geo.limits import ANY_PRICE_MINOR
 from passby.node.formats.times import parse_until
 from passby.node.web import words
 from passby.node.web.forms import lot_in, shown_lot
-from passby.node.web.limits import SHOWN_ENDED, SHOWN_NEW
 from passby.node.web.pages import own_thing
+from passby.node.web.serving import SHOWN_ENDED, SHOWN_NEW
 from passby.node.web.thing_details import (
     Lamp,
+    ThingView,
     bars_of,
     facts_of,
     how_much,
     judged,
     lamp_for,
     left_of,
+    thing_view,
     total_at,
     trust_of,
     where_of,
     with_stars,
 )
 from passby.node.web.thing_life import tally_of
-from passby.node.web.thing_view import ThingView, thing_view
 from passby.node.web.trade_view import trade_view
 from passby.node.web.visit import Path, Visit
 from passby.protocol.errors import Exit, LocalError, UsageError

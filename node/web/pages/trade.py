@@ -12,8 +12,8 @@ from passby.node.formats.gtin import epc_picture
 from passby.node.formats.times import parse_until
 from passby.node.web import qr_code, words
 from passby.node.web.forms import COMPARED, trade_in
-from passby.node.web.limits import SHOWN_THREADS
 from passby.node.web.pages.messages import talk_of
+from passby.node.web.serving import SHOWN_THREADS
 from passby.node.web.thing_details import Lamp, lamp_for
 from passby.node.web.trade_view import (
     TradeView,

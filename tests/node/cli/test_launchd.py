@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.cli import autostart, run
+from passby.node.cli import run
+from passby.node.features.autostart import commands as autostart
 from passby.node.home.config import Config
 from passby.node.home.create import create_home
 from passby.node.home.folder import Home

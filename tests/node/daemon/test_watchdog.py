@@ -18,8 +18,8 @@ import trio.testing
 from tests.node.daemon.test_daemon import Daemon
 
 from passby.node.cli import run
-from passby.node.daemon.systemd_unit import system_unit_text, unit_name, unit_text
 from passby.node.daemon.watchdog import keep_up
+from passby.node.features.autostart.units import system_unit_text, unit_name, unit_text
 from passby.node.home.runs import DAY_MS, RUNS_KEPT, WITHOUT_A_WORD, DaemonRuns
 from passby.protocol.errors import Exit
 

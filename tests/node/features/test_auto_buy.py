@@ -13,13 +13,13 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.features.things.known import ThingJudge
+from passby.node.features.wishes.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
 from passby.node.features.wishes.auto_buy import AutoBuy
 from passby.node.features.wishes.wishes import Wish, Wishes
 from passby.node.market.listing import read_listed
 from passby.node.market.meanings import Meanings
 from passby.node.participant import Private
 from passby.node.storage.held_trades import terms_in
-from passby.node.trade.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
 from passby.node.trade.rules import parse_rules
 from passby.protocol.errors import ConfigError
 from passby.protocol.maker_notice import MakerNotice, NoticeKind

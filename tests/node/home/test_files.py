@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from passby.node.home.damaged_file import all_aside, set_aside
-from passby.node.home.files import PrivateFile
-from passby.node.home.limits import PRIVATE_FILE_MAX
+from passby.node.home.files import PRIVATE_FILE_MAX, PrivateFile
 from passby.protocol.errors import ConfigError, LocalError
 
 Names = tuple[str, ...]

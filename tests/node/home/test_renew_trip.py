@@ -14,7 +14,7 @@ from tests.node.street import HOME, street
 from passby.geo.cells import cell_text
 from passby.node.cli import run
 from passby.node.cli.command import Session
-from passby.node.cli.own_devices import renew_if_due
+from passby.node.cli.daemon import renew_if_due
 from passby.node.home.config import Config
 from passby.node.home.create import bindings, create_home_for, finish, renew
 from passby.node.home.folder import Home

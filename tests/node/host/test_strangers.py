@@ -12,12 +12,10 @@ import trio.testing
 from starlette.applications import Starlette
 
 from passby.node.clock import machine_clock
-from passby.node.features.guests.first_page import FirstPage
-from passby.node.features.guests.guest_settings import guest_config
-from passby.node.features.guests.guests import Guests
+from passby.node.features.guests.first_page import FirstPage, let_come
+from passby.node.features.guests.guests import Guests, guest_config
+from passby.node.features.guests.limits import MachineRoom
 from passby.node.features.guests.pass_on import PassesOfGuests
-from passby.node.features.guests.room import MachineRoom
-from passby.node.features.guests.strangers import let_come
 from passby.node.home.config import Config
 from passby.node.web.serving import make_environment
 from passby.protocol.keys import Certificate, root_from_words, root_words
@@ -34,7 +32,7 @@ def test_whoever_says_the_name_of_an_invited_guest_does_not_end_that_link(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, invited: str, typed: str
 ) -> None:
     roomy = MachineRoom(load=0, memory=2**40, disk=2**40)
-    monkeypatch.setattr("passby.node.features.guests.strangers.room_at", lambda _: roomy)
+    monkeypatch.setattr("passby.node.features.guests.first_page.room_at", lambda _: roomy)
     guests = Guests(tmp_path)
     key = guests.invite(invited, 1)
     assert let_come(guests, typed, 1)

@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, cast
 import trio
 from trio.testing import MockClock
 
-from passby.node.home.kept_maps import KeptMaps
-from passby.node.messages.maker_answers import (
+from passby.node.features.makers.maker_answers import (
     COUNT_EPSILON,
     COUNT_GATHER_S,
     Counting,
@@ -20,10 +19,11 @@ from passby.node.messages.maker_answers import (
     noise,
     noise_variance,
 )
+from passby.node.features.things.kept_maps import KeptMaps
 from passby.protocol.maker_notice import CountReport, NoticeStatus
 
 if TYPE_CHECKING:
-    from passby.node.messages.maker_notices import NoticeSet, Spreading
+    from passby.node.features.makers.maker_notices import NoticeSet, Spreading
 
 HOMES = 40_000
 

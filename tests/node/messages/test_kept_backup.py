@@ -10,6 +10,7 @@ import trio
 from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
+from passby.node.features.mailbox.mailbox_server import MailboxUsers
 from passby.node.messages.backup_keeper import (
     BACKUP_PROTOCOL,
     BACKUPS_OF_PERSON_MAX,
@@ -17,7 +18,6 @@ from passby.node.messages.backup_keeper import (
     BackupStore,
 )
 from passby.node.messages.daily_backup import DailyBackup, fetch_backup, leave_backup
-from passby.node.messages.mailbox_server import MailboxUsers
 from passby.node.network.request import ask, read_framed
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import Code, RemoteError

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from passby.node.features.makers import maker_notices
+from passby.node.features.makers.maker_notices import NoticeSet
+from passby.node.features.things.kept_maps import KeptMaps
 from passby.node.home.damaged_file import runs_on
-from passby.node.home.kept_maps import KeptMaps
-from passby.node.messages import maker_notices
-from passby.node.messages.maker_notices import NoticeSet
 from passby.protocol.entry import Body, Record, payload_hash, sign
 from passby.protocol.keys import SigningKey
 from passby.protocol.maker_notice import (

@@ -7,9 +7,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 import pytest
 from tests.fuzz.router import ADDRESS_GIVEN, FOUND, PCP_GIVEN, PORT_GIVEN, ROUTER
 
-from passby.node.network.subnets import Router, passing_in, routes_v4_in, routes_v6_in
-from passby.node.router.opened import AskedBy, NotOpened, OpenedPort, WantedPort, read_opened
-from passby.node.router.pcp import (
+from passby.node.features.discovery.ports import (
     UNSUPPORTED_VERSION,
     NatPmpPort,
     PcpAnswer,
@@ -19,7 +17,9 @@ from passby.node.router.pcp import (
     parse_pcp_answer,
     parse_port_answer,
 )
-from passby.node.router.upnp import read_location
+from passby.node.features.discovery.upnp import read_location
+from passby.node.network.opened_ports import AskedBy, NotOpened, OpenedPort, WantedPort, read_opened
+from passby.node.network.subnets import Router, passing_in, routes_v4_in, routes_v6_in
 from passby.protocol.errors import RemoteError
 
 OWN = IPv4Address("192.168.1.2")

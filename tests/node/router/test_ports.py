@@ -8,10 +8,10 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from passby.node.features.discovery import ports
+from passby.node.features.discovery.ports import PortState, RouterPorts
+from passby.node.network.opened_ports import AskedBy, NotOpened, OpenedPort, WantedPort
 from passby.node.network.subnets import Router
-from passby.node.router import ports
-from passby.node.router.opened import AskedBy, NotOpened, OpenedPort, WantedPort
-from passby.node.router.ports import PortState, RouterPorts
 
 OUTER = IPv4Address("80.1.0.2")
 EVERYWHERE = ["/ip4/0.0.0.0/tcp/4411"]

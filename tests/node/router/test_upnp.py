@@ -10,9 +10,9 @@ from ipaddress import ip_address
 
 import pytest
 
+from passby.node.features.discovery.upnp import UPNP_TEXT_MAX, _open
+from passby.node.network.opened_ports import NotOpened, WantedPort
 from passby.node.network.subnets import Router
-from passby.node.router.opened import NotOpened, WantedPort
-from passby.node.router.upnp import UPNP_TEXT_MAX, _open
 
 HERE = ip_address("127.0.0.1")
 DEVICE = "<device><deviceType>urn:schemas-upnp-org:device:{}:1</deviceType>{}</device>"

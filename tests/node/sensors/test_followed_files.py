@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from passby.node.features.sensors.rules_file import add_when
 from passby.node.features.sensors.sources import FileLines
-from passby.node.trade.rules import add_when, read_rules
+from passby.node.trade.rules import read_rules
 
 
 def written(path: Path, text: str, at_s: int) -> None:

@@ -9,7 +9,7 @@ from passby.geo.places.near import known_around
 from passby.geo.words.listed import read_lines
 from passby.geo.words.meaning import listed_categories, listed_text, shipped_names
 from passby.node.web.serving import FOLDER
-from passby.node.web.thing_view import drawing_of
+from passby.node.web.thing_details import drawing_of
 
 LISTED = [line for one in listed_categories() for line in read_lines(listed_text(one), one)]
 

@@ -104,6 +104,10 @@ class LotDraft(msgspec.Struct, frozen=True, kw_only=True):
     exported: str | None = None
     photos: tuple[str, ...] = ()
 
+    def in_cell(self, cell: int) -> Offer | Request:
+        """Return the payload as it stands in `cell`."""
+        return msgspec.structs.replace(self.payload, cell=cell)
+
 
 UNSAID_CATEGORY: Final = "goods"
 """That of an entry that names none."""

@@ -176,6 +176,10 @@ class CellParsers:
             )
         return step.value
 
+    def share(self, field: str, text: str, amount: TypedAmount) -> int | None:
+        """Return the same of a share, None where there is no text."""
+        return self.count(field, text, amount) if text else None
+
     def fields(self, cell: Callable[[str], str], amount: TypedAmount) -> dict[str, Any]:
         """Return what cells say of a lot, by its names in an entry.
 

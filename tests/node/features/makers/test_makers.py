@@ -13,11 +13,10 @@ from tests.node.networks import MemoryMaker
 from tests.node.street import AWAY, Household, Street, street
 from trio.testing import MockClock
 
-from passby.node.features.makers import contact
+from passby.node.features.makers import contact, maker_answers
 from passby.node.features.makers.concerned import Concern
+from passby.node.features.makers.maker_notices import NOTICES_PROTOCOL
 from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.node.messages import maker_answers
-from passby.node.messages.maker_notices import NOTICES_PROTOCOL
 from passby.node.network.request import Buckets, ask
 from passby.node.participant import Private
 from passby.protocol.errors import LocalError, RefusedError, RemoteError

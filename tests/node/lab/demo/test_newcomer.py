@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from passby.node.lab.bench.pages import Browser
-from passby.node.lab.demo.newcomer import Newcomer
+from passby.node.lab.demo import Newcomer
 from passby.node.lab.demo.street import wait_for
 
 

@@ -1,0 +1,1 @@
+"""Autostart: the node starts with the computer and comes back by itself, by systemd or launchd."""

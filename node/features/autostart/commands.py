@@ -1,0 +1,285 @@
+"""autostart: the node starts with the computer, and again after it fails.
+
+systemd looks after it: that of the person who types it, or with --system that of the machine. On
+macOS launchd does, see `units`.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Final
+
+import click
+
+from passby.node.cli import show
+from passby.node.cli.command import Session, command
+from passby.node.features.autostart.units import (
+    DAEMON_MEMORY_MAX,
+    HOST_MEMORY_MAX,
+    SYSTEM_HOME,
+    LaunchAgent,
+    system_unit_text,
+    unit_name,
+    unit_text,
+)
+from passby.node.home.files import replace_private
+from passby.node.home.folder import Home, default_path
+from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.language import say
+
+MANAGER_WITHIN_S: Final = 30
+"""systemd waits until the node is ready, or until it has stopped."""
+
+
+@command(
+    "autostart",
+    "passby autostart on",
+    "passby autostart",
+    "passby autostart print > passby.service",
+    "passby autostart on --system",
+)
+@click.argument("what", type=click.Choice(["show", "on", "off", "print"]), default="show")
+@click.option(
+    "--system",
+    is_flag=True,
+    help="For a node that is the machine's own, with its home in /var/lib/passby. As root.",
+)
+def autostart_command(session: Session, *, what: str, system: bool) -> None:
+    """Start your node with this computer, and again if it fails.
+
+    systemd does this, or launchd on a Mac. `print` shows the unit, for you to install.
+    """
+    if system:
+        _of_the_machine(session, what)
+        return
+    home = session.home
+    home.config()
+    if _is_mac():
+        _by_launchd(session, what)
+        return
+    name = unit_name(home.path, default_path())
+    text = unit_text(
+        Path(sys.executable), home.path, _systemd_version(), memory_max=_memory_max(home)
+    )
+    _do(session, what, _units_folder() / name, text)
+
+
+def start_with_computer(session: Session) -> bool:
+    """Have the node of this home start with the computer, as it runs already; tell if it does."""
+    if session.home.path == SYSTEM_HOME:
+        return True
+    if _is_mac():
+        LaunchAgent(session.home).write()
+        return True
+    path = _units_folder() / unit_name(session.home.path, default_path())
+    try:
+        _run_systemctl(session, ("--user",), "show-environment")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        memory_max = _memory_max(session.home)
+        text = unit_text(
+            Path(sys.executable), session.home.path, _systemd_version(), memory_max=memory_max
+        )
+        replace_private(path, text.encode())
+        _run_systemctl(session, ("--user",), "daemon-reload")
+        _run_systemctl(session, ("--user",), "enable", path.name)
+    except LocalError:
+        return False
+    return True
+
+
+def has_unit(session: Session) -> bool:
+    """Tell whether the node of this home starts with the computer by a unit of ours."""
+    if _is_mac():
+        return LaunchAgent(session.home).path.exists()
+    name = unit_name(session.home.path, default_path())
+    return session.home.path == SYSTEM_HOME or (_units_folder() / name).exists()
+
+
+def _is_mac() -> bool:
+    return sys.platform == "darwin"
+
+
+def _by_launchd(session: Session, what: str) -> None:
+    """Do what `_do` does, on a Mac."""
+    home, agent = session.home, LaunchAgent(session.home)
+    if what == "print":
+        session.out({"name": agent.path.name, "unit": agent.text()}, agent.text().splitlines)
+        return
+    if what == "on":
+        if home.daemon_pid() is not None and not agent.is_loaded():
+            raise _started_by_hand(session)
+        agent.start()
+    elif what == "off":
+        agent.remove()
+    there = agent.path.exists()
+    # launchd does not wait until a node has started.
+    active = agent.is_loaded() and (what == "on" or home.daemon_pid() is not None)
+    answer = {"unit": str(agent.path), "there": there, "enabled": there, "active": active}
+    facts = [("unit", str(agent.path)), ("its log", str(home.log_path))]
+    session.out(answer, lambda: _lines(session, facts, "", enabled=there, active=active))
+
+
+def _started_by_hand(session: Session) -> LocalError:
+    return LocalError(
+        "Your node is running already: you started it by hand.",
+        say("Stop it first: {command}", command=session.line("down")),
+    )
+
+
+def _memory_max(home: Home) -> int:
+    """Return what a node may take, with its guests."""
+    takes_guests = home.config_path.exists() and home.config().guests != "off"
+    return HOST_MEMORY_MAX if takes_guests else DAEMON_MEMORY_MAX
+
+
+def _of_the_machine(session: Session, what: str) -> None:
+    """Do the same for the machine's own node."""
+    memory_max = _memory_max(Home(SYSTEM_HOME))
+    text = system_unit_text(Path(sys.executable), _systemd_version(), memory_max=memory_max)
+    if what == "on":
+        if os.geteuid() != 0:
+            raise RefusedError(
+                "Only root can start a node with the machine.",
+                "Type it with sudo; or leave out --system, and your own systemd does it.",
+            )
+        if not (SYSTEM_HOME / "config.toml").exists():
+            raise RefusedError(
+                say("There is no passby home in {path}.", path=SYSTEM_HOME),
+                say("Make one: sudo passby init --home {path}", path=SYSTEM_HOME),
+            )
+        if re.match(r"/(home|root|run/user)/", sys.executable):
+            raise RefusedError(
+                say(
+                    "No other user can run the Python of this passby, {path}.", path=sys.executable
+                ),
+                "Install passby for the whole machine, by its Debian package or below /opt.",
+            )
+    _do(session, what, Path("/etc/systemd/system/passby.service"), text, ())
+
+
+def _do(
+    session: Session, what: str, path: Path, text: str, whose: tuple[str, ...] = ("--user",)
+) -> None:
+    """Show or change how a unit starts.
+
+    Args:
+        session: prints.
+        what: "show", "on", "off" or "print".
+        path: where the unit is, or will be.
+        text: what stands in it.
+        whose: how systemctl is told whose systemd it is.
+    """
+    name = path.name
+    match what:
+        case "print":
+            session.out({"name": name, "unit": text}, lambda: [text.rstrip("\n")])
+            return
+        case "on":
+            _run_systemctl(session, whose, "show-environment")
+            if whose and session.home.daemon_pid() is not None and not _is("active", name, whose):
+                raise _started_by_hand(session)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            replace_private(path, text.encode())
+            path.chmod(0o644)  # it holds no secret, and systemd warns of one that only root reads
+            _run_systemctl(session, whose, "daemon-reload")
+            _run_systemctl(session, whose, "enable", "--now", name)
+        case "off":
+            _run_systemctl(session, whose, "show-environment")
+            _run_systemctl(session, whose, "disable", "--now", name)
+            path.unlink(missing_ok=True)
+            _run_systemctl(session, whose, "daemon-reload")
+        case _:
+            pass
+    enabled, active = _is("enabled", name, whose), _is("active", name, whose)
+    answer = {"unit": str(path), "there": path.exists(), "enabled": enabled, "active": active}
+    facts = [
+        ("unit", str(path)),
+        ("its log", " ".join(("journalctl", *whose, "-u", path.name))),
+        *([("start before you log in", "loginctl enable-linger")] if whose else []),
+    ]
+    system = "" if whose else " --system"
+    session.out(answer, lambda: _lines(session, facts, system, enabled=enabled, active=active))
+
+
+def _lines(
+    session: Session, facts: list[tuple[str, str]], system: str, *, enabled: bool, active: bool
+) -> list[str]:
+    if not enabled:
+        return [
+            say("Your node does not start by itself."),
+            *show.facts([("change that", session.line(f"autostart on{system}"))]),
+        ]
+    return [
+        say(
+            "Your node starts with this computer."
+            if active
+            else "Your node starts with this computer, but does not run now."
+        ),
+        *show.facts([*facts, ("change that", session.line(f"autostart off{system}"))]),
+    ]
+
+
+def _units_folder() -> Path:
+    """Return the folder of a user's own systemd units (systemd.unit(5))."""
+    from platformdirs import user_config_path
+
+    return user_config_path("systemd") / "user"
+
+
+def _run_systemctl(session: Session, whose: tuple[str, ...], *words: str) -> None:
+    """Give systemd a command."""
+    try:
+        done = _systemctl(*whose, *words)
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise _no_systemd(session, str(error)) from None
+    if done.returncode != 0:
+        said = done.stderr.strip().splitlines()
+        if words == ("show-environment",):
+            raise _no_systemd(session, said[-1] if said else say("it does not answer"))
+        why = said[-1] if said else done.returncode
+        raise LocalError(
+            say("`systemctl {words}` failed: {why}.", words=" ".join((*whose, *words)), why=why),
+            say("Its log says more: {command}", command=" ".join(("journalctl", *whose, "-n 50"))),
+        )
+
+
+def _systemd_version() -> int:
+    """Return which systemd is here, 0 for none."""
+    try:
+        words = _systemctl("--version").stdout.split()  # "systemd 252 (252.38-1)", and more
+    except (OSError, subprocess.TimeoutExpired):
+        return 0
+    return int(words[1]) if len(words) > 1 and words[1].isdigit() else 0
+
+
+def _is(state: str, name: str, whose: tuple[str, ...]) -> bool:
+    try:
+        return _systemctl(*whose, f"is-{state}", "--quiet", name).returncode == 0
+    except (OSError, subprocess.TimeoutExpired):
+        return False
+
+
+def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(  # noqa: S603 - our own words
+        ["systemctl", *words],  # noqa: S607 - wherever the system keeps it
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=MANAGER_WITHIN_S,
+        stdin=subprocess.DEVNULL,
+    )
+
+
+def _no_systemd(session: Session, why: str) -> LocalError:
+    return LocalError(
+        say("You have no systemd of your own here: {why}.", why=why),
+        say(
+            "`{show}` shows a unit that you can install. Or start your node by hand: {start}",
+            show=session.line("autostart print"),
+            start=session.line("up"),
+        ),
+    )

@@ -1,0 +1,444 @@
+"""device list, add, accept, seal, take-over, unlock, heal: several devices of one person."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from passby.node.cli import show
+from passby.node.cli.backup import open_ledger, words_option
+from passby.node.cli.command import CommandGroup, Session
+from passby.node.features.devices.lost_commands import (
+    own_certificate,
+    own_device_key,
+    own_devices,
+    own_root_key,
+    publish_statement,
+    take_over_from,
+)
+from passby.node.formats.ids import is_id
+from passby.protocol.errors import RefusedError, RemoteError, UsageError
+from passby.protocol.language import say
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from passby.ledger.reader_sqlite import SqliteReader
+    from passby.ledger.standing import Device
+    from passby.protocol.entry import Entry, Record
+    from passby.protocol.keys import Certificate
+
+device_command = CommandGroup("device", help="Add a device of yours, or block one that you lost.")
+device_command.examples = ("passby device list", "passby device seal 4be1f09c")
+
+
+@device_command.add("list", "passby device list", "passby device list --json")
+def device_list(session: Session) -> None:
+    """List your devices, as far as your node knows them."""
+    mine = own_certificate(session)
+    with open_ledger(session) as reader:
+        devices = [
+            _device_answer(reader, device) | {"here": device.key == mine.device}
+            for device in own_devices(reader, mine)
+        ]
+
+    def lines() -> list[str]:
+        rows = [
+            [
+                show.short(device["device"]),
+                show.moment(device["certified_at_ms"]),
+                str(device["entries"]),
+                _device_state(device),
+            ]
+            for device in devices
+        ]
+        return show.table(["device", "since", ">entries", ""], rows, squeeze=3)
+
+    session.out_each(devices, lines)
+
+
+def _device_answer(reader: SqliteReader, device: Device) -> dict[str, Any]:
+    head = reader.head(device.key)
+    return {
+        "device": device.key.hex(),
+        "certified_at_ms": device.certified_at_ms,
+        "entries": head.seq if head else 0,
+        "sealed_at": device.seal.seq if device.seal else None,
+        "frozen_from": reader.frozen().get(device.key),
+    }
+
+
+def _device_state(device: dict[str, Any]) -> str:
+    if device["sealed_at"] is not None:
+        return say("blocked behind entry {sealed_at}", sealed_at=device["sealed_at"])
+    if device["frozen_from"] is not None:
+        return say("forked at entry {frozen_from}", frozen_from=device["frozen_from"])
+    return (
+        say("this one")
+        if device["here"]
+        else ""
+        if device["entries"]
+        else say("has written nothing yet")
+    )
+
+
+@device_command.add(
+    "add", "passby device add 4be1f09c...", "passby device add 4be1f09c... --words-file words.txt"
+)
+@click.argument("key")
+@click.option("--trip", is_flag=True, help="It was made with `init --trip`: tell nobody of it.")
+@words_option
+def device_add(session: Session, *, key: str, trip: bool, words_file: Path | None) -> None:
+    """Add a new device of yours, with your 24 words.
+
+    On the new device, `passby init --for ROOT` shows its KEY. This command prints a certificate.
+    Take it to the new device: passby device accept CERTIFICATE
+    """
+    device = _typed_key(key)
+    root = own_root_key(session, own_certificate(session), words_file)
+    from passby.node.home.create import trip_certificate
+    from passby.protocol.keys import Certificate
+
+    issue = trip_certificate if trip else Certificate.issue
+    certificate = issue(root, device, show.now_ms())
+    entry = None if trip else publish_statement(session, certificate.raw)
+    answer = {
+        "device": device.hex(),
+        "certificate": certificate.raw.hex(),
+        "entry": entry,
+    }
+    session.out(
+        answer,
+        lambda: [
+            say(
+                "Device {device} is yours as soon as it has this certificate:",
+                device=show.short(device.hex()),
+            ),
+            "",
+            certificate.raw.hex(),
+            "",
+            say("Type on that device: passby device accept CERTIFICATE"),
+        ],
+    )
+
+
+def _typed_key(text: str) -> bytes:
+    from passby.protocol.keys import is_point
+
+    try:
+        key = bytes.fromhex("".join(text.split()))
+    except ValueError:
+        key = b""
+    if not is_point(key):
+        raise UsageError(
+            say("{text!r} is no device's key.", text=text),
+            "Copy all 64 characters that `passby init --for` showed.",
+        )
+    return key
+
+
+@device_command.add("accept", "passby device accept 7f03ab...")
+@click.argument("certificate")
+def device_accept(session: Session, *, certificate: str) -> None:
+    """Make this device yours.
+
+    On your other device, `passby device add` prints the CERTIFICATE.
+    """
+    from passby.node.home.create import accept_certificate
+    from passby.protocol.keys import Certificate
+
+    try:
+        found = Certificate.parse(bytes.fromhex("".join(certificate.split())))
+    except (ValueError, RemoteError):
+        raise UsageError(
+            "This is no certificate.",
+            "Copy all the characters that `passby device add` printed.",
+        ) from None
+    accept_certificate(session.home, found)
+    session.out(
+        {"device": found.device.hex(), "root": found.root.hex()},
+        lambda: [
+            say("This device is yours now."),
+            say("Next: {command}", command=session.line("up")),
+        ],
+    )
+
+
+@device_command.add(
+    "seal",
+    "passby device seal 4be1f09c",
+    "passby device seal 4be1f09c --at 118 --words-file words.txt",
+)
+@click.argument("device", nargs=-1, required=True, metavar="DEVICE|LINK")
+@click.option(
+    "--at",
+    type=click.IntRange(1),
+    metavar="SEQ",
+    help="The last entry that you wrote on it; without it, the last one held here.",
+)
+@words_option
+def device_seal(
+    session: Session, *, device: tuple[str, ...], at: int | None, words_file: Path | None
+) -> None:
+    """Block a lost DEVICE for good.
+
+    For yours you need your 24 words, for a neighbour's the LINK that its person shows. Nothing
+    that the device writes afterwards counts. What was agreed before stays binding. If it was made
+    with `init --trip`, everybody can see now whose it was.
+    """
+    mine, named = own_certificate(session), " ".join(device)
+    if "passby://" in named:
+        _obey(session, named)
+        return
+    with open_ledger(session) as reader:
+        trip = _first_trip_entry(session, reader, named)
+        key = trip.author if trip is not None else own_device_key(session, reader, mine, named)
+        head = reader.head(key)
+        seq = at if at is not None else head.seq if head else 0
+        last = reader.record_at(key, seq)
+        statements = reader.statements(key)
+    if head is None or last is None:
+        raise RefusedError(
+            say("Entry {seq} of that device is not held here.", seq=seq),
+            "Wait until your neighbours have sent its entries, or choose a lower --at.",
+        )
+    root = own_root_key(session, mine, words_file)
+    from passby.node.home.create import opening_of
+    from passby.protocol.keys import Certificate
+    from passby.protocol.statements import Seal
+
+    opening = None
+    if trip is not None:
+        certificates = [one for one in statements if isinstance(one, Certificate)]
+        opening = opening_of(root, trip, certificates)
+        if opening is None:
+            raise RefusedError(
+                "That chain does not show whose it is, and your words do not open it.",
+                say("See your devices: {command}", command=session.line("device list")),
+            )
+    seal = Seal.issue(root, key, seq, last.entry.id, show.now_ms(), opening)
+    entry = publish_statement(session, seal.raw, must=True)
+    answer = {
+        "device": key.hex(),
+        "sealed_at": seq,
+        "id": last.entry.id.hex(),
+        "statement": seal.raw.hex(),
+        "entry": entry,
+    }
+    session.out(
+        answer,
+        lambda: [
+            say("Device {key} is blocked behind entry {seq}.", key=show.short(key.hex()), seq=seq),
+            say("Nothing that it writes after that counts as yours."),
+        ],
+    )
+
+
+def _obey(session: Session, link: str) -> None:
+    """Block a device of somebody else, who has signed for that."""
+    from passby.node.trust.invite_link import shown_seal
+
+    seal = shown_seal(link)
+    key = seal.device.hex()
+    answer = {
+        "device": key,
+        "sealed_at": seal.seq,
+        "id": seal.id.hex(),
+        "statement": seal.raw.hex(),
+        "entry": publish_statement(session, seal.raw, must=True),
+    }
+    line = say(
+        "Device {key} is blocked behind entry {seq}.",
+        key=show.short(key),
+        seq=seal.seq,
+    )
+    session.out(answer, lambda: [line])
+
+
+def _first_trip_entry(session: Session, reader: SqliteReader, device: str) -> Entry | None:
+    """Return the first entry of the chain that begins with `device`, if it hides whose it is."""
+    from passby.ledger.standing import certificate_in
+
+    if not is_id(device):
+        return None
+    prefix = session.identity(device)
+    authors = [author for author, _ in reader.heads() if author.hex().startswith(prefix)]
+    genesis = reader.record_at(authors[0], 1) if len(authors) == 1 else None
+    return None if genesis is None or certificate_in(genesis) is not None else genesis.entry
+
+
+@device_command.add(
+    "take-over",
+    "passby device take-over old phone",
+    "passby device take-over 4be1f09c --yes --words-file words.txt",
+)
+@click.argument("device", nargs=-1, required=True)
+@click.option("--yes", is_flag=True, help="Do not ask whether the list is right.")
+@words_option
+def device_take_over(
+    session: Session, *, device: tuple[str, ...], yes: bool, words_file: Path | None
+) -> None:
+    """Go on here with what a lost DEVICE has left.
+
+    You see what it still offers and has agreed. With your 24 words it is blocked for good, as by
+    `device seal`. Then this device lists the same again, and asks the others to agree again.
+    """
+    take_over_from(session, " ".join(device), words_file, yes=yes)
+
+
+@device_command.add("unlock", "passby device unlock", "passby device unlock --words-file words.txt")
+@words_option
+def device_unlock(session: Session, *, words_file: Path | None) -> None:
+    """Write again here, after the home was copied.
+
+    With your 24 words you say that no other copy of this home is in use, or ever will be. Two
+    copies that write would end this device for good.
+    """
+    from passby.protocol.keys import Certificate
+
+    mine = own_certificate(session)
+    root = own_root_key(session, mine, words_file)
+    shown = Certificate.issue(root, mine.device, show.now_ms())
+    done = session.post("/v1/unlock", {"certificate": shown.raw.hex()})
+    session.out(
+        done,
+        lambda: [
+            say("This device writes again, behind its entry {seq}.", seq=done["head"]["seq"]),
+            say("Make sure that no other copy of its home is ever started."),
+        ],
+    )
+
+
+@device_command.add("words", "passby device words")
+def device_words(session: Session) -> None:
+    """Show the 24 words that your home still keeps.
+
+    Two of them, typed from paper, show that you have them; then the home forgets them.
+    """
+    from passby.node.cli.init import word_rows
+    from passby.node.home.create import UnwrittenWords
+
+    kept = UnwrittenWords(session.home.unwritten_path)
+    words = kept.read()
+    session.out({"words": list(words)}, lambda: word_rows(words))
+    if not session.can_ask:
+        return
+    click.pause(say("Press any key when you have written the words on paper ..."))
+    click.clear()
+    kept.confirm([click.prompt(say("Word {number}", number=number)) for number in kept.asked()])
+    click.echo(say("Your home has forgotten them: they are on your paper alone."))
+
+
+@device_command.add(
+    "heal",
+    "passby device heal 4be1f09c",
+    "passby device heal 4be1f09c --keep 77ab02 --words-file words.txt",
+)
+@click.argument("device", nargs=-1, required=True)
+@click.option(
+    "--keep",
+    metavar="ID",
+    help="The first entry of the branch you keep; without it, the branch held here.",
+)
+@words_option
+def device_heal(
+    session: Session, *, device: tuple[str, ...], keep: str | None, words_file: Path | None
+) -> None:
+    """Repair a DEVICE of yours whose home was copied.
+
+    Both copies have written, so its chain has two branches: it forked. With your 24 words you say
+    which branch counts, once and in public. Everybody then gives up the other one, so it must hold
+    no step of a trade. First stop the copy, for good.
+    """
+    mine = own_certificate(session)
+    with open_ledger(session) as reader:
+        key = own_device_key(session, reader, mine, " ".join(device))
+        kept = branch_to_keep(reader, mine, key, session.identity(keep) if keep else None)
+    root = own_root_key(session, mine, words_file)
+    from passby.protocol.statements import Heal
+
+    heal = Heal.issue(root, key, kept.seq, kept.id, show.now_ms())
+    entry = publish_statement(session, heal.raw, must=True)
+    answer = {
+        "device": key.hex(),
+        "healed_at": kept.seq,
+        "id": kept.id.hex(),
+        "statement": heal.raw.hex(),
+        "entry": entry,
+    }
+    session.out(
+        answer,
+        lambda: [
+            say("Device {key} is repaired.", key=show.short(key.hex())),
+            say(
+                "From entry {seq} on, the branch with {id} counts.",
+                seq=kept.seq,
+                id=show.short(kept.id.hex()),
+            ),
+            say("This works only once. Make sure that no copy of its home is ever started."),
+        ],
+    )
+
+
+# A forked device: which of its two branches can be kept, and whether the other can be given up.
+
+
+def branch_to_keep(
+    reader: SqliteReader, mine: Certificate, key: bytes, prefix: str | None
+) -> Entry:
+    """Return the first entry of the branch to keep, if others would accept that.
+
+    Args:
+        reader: the ledger.
+        mine: this device's certificate.
+        key: the forked device.
+        prefix: how that entry's id begins; None for the branch that is held here.
+    """
+    from passby.ledger.chain import ProofTopic
+    from passby.protocol.statements import Heal, may_be_abandoned
+
+    proof = next(iter(reader.evidence(key)), None)
+    if proof is None or key not in reader.frozen():
+        raise RefusedError("No fork of that device is known here.", "There is nothing to repair.")
+    if any(isinstance(one, Heal) and one.root == mine.root for one in reader.statements(key)):
+        raise RefusedError(
+            "That device was repaired before, and that works only once.",
+            "Go on with another device: `passby device list` shows them.",
+        )
+    branches = [element for element in proof.elements if element]
+    starts = {branch[0].body.prev for branch in branches}
+    if proof.proof is not ProofTopic.FORK or len(starts) != 1:
+        raise RefusedError(
+            "Your node does not know yet where that chain forked, or something else is wrong.",
+            "Connect to a neighbour who has the other branch, and try again.",
+        )
+    held = reader.record_at(key, proof.seq)
+    held_id = held.entry.id if held is not None else b""
+    chosen = [
+        branch[0]
+        for branch in branches
+        if (branch[0].id.hex().startswith(prefix) if prefix else branch[0].id == held_id)
+    ]
+    if len(chosen) != 1:
+        ids = say(" and ").join(branch[0].id.hex()[:12] for branch in branches)
+        raise UsageError(
+            say("The branches begin with {ids}.", ids=ids), "Say which one you keep: --keep ID"
+        )
+    kept = chosen[0]
+    given_up = [entry for branch in branches if branch[0].id != kept.id for entry in branch]
+    if kept.id != held_id:
+        given_up += [record.entry for record in _records_from(reader, key, proof.seq)]
+    if not may_be_abandoned(entry.body.type for entry in given_up):
+        raise RefusedError(
+            "The other branch holds a step of a trade. That binds others: you cannot give it up.",
+            "Keep that branch, or go on with another device.",
+        )
+    return kept
+
+
+def _records_from(reader: SqliteReader, key: bytes, seq: int) -> Iterator[Record]:
+    while (record := reader.record_at(key, seq)) is not None:
+        yield record
+        seq += 1

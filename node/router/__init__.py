@@ -1,1 +1,0 @@
-"""The home's router, asked for a port by which others reach this node."""
