@@ -57,6 +57,8 @@ def up_command(
     home = session.home
     home.config()
     pid = home.daemon_pid()
+    if pid is not None and os.environ.get("PASSBY_STARTED_BY") == "launchd":
+        return  # after a failure it would try on, and start the node behind the next `passby down`
     if pid is not None:
         raise LocalError(
             say("A node already runs on {path}", path=home.path)

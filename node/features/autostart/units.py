@@ -155,6 +155,7 @@ class LaunchAgent:
             "RunAtLoad": True,
             # After `passby down` it stays down.
             "KeepAlive": {"SuccessfulExit": False},
+            "EnvironmentVariables": {"PASSBY_STARTED_BY": "launchd"},
             "ThrottleInterval": AGAIN_AFTER_S,
             "ExitTimeOut": STOP_WITHIN_S,
             "StandardOutPath": str(self._home.log_path),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import partial
 from typing import Any, Final
 
@@ -21,6 +22,10 @@ _SHOWN: Final = 6
 """Offers, and own things, that are like a photo: two rows of a shelf."""
 
 
+_NUMBER_LAST: Final = re.compile(r"(?<= )[0-9][0-9.,]*$")
+"""Part of a name to `understood`; here nobody sees that before it is published."""
+
+
 async def look(visit: Visit) -> Response:
     """Show what a photo shows, who offers that, and which own thing it is."""
     photos, picture = visit.node.feature(Recognition), visit.query.get("picture", "")
@@ -37,8 +42,16 @@ async def look(visit: Visit) -> Response:
             lots |= {lot["id"]: lot for lot in book["lots"]}
             if one["is_sure"]:
                 break
+    offered = list[Any]()
+    if found["names"] and "several" not in visit.query:
+        own_lots = await visit.node.lots.book(
+            own=True, text=found["names"][0]["name"], limit=_SHOWN
+        )
+        offered = [lot for lot in own_lots["lots"] if lot["side"] == "offer"]
     near = await with_stars(visit, list(lots.values())[:_SHOWN])
-    return await visit.page("photo", found=found, mine=mine[:_SHOWN], left=left, near=near)
+    return await visit.page(
+        "photo", found=found, mine=mine[:_SHOWN], left=left, near=near, offered=offered
+    )
 
 
 @with_photos
@@ -75,6 +88,11 @@ async def offer_all(visit: Visit) -> Response:
             read = await understood(visit, {"what": what, "pictures": _first(visit)}, "offer")
             if read.lot is None or read.faults or read.every_s:
                 raise UsageError(say("Say “{text}” in other words.", text=what))
+            if "price" not in read.lot and (number := _NUMBER_LAST.search(what.strip())):
+                raise UsageError(
+                    say('Is "{words}" the price, or how many?', words=number[0]),
+                    say("Write a price with its currency, or the whole name in quotes."),
+                )
             free = {"minor": 0, "per_amount": read.lot["amount"], "currency": "EUR"}
             lots.append({"price": free, **read.lot})
     if not lots:

@@ -67,3 +67,15 @@ def test_what_stands_in_the_way_is_named(
     (tmp_path / "no-screen").touch()
     assert run(["autostart", "on", "--home", str(home.path)]) == Exit.FAILED
     assert "Bootstrap failed: 125" in capsys.readouterr().err
+
+
+def test_launchd_gives_up_where_a_node_was_started_by_hand(
+    home: Home, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(["autostart", "on", "--json", "--home", str(home.path)]) == Exit.DONE
+    agent = plistlib.loads(Path(json.loads(capsys.readouterr().out)["unit"]).read_bytes())
+    with home.lock():
+        assert run(agent["ProgramArguments"][-4:]) == Exit.FAILED
+        for name, value in agent["EnvironmentVariables"].items():
+            monkeypatch.setenv(name, value)
+        assert run(agent["ProgramArguments"][-4:]) == Exit.DONE

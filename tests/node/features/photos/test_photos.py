@@ -179,6 +179,7 @@ def test_several_things_become_several_offers_once_or_none_does(anna: Browser, b
         if what.startswith(("Frying", "Lemons"))
     }
     assert anna.post("/photo/offers", **form | {"what-2": "3 euro"}).status == 422
+    assert "the price, or how" in words(anna.post("/photo/offers", **form | {"what-2": "Hammer 3"}))
     assert up() == []
     for _ in range(2):
         assert anna.post("/photo/offers", **form).goes_to == "/things"
