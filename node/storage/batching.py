@@ -69,6 +69,10 @@ class BatchPace:
         """How long heads wait of chains that a neighbour follows elsewhere: see HEADS_EVERY_S."""
         return max(HEADS_EVERY_S, _TICKS_TO_HEADS * self.tick_s)
 
+    def began(self) -> None:
+        """Note that something waits to be written: however long that takes, it is no rest."""
+        self._tick_s, self._woke_s = self.tick_s, math.inf
+
     def woke(self, late_s: float) -> None:
         """Choose the next tick by how long others had waited when a transaction was over."""
         tick_s, self._woke_s = self.tick_s, trio.current_time()
@@ -175,6 +179,7 @@ class WriteBatches:
                 self._turn.release()
 
     async def _write_out(self, batch: _WriteBatch) -> None:
+        self._pace.began()
         due_s = self._last_s + self._pace.tick_s
         if trio.current_time() < due_s:
             await trio.sleep_until(due_s)
