@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 from passby.geo.book import Book
 from passby.geo.columns import is_by_number
 from passby.geo.lots import BookLot, Side
-from passby.geo.match import Match, best_for, fit
+from passby.geo.match import Match, fit, matches_in_steps
 from passby.geo.score import ScorePart, points_of
 
 SUGGEST_ROUNDS_MAX: Final = 24
@@ -225,20 +225,20 @@ def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Ite
         if not waiting:
             break
         at = waiting.popleft()
-        wanting = at.side is Side.REQUEST
-        book = offers if wanting else requests
+        book = offers if at.side is Side.REQUEST else requests
         step: list[Match] = []
-        for lot_id in best_for(book, at, now_ms, SUGGEST_EACH_MAX):
-            pair = (lot_id, at.id) if wanting else (at.id, lot_id)
+        for match in (yield from matches_in_steps(book, at, now_ms, SUGGEST_EACH_MAX)):
+            pair = match.offer.id, match.request.id
             if pair in found:
                 continue
-            if lot_id not in seen and (other := book.get(lot_id)) is not None:
-                seen[lot_id] = other
+            other = match.offer if book is offers else match.request
+            if other.id not in seen:
+                seen[other.id] = other
                 waiting.append(other)
-            match = fit(seen[pair[0]], seen[pair[1]], now_ms)
-            if isinstance(match, Match):
+            # As they were first seen, and as who asks would judge them.
+            if isinstance(again := fit(seen[pair[0]], seen[pair[1]], now_ms), Match):
                 found.add(pair)
-                step.append(match)
+                step.append(again)
         yield step
 
 

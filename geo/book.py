@@ -423,6 +423,12 @@ class Book:
         """Return product, kind, category, brand and unit of `slots`: a copy, in their order."""
         return self._rest.take(slots)
 
+    def holds(self, slots: Slots, units: NDArray[np.uint8]) -> NDArray[np.bool_]:
+        """Tell of each slot whether a lot is there, and of the unit with that number."""
+        rest = self.other_rows(slots)
+        held: NDArray[np.bool_] = (rest["category"] != _FREE) & (rest["unit"] == units)
+        return held
+
     def authors_at(self, slots: Slots) -> NDArray[np.int32]:
         """Return the numbers of the authors of the lots at `slots`."""
         return self._matched["author"][slots]

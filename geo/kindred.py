@@ -116,8 +116,8 @@ def _among(numbers: NDArray[np.uint32], words: Numbers[str], suits: Callable[[st
     # By a table of all numbers: to sort thousands of rows would take ten times as long.
     there = np.zeros(int(numbers.max(initial=0)) + 1, np.bool_)
     there[numbers] = True
-    for number in np.flatnonzero(there).tolist():
-        there[number] = (word := words.word(number)) is not None and suits(word)
+    at = np.flatnonzero(there)
+    there[at] = [word is not None and suits(word) for word in map(words.word, at.tolist())]
     return there[numbers]
 
 

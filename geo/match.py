@@ -9,7 +9,7 @@ the best of them.
 from __future__ import annotations
 
 import heapq
-from collections.abc import Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
 from enum import StrEnum
 from typing import Final, NamedTuple
 
@@ -17,7 +17,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from passby.geo.book import Book
-from passby.geo.buckets import gtin_label, slots_of, suiting, units_of
+from passby.geo.buckets import Marked, gtin_label, slots_of, suiting, units_of
 from passby.geo.cells import EARTH_RADIUS_M, distance_m, spread_m, unit_vector
 from passby.geo.columns import (
     CONDITION_RANK,
@@ -270,6 +270,10 @@ Trust = Mapping[bytes, float]
 NO_TRUST: Final[Trust] = {}
 _FEW: Final = 4
 """As many lots as are held against another one by one in less time than in arrays."""
+LOTS_IN_A_STEP: Final = 16_384
+"""Lots that are ranked without a pause, 10 to 20 ms: only a vague wish has more to choose from."""
+_Ranked = tuple[float, bytes, int]
+"""Points below 0, id and slot."""
 
 
 class Fit(StrEnum):
@@ -478,26 +482,59 @@ def best_for(
     return [lot_id for _, lot_id, _ in _best(book, lot, now_ms, limit, trust)]
 
 
+def matches_in_steps(
+    book: Book, lot: BookLot, now_ms: int, limit: int, *, trust: Trust = NO_TRUST
+) -> Generator[list[Match], None, list[Match]]:
+    """Return the matches of an offer or a request, as above; yield none after each LOTS_IN_A_STEP.
+
+    The book may change in between: what has left it is not returned, what is new may be missed.
+    """
+    lots = _candidates(book, lot, now_ms)
+    best: list[_Ranked] = []
+    for start in range(0, len(lots), LOTS_IN_A_STEP):
+        part = lots[start : start + LOTS_IN_A_STEP]
+        if start:
+            yield []
+            part = part[book.holds(slots_of(part), units_of(part))]
+        best += _ranked(book, part, lot, now_ms, limit, trust)
+    # By their ids: other lots may have got the slots since.
+    ids = dict.fromkeys(lot_id for _, lot_id, _ in heapq.nsmallest(min(limit, MATCHES_MAX), best))
+    found = (_fit_with(other, lot, now_ms, trust) for other in map(book.get, ids) if other)
+    return [match for match in found if isinstance(match, Match)]
+
+
 def _search(book: Book, lot: BookLot, now_ms: int, limit: int, trust: Trust) -> list[Match]:
     found = (
-        _fit_at(book, slot, lot, now_ms, trust)
+        _fit_with(book.lot_at(slot), lot, now_ms, trust)
         for _, _, slot in _best(book, lot, now_ms, limit, trust)
     )
     return [match for match in found if isinstance(match, Match)]
 
 
-def _best(
-    book: Book, lot: BookLot, now_ms: int, limit: int, trust: Trust
-) -> list[tuple[float, bytes, int]]:
-    """Return the best `limit`, the best first: points below 0, id and slot."""
-    limit = min(limit, MATCHES_MAX)
+def _best(book: Book, lot: BookLot, now_ms: int, limit: int, trust: Trust) -> list[_Ranked]:
+    return _ranked(book, _candidates(book, lot, now_ms), lot, now_ms, limit, trust)
+
+
+def _candidates(book: Book, lot: BookLot, now_ms: int) -> Marked:
+    """Return the lots that their marks do not rule out."""
     assert book.side != lot.side
-    if limit <= 0 or lot.until_ms < now_ms:
+    if lot.until_ms < now_ms:
+        return np.empty(0, np.uint64)
+    labels = labels_for(lot, has_unnamed=book.has_unnamed)
+    if lot.gtin is not None:
+        labels.append(gtin_label(lot.gtin))
+    radius_m = DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m
+    return suiting(book.marked_near(labels, lot.cell, radius_m), lot, now_ms)
+
+
+def _ranked(
+    book: Book, lots: Marked, lot: BookLot, now_ms: int, limit: int, trust: Trust
+) -> list[_Ranked]:
+    """Return the best `limit` of `lots`, the best first."""
+    limit = min(limit, MATCHES_MAX)
+    if limit <= 0:
         return []
     products = [] if lot.gtin is None else [lot.gtin]
-    labels = [*labels_for(lot, has_unnamed=book.has_unnamed), *map(gtin_label, products)]
-    radius_m = DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m
-    lots = suiting(book.marked_near(labels, lot.cell, radius_m), lot, now_ms)
     slots = slots_of(lots)
     if len(slots) > _FEW:
         units = None if lot.kind is None else units_of(lots)
@@ -505,7 +542,7 @@ def _best(
     else:
         gained = np.full(len(slots), np.nan)
     for at in np.isnan(gained).nonzero()[0].tolist():
-        match = _fit_at(book, int(slots[at]), lot, now_ms, trust)
+        match = _fit_with(book.lot_at(int(slots[at])), lot, now_ms, trust)
         gained[at] = match.points if isinstance(match, Match) else REFUSED
     least = 0.0
     if len(gained) > limit:
@@ -516,9 +553,8 @@ def _best(
     return heapq.nsmallest(limit, ranked)
 
 
-def _fit_at(book: Book, slot: int, lot: BookLot, now_ms: int, trust: Trust) -> Match | Mismatch:
-    other = book.lot_at(slot)
-    offer, request = (other, lot) if book.side == Side.OFFER else (lot, other)
+def _fit_with(other: BookLot, lot: BookLot, now_ms: int, trust: Trust) -> Match | Mismatch:
+    offer, request = (other, lot) if other.side == Side.OFFER else (lot, other)
     return fit(
         offer, request, now_ms,
         judging=lot.side, trust=trust.get(other.author, 0.0),

@@ -26,7 +26,7 @@ from passby.geo.assign import steps_around, suggest
 from passby.geo.book import Book, PutResult
 from passby.geo.lots import BookLot, Side, gtin14, in_book
 from passby.geo.map_cells import MapCell, counted
-from passby.geo.match import NO_TRUST, Match, Trust, matches_for_offer, matches_for_request
+from passby.geo.match import NO_TRUST, Match, Trust, matches_in_steps
 from passby.ledger.frames import Places
 from passby.ledger.views import (
     OpenLot,
@@ -499,19 +499,22 @@ class Market:
     def each_matches(self, lot_id: bytes | None, limit: int) -> Iterator[list[Match]]:
         """Yield the matches of one lot, or of each own one: `best_matches` takes them."""
         for lot in self.own(*Side) if lot_id is None else [self.lot(lot_id)]:
-            yield self.matches_of(lot, limit)
+            yield from self._steps_to_matches(lot, limit)
 
     def matches_of(self, lot: BookLot, limit: int) -> list[Match]:
         """Return matches of a lot, open or only thought of, the best first."""
+        return [*self._steps_to_matches(lot, limit)][-1]
+
+    def _steps_to_matches(self, lot: BookLot, limit: int) -> Iterator[list[Match]]:
+        """Yield no matches after each step of a long search, and all of them at its end."""
         book = self.offers if lot.side is Side.REQUEST else self.requests
-        search = matches_for_request if lot.side is Side.REQUEST else matches_for_offer
         own = self.own_devices()
-        if lot.author not in own:
-            return self.to_be_had(search(book, lot, self._clock(), limit, trust=self.trust()))
+        own = own if lot.author in own else frozenset()
         # As many more as could be left out again.
         own_lots = sum(len(book.slots_by(device)) for device in own - {lot.author})
-        found = search(book, lot, self._clock(), limit + own_lots, trust=self.trust())
-        return self.to_be_had(one for one in found if not self._is_within(one, own))[:limit]
+        now_ms, trust = self._clock(), self.trust()
+        found = yield from matches_in_steps(book, lot, now_ms, limit + own_lots, trust=trust)
+        yield self.to_be_had(one for one in found if not self._is_within(one, own))[:limit]
 
     def to_be_had(self, found: Iterable[Match]) -> list[Match]:
         """Return the matches that can be had on the terms of their offers, and as much of each."""
@@ -530,7 +533,7 @@ class Market:
     def rivals(self, lot_id: bytes | None) -> Iterator[list[Match]]:
         """Yield the matches of one lot and its rivals, or of each own one: for `shared_out`.
 
-        Each step asks a book once.
+        Each step asks a book once, or a part of a large one.
         """
         lots = self.own(*Side) if lot_id is None else [self.lot(lot_id)]
         now_ms, own = self._clock(), self.own_devices()
@@ -546,6 +549,7 @@ class Market:
 
 def best_matches(found: Sequence[list[Match]], limit: int) -> list[Match]:
     """Return the best of several lots' matches, each match once; those of one lot as they are."""
+    found = [one for one in found if one]
     if len(found) == 1:
         return found[0]
     once = {(match.offer.id, match.request.id): match for one in found for match in one}
