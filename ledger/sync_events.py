@@ -84,6 +84,10 @@ class StatementsTold(msgspec.Struct, frozen=True):
     raws: tuple[bytes, ...]
 
 
+class HopsTold(msgspec.Struct, frozen=True):
+    """The peer tells how far it is from some authors: see `SessionHops.theirs`."""
+
+
 class Copied(msgspec.Struct, frozen=True):
     """What was asked for of an entry; not checked. `last` tells that all is answered."""
 
@@ -112,6 +116,7 @@ SyncEvent = (
     | Compare
     | Diverged
     | StatementsTold
+    | HopsTold
     | Copied
     | Accused
     | Finished

@@ -123,6 +123,12 @@ class SessionScopes:
         """Whether heads may be named: the peer has said of what, or knows no scopes."""
         return not self._agreed or self.theirs is not None
 
+    @property
+    def listed_by_both(self) -> frozenset[bytes]:
+        """The authors that both scopes list."""
+        ours, theirs = self._ours, self.theirs
+        return ours.authors & theirs.authors if ours and theirs else frozenset()
+
     def takes_in(self, author: bytes) -> bool:
         """Tell whether the peer is told of an author."""
         return (

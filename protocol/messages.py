@@ -230,6 +230,7 @@ class Feature(IntFlag):
     PROOFS = 2
     STATEMENTS = 4
     SCOPE = 8
+    HOPS = 16
 
 
 class Statements(msgspec.Struct, frozen=True):
@@ -341,6 +342,7 @@ _hello = struct.Struct(">HI32sQ16s16sQ")
 _follow = struct.Struct(">II")
 _changes = struct.Struct(">Q")
 _head = struct.Struct(">32sI8s")
+_hops = struct.Struct(">32sB")
 _want = struct.Struct(">32sII")
 _end = struct.Struct(">32sI")
 _credit = struct.Struct(">I")
@@ -365,11 +367,13 @@ class FrameKind(IntEnum):
     PROOF = 18
     STATEMENT = 19
     CHECKPOINT = 20
+    HOPS = 21
 
 
 NEEDS: Final[dict[FrameKind, Feature]] = {
     FrameKind.PROOF: Feature.PROOFS,
     FrameKind.SCOPE: Feature.SCOPE,
+    FrameKind.HOPS: Feature.HOPS,
     FrameKind.STATEMENT: Feature.STATEMENTS,
     FrameKind.ASK: Feature.PAYLOADS,
     FrameKind.PAYLOAD: Feature.PAYLOADS,
@@ -446,6 +450,12 @@ class Follows(msgspec.Struct, frozen=True):
     follows: tuple[Follow, ...]
 
 
+class Hops(msgspec.Struct, frozen=True):
+    """(author, hops by which its news reach this side): 1 from the author itself, 0 for unknown."""
+
+    hops: tuple[tuple[bytes, int], ...]
+
+
 class Changes(msgspec.Struct, frozen=True):
     """All of this instance's head changes up to `number` are named, or their entries sent."""
 
@@ -493,6 +503,7 @@ Frame = (
     | Listed
     | Wants
     | Follows
+    | Hops
     | Changes
     | Scope
     | Entries
@@ -546,6 +557,8 @@ def encode_message(  # noqa: PLR0912  # one branch for each message
         case Follows():
             followed = (_follow.pack(each.place, each.from_seq) for each in message.follows)
             return frame(FrameKind.FOLLOW, b"".join(followed))
+        case Hops():
+            return frame(FrameKind.HOPS, b"".join(_hops.pack(*each) for each in message.hops))
         case Changes():
             return frame(FrameKind.CHANGES, _changes.pack(message.number))
         case Scope():
@@ -610,6 +623,10 @@ def _read_follows(body: bytes) -> Follows:
     return Follows(follows)
 
 
+def _read_hops(body: bytes) -> Hops:
+    return Hops(_items(body, _hops, SCOPE_AUTHORS_MAX, lambda author, hops: (author, hops)))
+
+
 def _read_changes(body: bytes) -> Changes:
     if len(body) != _changes.size:
         raise RemoteError(Code.MALFORMED, "not a CHANGES")
@@ -670,6 +687,7 @@ _READERS: Final[dict[int, Callable[[bytes], Frame]]] = {
     FrameKind.CREDIT: _read_credit,
     FrameKind.DONE: _read_done,
     FrameKind.FOLLOW: _read_follows,
+    FrameKind.HOPS: _read_hops,
     FrameKind.CHANGES: _read_changes,
     FrameKind.STATEMENT: read_statements,
     FrameKind.ASK: read_ask,

@@ -6,6 +6,7 @@ sends its entries as they come. Who that is depends on what happens:
     the chain has no source           who names more of it than is held here becomes the source
     another named a head a tick       it has the news earlier, and becomes the source. So the way
       before it came                    from each author grows short by itself
+    another is nearer to the author   it becomes the source: see `short_ways`
     a named head does not come        after a stall another who named it becomes the source, each
                                         in turn
     entries come, but too few         another is asked for the same entries, and becomes the source
@@ -32,6 +33,7 @@ import trio
 
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import CanFetch
+from passby.node.callbacks import Callbacks
 from passby.node.network.interface import PeerId
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
@@ -68,6 +70,8 @@ class ChainsAsked:
         """Chains of which a range was asked for because their source is slow."""
         self.let_go: set[bytes] = set()
         """Chains that were stopped for our own reasons, and not for what the neighbour sent."""
+        self.hops: dict[bytes, int] = {}
+        """What it claimed when a chain was last followed there for its short way."""
 
 
 class SourceNeighbour(Protocol):
@@ -138,11 +142,22 @@ class SourceChoice:
         self._is_open_with = is_open_with
         self.at: dict[bytes, PeerId] = {}
         """Author -> the source of its chain."""
+        self.on_source = Callbacks[Callable[[bytes], None]]()
+        """Called with an author whose chain has another source now, or none."""
         self._behind: dict[bytes, _Behind] = {}
         self._moved_s = 0.0
         """When a chain was last followed elsewhere to have it earlier."""
         self._healed: dict[bytes, int] = {}
         """Author -> where its chain ended when its fork was healed: more may be there to fetch."""
+
+    def _set_source(self, author: bytes, link: SourceNeighbour | None) -> None:
+        if link is None:
+            del self.at[author]
+        else:
+            self.at[author] = link.peer
+            link.wake_writer()
+        for tell in self.on_source:
+            tell(author)
 
     # --- what neighbours say -----------------------------------------------------------
 
@@ -192,7 +207,7 @@ class SourceChoice:
             and now_s - named.at_s > max(EARLIER_MIN_S, self._chains.pace.tick_s)
             and now_s - self._moved_s > EAGER_MOVES_EVERY_S
             and self._chains.recent.id_at(author, named.seq)[:ID_SHORT] == named.short_id
-            and self._move(author, link)
+            and self.move(author, link)
         ):
             self._moved_s = now_s
 
@@ -202,7 +217,7 @@ class SourceChoice:
         Nobody has news of it earlier. Whoever claims another's chain and withholds it is found
         out by the heads that others name, as any source is.
         """
-        self._move(link.author, link)
+        self.move(link.author, link)
 
     def ended(self, link: SourceNeighbour, author: bytes, *, complete: bool) -> None:
         """Go on after a range that was open with a neighbour is over.
@@ -219,10 +234,10 @@ class SourceChoice:
         if author in asked.beside:
             asked.beside.discard(author)
             if complete:
-                self._move(author, link)
+                self.move(author, link)
                 return
         if self.at.get(author) == link.peer:
-            del self.at[author]
+            self._set_source(author, None)
         may_ask_again = complete or author in asked.let_go
         asked.let_go.discard(author)
         if complete and author not in self.at:
@@ -237,7 +252,7 @@ class SourceChoice:
     def gone(self, peer: PeerId) -> None:
         """Follow elsewhere what a neighbour sent that has gone."""
         for author in [author for author, source in self.at.items() if source == peer]:
-            del self.at[author]
+            self._set_source(author, None)
             self._follow_anyone(author)
 
     # --- what is wanted ----------------------------------------------------------------
@@ -386,8 +401,7 @@ class SourceChoice:
         else:
             asked.from_seq[author] = found.from_seq
             session.want(author, found.from_seq, min(found.to_seq, to_seq))
-        self.at[author] = link.peer
-        link.wake_writer()
+        self._set_source(author, link)
         return True
 
     def _asked_for_to(self, found: CanFetch, asked: ChainsAsked) -> int | None:
@@ -439,11 +453,10 @@ class SourceChoice:
         ):
             return False
         session.follow(author, chains.head_seq(author) + 1)
-        self.at[author] = link.peer
-        link.wake_writer()
+        self._set_source(author, link)
         return True
 
-    def _move(self, author: bytes, link: SourceNeighbour) -> bool:
+    def move(self, author: bytes, link: SourceNeighbour) -> bool:
         """Follow a chain at this neighbour and nowhere else; tell whether that is new."""
         former = self._links.get(self.at.get(author, ""))
         if former is link or not self._follow_on(link, author):

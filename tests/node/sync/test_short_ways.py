@@ -1,0 +1,122 @@
+"""Chains of known people are followed at the neighbour that is nearest to their author."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+import pytest
+import trio
+import trio.testing
+from tests.ledger.test_sync_order import NETWORK, hear, refused
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Household, Street, street
+
+from passby.ledger.sync import SyncSession
+from passby.node.storage.batching import HEADS_EVERY_S
+from passby.protocol.errors import Code
+from passby.protocol.limits import SCOPE_AUTHORS_MAX, SEQ_MAX
+from passby.protocol.messages import Feature, FrameKind, Hops, Scope, encode_message, frame
+
+A, B, C = (bytes([number]) * 32 for number in (1, 2, 3))
+
+
+def listing(*authors: bytes) -> Scope:
+    return Scope(bytes(32), None, frozenset(authors))
+
+
+def met(features: int = Feature.HOPS) -> tuple[SyncSession, SyncSession]:
+    teller = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, Feature.HOPS, scope=listing(A, B))
+    hearer = SyncSession(NETWORK, {}, lambda _: SEQ_MAX, features, scope=listing(A, C))
+    teller.hops.tell({A: 2, B: 3, C: 4})
+    for _ in range(3):
+        exchange(teller, hearer)
+    return teller, hearer
+
+
+def exchange(teller: SyncSession, hearer: SyncSession) -> None:
+    hear(teller, hearer.data_to_send())
+    hear(hearer, teller.data_to_send())
+
+
+def test_hops_are_told_of_authors_that_both_list_and_only_what_has_changed() -> None:
+    teller, hearer = met()
+    assert hearer.hops.theirs == {A: 2}
+    hearer.rescope(listing(A, B))
+    exchange(teller, hearer)
+    assert hearer.hops.theirs == {A: 2, B: 3}
+    teller.hops.tell({B: 3})
+    said = teller.data_to_send()
+    assert said == encode_message(Hops(((A, 0),)))
+    hear(hearer, said + encode_message(Hops(((C, 1),))))
+    assert hearer.hops.theirs == {B: 3}
+
+
+def test_a_peer_without_the_feature_is_told_none() -> None:
+    teller, _ = met(features=0)
+    teller.hops.tell({A: 1})
+    assert teller.data_to_send() == b""
+
+
+@pytest.mark.parametrize("size", [0, 32, 34, 33 * (SCOPE_AUTHORS_MAX + 1)])
+def test_what_is_no_list_of_hops_is_refused(size: int) -> None:
+    assert refused(met()[1], frame(FrameKind.HOPS, bytes(size))) is Code.MALFORMED
+
+
+async def row(here: Street) -> list[Household]:
+    """Return five in a row, who all know the first and follow its chain along the row."""
+    homes = [await here.open(name) for name in ("ann", "ben", "cat", "dan", "eve")]
+    for before, home in pairwise(homes):
+        await home.join(before)
+        await home.vouch(homes[0])
+    await eventually(lambda: hops(homes) == [1, 2, 3, 4])
+    return homes
+
+
+def hops(homes: list[Household]) -> list[int | None]:
+    return [home.participant.replication.ways.hops.get(homes[0].author) for home in homes[1:]]
+
+
+async def test_a_shorter_way_is_taken_before_any_news_and_left_when_it_ends(
+    autojump_clock: trio.testing.MockClock,
+) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, ben, _, _, eve = homes = await row(here)
+        await eve.join(ben)
+        await eventually(lambda: hops(homes) == [1, 2, 3, 2])
+        lot = await ann.list()
+        await eventually(lambda: all(home.has_lot(lot) for home in homes))
+        assert eve.participant.replication.counts.repeated == 0
+        await homes[2].stop()
+        await eventually(lambda: hops([ann, homes[3]]) == [3])
+
+
+async def test_who_claims_a_short_way_and_keeps_news_back_does_not_get_the_chain_again(
+    monkeypatch: pytest.MonkeyPatch, autojump_clock: trio.testing.MockClock
+) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, _, _, dan, eve = await row(here)
+        liar = await here.open("mal")
+        await liar.vouch(ann)
+        monkeypatch.setattr(liar.participant.replication.ways, "look", lambda: None)
+        await liar.join(eve)
+        links, at = liar.participant.replication._links, eve.participant.replication.eager.at
+        await eventually(lambda: eve.network.peer_id in links)
+        link = links[eve.network.peer_id]
+        # Two do not follow each other.
+        await eventually(lambda: link.session.is_asking(ann.author))
+        link.session.stop(ann.author)
+
+        async def claim(far: int) -> None:
+            link.session.hops.tell({ann.author: far})
+            link.wake_writer()
+            await trio.sleep(4 * HEADS_EVERY_S)
+
+        monkeypatch.setattr(link.session, "next_wanted", lambda: None)
+        monkeypatch.setattr(liar.participant.replication.eager, "_links", {})
+        await claim(1)
+        assert at[ann.author] == liar.network.peer_id
+        lot = await ann.list()
+        await eventually(lambda: eve.has_lot(lot))
+        for far in (9, 1):
+            await claim(far)
+            assert at[ann.author] == dan.network.peer_id
