@@ -27,7 +27,9 @@ from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.formats.prices import show_money
 from passby.node.formats.times import local_zone
+from passby.node.market.market import shared_out
 from passby.node.participant import Participant
+from passby.node.pieces import a_piece, in_pieces
 from passby.node.storage.held_trades import offer_of, parties_of
 from passby.node.trade.deals import refunds_of
 from passby.node.trade.limits import RESPOND_WITHIN_S
@@ -174,7 +176,7 @@ class TradesApi(NodePart):
         Raises:
             ChangedError: it is not as the person saw it.
         """
-        asked = self._asked(body)
+        asked = await self._asked(body)
         more, carriers, given = map(self._named, (body.more, body.carriers, body.given))
         if body.handover_until_ms is not None and not 0 <= body.handover_until_ms <= AT_MS_MAX:
             raise UsageError("That is no time at which a hand-over could end.")
@@ -201,7 +203,7 @@ class TradesApi(NodePart):
             await self._ask_no_more(body.quote)
         return trade
 
-    def _asked(self, body: ProposeBody) -> _AskedLots:
+    async def _asked(self, body: ProposeBody) -> _AskedLots:
         """Return what a proposal asks for, with what its body leaves open filled in."""
         request = self._own_request(body.request) if body.request else None
         if body.quote is not None:
@@ -209,7 +211,7 @@ class TradesApi(NodePart):
             if body.request is not None:
                 asked = asked._replace(request=request)
         elif request is not None and not body.lot:
-            asked = self._suggested_for(request)
+            asked = await self._suggested_for(request)
         else:
             asked = _AskedLots(self._lot(body.lot), body.amount, request)
         self._check_lot(asked.lot, body.unit)
@@ -252,9 +254,10 @@ class TradesApi(NodePart):
         request = message.about if is_asked_for else None
         return _AskedLots(said.lot, said.amount, request, said.total_minor)
 
-    def _suggested_for(self, request: bytes) -> _AskedLots:
+    async def _suggested_for(self, request: bytes) -> _AskedLots:
         """Return the lots that a request is best served from, the most of it first."""
-        shares = self._node.market.suggested(request)
+        rivals = await in_pieces(self._node.market.rivals(request))
+        shares = await a_piece(lambda: shared_out(rivals))
         found = [(lot, much) for (lot, asker), much in shares.items() if asker == request]
         if not found:
             raise RefusedError(

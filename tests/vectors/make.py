@@ -52,7 +52,7 @@ from passby.protocol.keys import (
     root_from_words,
     root_words,
 )
-from passby.protocol.messages import Ask, Copy, Frame, Payloads, Statements, encode_message
+from passby.protocol.messages import Ask, Copy, Frame, Hops, Payloads, Statements, encode_message
 from passby.protocol.payloads import (
     Carriage,
     Condition,
@@ -137,6 +137,7 @@ def frames() -> list[Json]:
     salt, signature = b"\x05" * 16, DEVICE.sign(b"a body")
     said: list[tuple[Frame, Json]] = [
         (Statements((heal.raw,)), {"kind": "STATEMENT", "statements": [heal.raw.hex()]}),
+        (Hops(((DEVICE.public, 2),)), {"kind": "HOPS", "author": DEVICE.public.hex(), "hops": 2}),
         (Ask(tuple(ids)), {"kind": "ASK", "ids": [each.hex() for each in ids]}),
         (
             Payloads((Copy(ids[0], signature, salt + payload), Copy(ids[1]))),
