@@ -14,8 +14,7 @@ from typing import NamedTuple
 
 from passby.ledger.thing_history import CheckedHistory, ThingHistory
 from passby.protocol.life import DESCRIBING, Happened, LifeStep
-from passby.protocol.product import Product
-from passby.protocol.short_code import MINT_BYTES, read_short_code
+from passby.protocol.product import MINT_BYTES, Product, read_short_code
 
 
 class Claim(NamedTuple):

@@ -32,9 +32,8 @@ from passby.protocol.keys import (
 from passby.protocol.life import Happened, Life, LifeStep, encode_steps, live, read_steps
 from passby.protocol.limits import OWNERS_MAX, THING_HISTORY_MAX
 from passby.protocol.payloads import Genesis, decode_payload
-from passby.protocol.product import Product
+from passby.protocol.product import Product, read_short_code
 from passby.protocol.secret import secret_hash
-from passby.protocol.short_code import read_short_code
 from passby.protocol.trade_legs import uint_fact
 from passby.protocol.types import EntryType, check_form
 

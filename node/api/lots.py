@@ -46,7 +46,7 @@ from passby.node.market.listing import (
 from passby.node.market.market import best_matches, shared_out
 from passby.node.market.offer_entries import ended, thing_named
 from passby.node.participant import Participant
-from passby.node.pictures.limits import PHOTO_MAX
+from passby.node.pictures.confined import PHOTO_MAX
 from passby.node.pictures.pictures import Pictures
 from passby.node.pieces import a_piece, in_pieces
 from passby.node.trade.swaps import each_swaps, nearest_swaps

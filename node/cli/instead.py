@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shlex
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from passby.node.feature import parts
 from passby.node.formats.word_tables import meanings_of, tables
 from passby.node.reading.command_phrases import plain
 from passby.protocol.errors import Exit, LocalError, UsageError
@@ -55,13 +57,11 @@ def is_rule(words: Sequence[str], currency: str = "EUR") -> bool:
     said = " ".join(words)
     if _WHEN.isdisjoint(map(plain, said.split())) and "," not in said:
         return False  # "coffee under 200 g, ask for more" has no need of a "when"
-    from passby.node.market.when_words import read_when
-
-    try:
-        read_when(" ".join(words), currency)
-    except UsageError:
-        return False
-    return True
+    for part in parts("when_words"):
+        with suppress(UsageError):
+            part.read_when(said, currency)
+            return True
+    return False
 
 
 _WHEN: Final = frozenset({"when", "whenever", "if", "once", "wenn", "sobald", "falls"})

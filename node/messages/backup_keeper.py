@@ -17,7 +17,7 @@ import trio
 
 from passby.node.clock import Clock
 from passby.node.home.files import files_in, in_thread, replace_private, sync_folder, unwritable
-from passby.node.messages.limits import BACKUP_CARRY_S
+from passby.node.messages.message_store import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.request import Buckets, read_framed

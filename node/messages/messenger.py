@@ -21,8 +21,13 @@ import trio
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
 from passby.node.messages.delivery import TALK_PROTOCOL, Delivery, MailboxErrand, MailboxRoute
-from passby.node.messages.limits import TALK_FOR_S, TALK_WAITING_MAX
-from passby.node.messages.message_store import MessageStore, StoredMessage, is_between_devices
+from passby.node.messages.message_store import (
+    TALK_FOR_S,
+    TALK_WAITING_MAX,
+    MessageStore,
+    StoredMessage,
+    is_between_devices,
+)
 from passby.node.messages.sealing import Sealing
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S

@@ -1,4 +1,4 @@
-"""How a program reads a photo that may be hostile: in a process of its own, with little at hand.
+"""How photos that may be hostile are held in bounds, and read in a process with little at hand.
 
 Decoders of pictures are where hostile files break in. So the process opens no file, and has so much
 memory and time and no more.
@@ -13,8 +13,6 @@ from collections.abc import Callable
 from typing import Final
 
 from PIL import Image
-
-from passby.node.pictures.limits import SHRINK_WITHIN_S
 
 SHRINK_MEMORY_MAX: Final = 1024**3
 """Memory of the process that makes a photo small: all pixels at once, and a copy."""
@@ -45,3 +43,18 @@ def read_confined(read: Callable[[bytes], bytes]) -> int:
         return 1
     sys.stdout.buffer.write(found)
     return 0
+
+
+# How large photos may be that a person gives, how many are kept, and how fast they travel.
+#
+# Sizes are bytes, times carry their unit in the name.
+
+# --- a photo as a person gives it ---------------------------------------------------------
+PHOTO_MAX: Final = 32 * 2**20
+"""The file of a camera or a phone; few are over 12 MB."""
+PHOTO_PIXELS_MAX: Final = 120_000_000
+"""The most that phones take; more would need more memory than SHRINK_MEMORY_MAX."""
+SHRINK_WITHIN_S: Final = 30
+"""A small computer needs three seconds for a large photo."""
+SHRUNK_AT_ONCE: Final = 1
+"""Photos made small at the same time: each takes a core, and up to SHRINK_MEMORY_MAX."""

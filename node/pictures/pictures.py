@@ -23,7 +23,7 @@ from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
 from passby.node.network.request import Buckets, ask, read_framed
-from passby.node.pictures.limits import PHOTO_MAX, SHRINK_WITHIN_S, SHRUNK_AT_ONCE
+from passby.node.pictures.confined import PHOTO_MAX, SHRINK_WITHIN_S, SHRUNK_AT_ONCE
 from passby.node.pictures.store import PictureStore
 from passby.node.storage.chains import Chains
 from passby.protocol.codec import encode_uvarint

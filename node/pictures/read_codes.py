@@ -16,8 +16,7 @@ from typing import Final
 import zxingcpp
 from PIL import Image, ImageOps
 
-from passby.node.pictures.confined import FORMATS, read_confined
-from passby.node.pictures.limits import PHOTO_PIXELS_MAX
+from passby.node.pictures.confined import FORMATS, PHOTO_PIXELS_MAX, read_confined
 
 CODES_MAX: Final = 16
 """Bar codes taken from one photo: those of a shelf."""

@@ -13,8 +13,7 @@ from typing import Final
 
 from PIL import Image, ImageOps
 
-from passby.node.pictures.confined import FORMATS, read_confined
-from passby.node.pictures.limits import PHOTO_PIXELS_MAX
+from passby.node.pictures.confined import FORMATS, PHOTO_PIXELS_MAX, read_confined
 from passby.protocol.limits import (
     PICTURE_MAX,
     PICTURE_SIDE_MAX,

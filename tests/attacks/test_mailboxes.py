@@ -27,7 +27,12 @@ from passby.node.features.mailbox.mailbox_store import (
     MailboxStore,
 )
 from passby.node.home.files import write_private
-from passby.node.messages.limits import MAIL_AUTHOR_MAX, MAIL_BOX_MAX, MAIL_FOR_S, TALK_WAITING_MAX
+from passby.node.messages.message_store import (
+    MAIL_AUTHOR_MAX,
+    MAIL_BOX_MAX,
+    MAIL_FOR_S,
+    TALK_WAITING_MAX,
+)
 from passby.node.messages.messenger import MailboxErrand
 from passby.node.network.interface import Stream
 from passby.node.network.request import Buckets, ask, read_framed

@@ -24,6 +24,7 @@ from passby.geo.categories import parse_category
 from passby.geo.cells import cell_at, cell_text, parse_cell, parse_place
 from passby.geo.words.listed import read_lines
 from passby.geo.words.meaning import shipped_names
+from passby.node.features.discovery.mdns import read_advertisement
 from passby.node.features.imports.readers import Reading, read_file
 from passby.node.features.imports.readers.csvfile import Columns, read_csv
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
@@ -44,7 +45,6 @@ from passby.node.home.files import PrivateFile
 from passby.node.home.head_guard import _Slot as GuardSlot
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.net_libp2p.addresses import read_peer
-from passby.node.network.mdns import read_advertisement
 from passby.node.network.subnets import read_ip, read_subnet
 from passby.node.trade.rules import parse_rules
 from passby.node.trust.invite_link import Invite

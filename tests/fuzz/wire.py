@@ -107,9 +107,8 @@ from passby.protocol.picture import (
     parse_picture_asked,
 )
 from passby.protocol.price import Price
-from passby.protocol.product import Material, Product, decode_detail, encode_detail
+from passby.protocol.product import Material, Product, decode_detail, encode_detail, read_short_code
 from passby.protocol.sealed import BoxKey, seal, unseal
-from passby.protocol.short_code import read_short_code
 from passby.protocol.statements import Heal, Opening, Seal, parse_statement
 from passby.protocol.talk import (
     TALK_PREFIX,
@@ -784,7 +783,7 @@ TARGETS = [
         read_short_code,
         None,
         (bytes.fromhex(THINGS["short_code"]["code"]),),
-        ("protocol.short_code.read_short_code",),
+        ("protocol.product.read_short_code",),
     ),
     Target(
         "thing_history",

@@ -8,8 +8,7 @@ import pytest
 from passby.ledger.thing_history import serial_is_true
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SigningKey
-from passby.protocol.product import Product
-from passby.protocol.short_code import read_short_code, short_code
+from passby.protocol.product import Product, read_short_code, short_code
 from passby.protocol.units import Unit
 
 KEY = SigningKey(bytes(range(32)))

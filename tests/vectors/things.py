@@ -7,8 +7,7 @@ from tests.ledger.owners import Owner, give, hand_over
 from passby.ledger.thing_history import SerialTree, serial_leaf, title_lies
 from passby.protocol.keys import SigningKey
 from passby.protocol.life import Happened, encode_steps
-from passby.protocol.product import Product
-from passby.protocol.short_code import short_code
+from passby.protocol.product import Product, short_code
 
 
 def things() -> dict[str, object]:

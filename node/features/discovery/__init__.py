@@ -33,8 +33,8 @@ class Discovery(NodeFeature):
     def searches(
         node: Participant, config: Config, listen: Sequence[str]
     ) -> Iterator[tuple[str, Callable[[], Awaitable[None]]]]:
+        from passby.node.features.discovery.dht import Dht
         from passby.node.features.discovery.ports import RouterPorts
-        from passby.node.network.dht import Dht
 
         if config.dht:
             cell = node.location_privacy.topic
@@ -53,7 +53,7 @@ class Discovery(NodeFeature):
 
 async def _find_at_home(node: Participant) -> None:
     """Connect to neighbours on the home network as they are found."""
-    from passby.node.network.mdns import MdnsDiscovery, connect_found
+    from passby.node.features.discovery.mdns import MdnsDiscovery, connect_found
     from passby.protocol.types import topic_for
 
     network, topic = node.network, topic_for(node.location_privacy.topic)

@@ -19,7 +19,7 @@ from passby.ledger.views import updates_of
 from passby.node.callbacks import Callbacks
 from passby.node.features.mailbox.mailbox_server import MAIL_PROTOCOL
 from passby.node.messages.delivery import MailboxErrand, NamedMailboxes
-from passby.node.messages.limits import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
+from passby.node.messages.message_store import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
 from passby.node.messages.messenger import Messenger
 from passby.node.messages.sealing import Sealing
 from passby.node.network.interface import Network, PeerId, Stream

@@ -23,7 +23,7 @@ from passby.node.clock import Clock
 from passby.node.features.mailbox.mailbox_store import HeldMail, MailboxStore
 from passby.node.formats.json_value import HexText
 from passby.node.home.files import PrivateFile
-from passby.node.messages.limits import MAIL_ASK_AGAIN_S, MAIL_OWNERS_MAX
+from passby.node.messages.message_store import MAIL_ASK_AGAIN_S, MAIL_OWNERS_MAX
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.request import Buckets, read_framed

@@ -61,7 +61,7 @@ class ServedStreet(NodeFeature):
     @route("GET /v1/street")
     async def show(self) -> Json:
         """Return whom this node serves, with what, and what that costs."""
-        from passby.node.messages.limits import MAIL_OWNERS_MAX
+        from passby.node.messages.message_store import MAIL_OWNERS_MAX
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
 
         node, relayed = self._node, self._service.relay_use()

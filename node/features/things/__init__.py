@@ -58,7 +58,7 @@ class Keeping(NodeFeature):
 
     @staticmethod
     def take_part(node: Participant) -> None:
-        from passby.node.market.histories import Histories
+        from passby.node.features.things.histories import Histories
 
         histories = Histories(node.network, node.peer_identities)
         node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108  # `known` sets it later

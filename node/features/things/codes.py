@@ -33,7 +33,7 @@ from passby.node.home.passes import Passes
 from passby.node.market.offer_entries import thing_named
 from passby.node.network.web_place import ask_place, find_place
 from passby.node.participant import Participant
-from passby.node.pictures.limits import PHOTO_MAX, SHRUNK_AT_ONCE
+from passby.node.pictures.confined import PHOTO_MAX, SHRUNK_AT_ONCE
 from passby.node.pictures.pictures import Pictures, ask_reader
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.language import say

@@ -27,10 +27,10 @@ from passby.ledger.thing_claim import (
 from passby.ledger.thing_history import CheckedHistory, Shown, ThingHistory, serial_is_true, trace
 from passby.ledger.views import said_in
 from passby.node.features.things.as_json import history_json
+from passby.node.features.things.histories import Histories
 from passby.node.features.things.known_words import cautions
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.formats.json_value import Json
-from passby.node.market.histories import Histories
 from passby.node.market.offer_entries import thing_named
 from passby.node.participant import Participant
 from passby.protocol.entry import Record

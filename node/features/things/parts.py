@@ -18,6 +18,7 @@ from passby.node.api.which_words import Candidate
 from passby.node.events import thing_changed
 from passby.node.features.things.codes import FoodFacts, ProductCodes, ProductFacts, ScannedThings
 from passby.node.features.things.documents import ThingDocuments
+from passby.node.features.things.histories import Histories
 from passby.node.features.things.known import Recalls, ThingJudge
 from passby.node.features.things.own_things import OwnThing, OwnThings
 from passby.node.features.things.standards.thing_draft import ThingNotes
@@ -25,7 +26,6 @@ from passby.node.formats.amounts import TypedAmount, show_amount
 from passby.node.formats.json_value import Json
 from passby.node.home.files import PrivateFile
 from passby.node.home.folder import Home
-from passby.node.market.histories import Histories
 from passby.node.participant import Participant
 from passby.node.storage.chains import CALL, Chains
 from passby.node.storage.held_trades import lent_s

@@ -12,7 +12,7 @@ from tests.node.street import Household, Street, street
 from passby.node.api.messages import MessagesApi
 from passby.node.features.mailbox.mailbox_server import MailboxUsers
 from passby.node.messages import messenger
-from passby.node.messages.limits import MAIL_OWNERS_MAX
+from passby.node.messages.message_store import MAIL_OWNERS_MAX
 from passby.node.participant import Private
 from passby.protocol.errors import RefusedError
 from passby.protocol.talk import MessageKind, MessageText, Status

@@ -13,8 +13,7 @@ import trio
 from tests.node.networks import Libp2pMaker, eventually
 
 from passby.geo.cells import cell_at, topic_cell
-from passby.node.net_libp2p import Libp2pNetwork
-from passby.node.network.dht import (
+from passby.node.features.discovery.dht import (
     TABLE_ASKED_MAX,
     TABLE_ASKS_BURST,
     TABLE_AT_ONCE,
@@ -25,6 +24,7 @@ from passby.node.network.dht import (
     Dht,
     nearest,
 )
+from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import Network, Stream
 from passby.node.network.known_peers import KnownPeers
 from passby.protocol.codec import encode, encode_uvarint
@@ -172,7 +172,7 @@ async def test_records_for_somebody_elses_address_are_not_kept() -> None:
 async def test_one_subnet_does_not_fill_a_key_nor_keys_the_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("passby.node.network.dht.TABLE_KEYS_MAX", 8)
+    monkeypatch.setattr("passby.node.features.discovery.dht.TABLE_KEYS_MAX", 8)
     node, liar = make("node"), make("liar")
     async with chain(liar, node):
         key = bytes(32)
@@ -196,8 +196,8 @@ async def test_who_has_a_providers_ipv6_net_leaves_room_at_a_key_for_others() ->
 async def test_many_names_of_one_subnet_push_out_their_own_and_nobody_else(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("passby.node.network.dht.TABLE_KEYS_MAX", 8)
-    monkeypatch.setattr("passby.node.network.dht.TABLE_CONTACTS_MAX", 8)
+    monkeypatch.setattr("passby.node.features.discovery.dht.TABLE_KEYS_MAX", 8)
+    monkeypatch.setattr("passby.node.features.discovery.dht.TABLE_CONTACTS_MAX", 8)
     dht = make("node").dht
     honest = [(f"honest {n}", (f"/ip4/198.51.{n}.1/tcp/1/p2p/x",)) for n in range(3)]
     keys = [sha256(name.encode()).digest() for name, _ in honest]

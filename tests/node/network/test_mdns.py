@@ -14,14 +14,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.node.network.test_namespaces import can_have_namespaces, in_namespaces
 
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.network.mdns import (
+from passby.node.features.discovery.mdns import (
     FoundNode,
     MdnsDiscovery,
     advertisement,
     connect_found,
     read_advertisement,
 )
+from passby.node.lab.simulate.network import MemoryWorld
 
 ANN = "12D3KooWMbbPVGsZYh3ChQjue712NHHGNybRRXwnuSpezYjGbCDS"
 BOB = "12D3KooWCugzopk9fYBy1pvYVi94Qr2y9PL4CjSpYZUaXir3YWb7"
@@ -138,7 +138,7 @@ import subprocess
 import trio
 from passby.node.net_libp2p.addresses import reachable
 from passby.node.network import limits
-from passby.node.network.mdns import MdnsDiscovery
+from passby.node.features.discovery.mdns import MdnsDiscovery
 
 limits.MDNS_LOOK_S = 0.1
 

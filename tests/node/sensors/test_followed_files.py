@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.sensors.rules_file import add_when
 from passby.node.features.sensors.sources import FileLines
+from passby.node.features.sensors.when_words import add_when
 from passby.node.trade.rules import read_rules
 
 

@@ -6,9 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.sensors.rules_file import add_when, remove_when
+from passby.node.features.sensors.when_words import add_when, remove_when, rule_words
 from passby.node.market.when_rules import READY
-from passby.node.market.when_words import rule_words
 from passby.node.trade.rules import read_rules
 from passby.protocol.errors import ConfigError, RefusedError, UsageError
 

@@ -36,8 +36,7 @@ from passby.protocol.errors import Code, RemoteError, UsageError
 from passby.protocol.keys import SigningKey
 from passby.protocol.language import say
 from passby.protocol.limits import AMOUNT_MAX, SERIALS_DEPTH_MAX
-from passby.protocol.product import Minted, Product, decode_detail
-from passby.protocol.short_code import read_short_code, short_code
+from passby.protocol.product import Minted, Product, decode_detail, read_short_code, short_code
 from passby.protocol.types import check_record, check_signature
 from passby.protocol.units import Unit, to_base
 
@@ -259,7 +258,7 @@ def _day_ms(text: str, year: int, zone: tzinfo) -> int:
 
 # The code on a thing that its maker has minted: what it is and the proof, without any network.
 #
-# short = its link ‖ "#s=" ‖ base64url of what `protocol.short_code` makes code = its link ‖ "#p=" ‖
+# short = its link ‖ "#s=" ‖ base64url of what `protocol.product` makes code = its link ‖ "#p=" ‖
 # base64url of the proof proof = uvarint place ‖ u8 n ‖ hash b32 × n ‖ uvarint m ‖ serial number[m]
 # ‖ record of the mint
 #

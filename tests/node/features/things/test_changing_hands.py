@@ -9,9 +9,13 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.thing_history import check, read_history, title_lies
+from passby.node.features.things.histories import (
+    HISTORY_HOPS_MAX,
+    HISTORY_PEER_PASSED_BURST,
+    THING_PROTOCOL,
+)
 from passby.node.features.things.own_things import OwnThing
 from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.node.market.histories import HISTORY_HOPS_MAX, HISTORY_PEER_PASSED_BURST, THING_PROTOCOL
 from passby.node.network.request import ask
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
 from passby.protocol.life import Happened
