@@ -508,16 +508,31 @@ def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]
     return (words[:at], words[at:]) if is_said else (words, ())
 
 
+def _check_no_weekday(word: str) -> None:
+    """Refuse a weekday with a slip in it, without which "tusday at 6" would be today."""
+    from difflib import get_close_matches
+
+    from passby.node.formats.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
+
+    low = word.casefold().strip(",.;:")
+    if low not in WEEKDAYS and get_close_matches(low, WEEKDAYS.keys() - SHORT_WEEKDAYS, 1, 0.85):
+        moment_option(word)  # it says what is wrong with that
+
+
 def _with_moment(typed: tuple[str, ...]) -> tuple[list[str], str, str]:
     """Return what says which trade, the moment behind it, and the reason behind that."""
     words = " ".join(typed).split()
     is_named = bool(words) and is_id(words[0])
     for at in range(int(is_named), len(words)):
         for end in range(len(words), at, -1):
-            with suppress(UsageError):
-                when = " ".join(words[at:end]).rstrip(",.;:")
+            when = " ".join(words[at:end]).rstrip(",.;:")
+            try:
                 moment_option(when)
-                return words[:at], when, " ".join(words[end:]).lstrip(",;:- ")
+            except UsageError:
+                continue
+            for beside in (*words[max(at - 1, 0) : at], *words[end : end + 1]):
+                _check_no_weekday(beside)
+            return words[:at], when, " ".join(words[end:]).lstrip(",;:- ")
     if is_named and words[1:]:
         moment_option(" ".join(words[1:]))  # it says what is wrong with that
     return words, "", ""

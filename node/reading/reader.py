@@ -367,6 +367,8 @@ class _CollectedValues:
             raise left_over(raw)
         if one.label in ("", "old"):
             self._take_idle(raw, is_old=bool(one.label))
+        elif one.label == "why" and raw.casefold() in _JOINING:
+            self.idle.append(raw)  # between two parts of a name
         elif one.label == "why" or (one.label == "left" and self.do in PUBLISHED):
             self.because.append(raw)
             if one.sure < REASON_SURE or _NAMING.match(raw):

@@ -340,7 +340,7 @@ def _later(asked: _StepSaid) -> StepLine | None:
     wanted = _wanted_day(asked)
     if wanted is None or _is_their_day(asked, wanted) or asked.other_amount:
         return None
-    day = wanted.replace("T", " ")
+    day = re.sub(r"(?<=\d)T(?=\d)", " ", wanted)  # it may be words, as "Tuesday at 6"
     is_theirs = any(_names_their_day(asked, one) for one in asked.said.labels.get("old", ()))
     is_bare = not asked.said.labels.get("why") and "," not in asked.said.text
     found = when(asked.said.time, asked.now)

@@ -133,7 +133,7 @@ def _may_count(do: str, text: str, said: dict[str, str]) -> bool:
     """Tell whether a price without a currency may say how many there are: "eggs 30"."""
     price = said.get("price", "")
     before = words_of(text[: text.index(price)]) if price.strip().isdecimal() else []
-    if not before:
+    if not before or "per" in said:
         return False
     name = words_of(said.get("thing", ""))
     is_beside = before[-1].low in _SALE or before[-1].text in [word.text for word in name[-1:]]
