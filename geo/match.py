@@ -11,6 +11,7 @@ from __future__ import annotations
 import heapq
 from collections.abc import Generator, Mapping, Sequence
 from enum import StrEnum
+from itertools import islice
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -498,9 +499,9 @@ def matches_in_steps(
             part = part[book.holds(slots_of(part), units_of(part))]
         best += _ranked(book, part, lot, now_ms, limit, trust)
     # By their ids: other lots may have got the slots since.
-    ids = dict.fromkeys(lot_id for _, lot_id, _ in heapq.nsmallest(min(limit, MATCHES_MAX), best))
+    ids = dict.fromkeys(lot_id for _, lot_id, _ in sorted(best))
     found = (_fit_with(other, lot, now_ms, trust) for other in map(book.get, ids) if other)
-    return [match for match in found if isinstance(match, Match)]
+    return list(islice((one for one in found if isinstance(one, Match)), min(limit, MATCHES_MAX)))
 
 
 def _search(book: Book, lot: BookLot, now_ms: int, limit: int, trust: Trust) -> list[Match]:

@@ -172,7 +172,7 @@ class Product(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     """The maker's device, whose notices reach whoever has it."""
     minted: Minted | None = None
     code: Annotated[bytes, Meta(max_length=SHORT_CODE_MAX)] | None = None
-    """Its maker's word for it, in the place of `minted`; see `protocol.short_code`."""
+    """Its maker's word for it, in the place of `minted`; its form stands below."""
     battery: Battery | None = None
     """What the passport of a battery says besides."""
 

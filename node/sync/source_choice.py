@@ -70,8 +70,6 @@ class ChainsAsked:
         """Chains of which a range was asked for because their source is slow."""
         self.let_go: set[bytes] = set()
         """Chains that were stopped for our own reasons, and not for what the neighbour sent."""
-        self.hops: dict[bytes, int] = {}
-        """What it claimed when a chain was last followed there for its short way."""
 
 
 class SourceNeighbour(Protocol):

@@ -61,3 +61,11 @@ def test_what_leaves_the_book_between_two_steps_is_not_found_whoever_gets_its_pl
     found, _ = stepped(book, 100, change)
     assert found == matches_for_request(book, request(), NOW_MS, 100)
     assert len(found) == 20
+
+
+def test_another_takes_the_place_of_the_best_that_has_left() -> None:
+    book, pauses = full(), iter(range(4))
+    (best,) = matches_for_request(book, request(), NOW_MS, 1)
+    found, _ = stepped(book, 1, lambda: next(pauses) == 3 and book.remove(best.offer.id))
+    assert len(found) == 1
+    assert found[0].offer.id != best.offer.id

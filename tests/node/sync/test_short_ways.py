@@ -120,3 +120,19 @@ async def test_who_claims_a_short_way_and_keeps_news_back_does_not_get_the_chain
         for far in (9, 1):
             await claim(far)
             assert at[ann.author] == dan.network.peer_id
+
+
+async def test_a_chain_comes_back_to_who_was_left_for_a_nearer_one(
+    autojump_clock: trio.testing.MockClock,
+) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, _, cat, _, eve = await row(here)
+        await eve.join(cat)
+        await eventually(lambda: hops([ann, eve]) == [3])
+        fay = await here.open("fay")
+        await fay.join(ann)
+        await fay.vouch(ann)
+        await eve.join(fay)
+        await eventually(lambda: hops([ann, eve]) == [2])
+        await fay.stop()
+        await eventually(lambda: hops([ann, eve]) == [3])
