@@ -33,7 +33,7 @@ def beside(found: Meant, parts: list[Part], commands: Collection[str]) -> list[P
     if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
         return parts  # a command would take the name for who is meant
     if is_told_to(part.words):
-        is_step = best.step in ANSWERING and not (part.is_sure and best.told.is_words)
+        is_step = not part.is_sure and best.step in ANSWERING
         # `ask` finds no trade, and `say` nobody with whom nothing was spoken, but for a bid.
         kind = best.subject.kind if best.subject else ""
         is_first = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)

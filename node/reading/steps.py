@@ -282,9 +282,6 @@ def _told(said: Clause, around: Situation, before: Subject | None) -> Part | Non
         steps = [one for one in steps if one.step != "later"]
     if before is not None:
         steps = [one for one in steps if one.subject != before]
-    is_day = [one.step for one in steps] == ["later"] and not inner.has(("would have", "gewesen"))
-    if is_day and steps[0].said > _PLAIN and steps[0].told.is_sure:
-        return Part(said, steps, is_sure=True)  # it only asks for the day, and the words go along
     return Part(
         said, _with_words(steps[:CHOICES_MAX], inner, around) or [message], is_sure=not steps
     )
@@ -300,8 +297,6 @@ def _first_words(said: Clause, around: Situation) -> StepChoice | None:
 
 _TOLD: Final = 0.35
 """How likely a message must say a step, for the person to be asked which of the two is meant."""
-_PLAIN: Final = 0.8
-"""How likely it must ask for another day, to be that step without a choice."""
 ASKING: Final = words("ask frag frage vraag")
 ANSWERING: Final = words("accept decline agree later take counter refuse bid")
 """Steps to which the other side can say yes; to mere words they cannot."""

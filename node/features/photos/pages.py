@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from functools import partial
 from typing import Any, Final
 
 from markupsafe import Markup
@@ -134,12 +133,20 @@ async def _for_form(visit: Visit, named: PhotoName) -> dict[str, Any]:
     return {**named, "what": what, "price": words.money(**price) if price else ""}
 
 
-async def _beside(template: str, visit: Visit) -> Markup:
-    """Return a piece for another page, to those who have the model or may fetch it."""
+async def _may_look(visit: Visit) -> bool:
+    """Tell whether somebody has the model, or may fetch it."""
     if not visit.is_owner:
-        return Markup()
+        return False
     model = await visit.node.feature(Recognition).model()
-    return visit.piece(template) if model["is_own"] or model["state"] == "here" else Markup()
+    return model["is_own"] or model["state"] == "here"
+
+
+async def _below_photo(visit: Visit) -> Markup:
+    return visit.piece("below_photo") if await _may_look(visit) else Markup()
+
+
+async def _link(visit: Visit) -> Markup:
+    return visit.piece("photo_link") if await _may_look(visit) else Markup()
 
 
 PATHS: Final[list[Path]] = [
@@ -149,4 +156,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/photo/names", names),
     ("POST", "/photo/offers", offer_all),
 ]
-BESIDE: Final = {"photo": partial(_beside, "below_photo"), "find": partial(_beside, "photo_link")}
+BESIDE: Final = {"photo": _below_photo, "find": _link}

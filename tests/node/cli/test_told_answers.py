@@ -124,7 +124,7 @@ def test_another_day_that_is_told_can_be_asked_for(pair: Pair, capsys: Capture) 
     question, later, only = refused(bo, capsys, typed)
     assert question == "passby: What do you mean?"
     assert " say " in only
-    assert run(shlex.split(later.split(f"  {when}")[0])[1:]) == 0
+    assert run(shlex.split(later.split(f"  ask for another day: {when}")[0])[1:]) == 0
     capsys.readouterr()
     asked = until(lambda: anna.says(capsys, "trade", "show", "firewood")["day_asked"])
     assert not asked["said"]

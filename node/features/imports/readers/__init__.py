@@ -5,7 +5,7 @@
     .csv, .xlsx, .ods   csvfile     tables
 
 A reader yields a `LotDraft` or a `BadRow` for each entry, in the file's order: one bad row does not
-spoil the others. `listed.lot_of` turns a draft into what the local API takes.
+spoil the others. `lot_of` turns a draft into what the local API takes.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.geo.cells import cell_at, cell_text, parse_place, resolution_of
 from passby.node.features.imports.readers.csvfile import Columns, TableLots, read_csv
 from passby.node.features.imports.readers.draft import (
     UNSAID_CATEGORY,
@@ -30,7 +29,6 @@ from passby.node.features.imports.readers.draft import (
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
 from passby.node.features.imports.readers.rows import UnreadRow
 from passby.node.features.imports.readers.schemaorg import read_schemaorg
-from passby.node.market.listing import lot_json
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer
 
@@ -42,7 +40,10 @@ __all__ = [
     "Reading",
     "TableLots",
     "UnreadRow",
+    "keyed_rows",
+    "keys_of",
     "line_count",
+    "lot_of",
     "read_file",
     "written_ms",
 ]
@@ -90,13 +91,17 @@ def line_count(path: Path) -> int:
 # Imported lots as the local API takes them, and the keys by which their rows are known again.
 
 
-def lot_of(draft: LotDraft, cell_of: Callable[[str], int] = parse_place) -> dict[str, Any]:
+def lot_of(draft: LotDraft, cell_of: Callable[[str], int] | None = None) -> dict[str, Any]:
     """Return a draft as the local API takes it; what says no category gets that of its name.
 
     Args:
         draft: what was read.
-        cell_of: finds the cell of a place that is named.
+        cell_of: finds the cell of a place that is named; `parse_place` unless told.
     """
+    # A file can be read without h3, numpy and trio, which take a second to load.
+    from passby.geo.cells import cell_at, cell_text, parse_place, resolution_of
+    from passby.node.market.listing import lot_json
+
     said = draft.payload
     lot = lot_json(said) | {
         "side": "offer" if isinstance(said, Offer) else "request",
@@ -109,7 +114,7 @@ def lot_of(draft: LotDraft, cell_of: Callable[[str], int] = parse_place) -> dict
         "exported": draft.exported,
         "cell": None,
     }
-    cell = None if draft.place is None else cell_of(draft.place)
+    cell = None if draft.place is None else (cell_of or parse_place)(draft.place)
     if draft.at is not None and (cell is None or cell_at(*draft.at, resolution_of(cell)) != cell):
         lot |= {"lat": draft.at.lat, "lon": draft.at.lon}
     elif cell is not None:
