@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from datetime import UTC
 from typing import Final
 
-from passby.geo.cells import centre_of, parse_cell
 from passby.node.formats.calendar_words import MONTHS
 from passby.node.formats.json_value import Json
 from passby.node.formats.lot_fields import FIELDS, LotField
@@ -23,6 +22,8 @@ def cells_of(lot: Json, now_ms: int) -> dict[str, Cell]:
 
     The place stands twice: a spreadsheet that has a comma before decimals spoils degrees.
     """
+    from passby.geo.cells import centre_of, parse_cell  # h3: who only reads tables needs none
+
     latitude, longitude = centre_of(parse_cell(lot["cell"]))
     return {
         **{field.column: text for field in FIELDS if (text := written(field, lot))},
