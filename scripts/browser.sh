@@ -23,4 +23,4 @@ $python -c 'import axe_playwright_python, playwright' 2>/dev/null ||
     $python -m pip --quiet --disable-pip-version-check --no-input install \
         --constraint constraints.txt --editable '.[browser]'
 [ $# -gt 0 ] || set -- tests/browser/browser_*.py
-exec $python -m pytest -n 3 --dist loadfile "$@"
+exec $python -m pytest -n 3 --dist loadfile --no-loadscope-reorder "$@"

@@ -33,7 +33,10 @@ settings.register_profile("long", parent=settings.get_profile("local"), max_exam
 _home = pytest.StashKey[Path]()
 
 # Files and folders that take a minute or more. Begun last, they would keep one core waiting.
-LONGEST = ("test_crawl.py", "test_no_english.py", "stateful/", "sim/", "former/", "crash/", "host/")
+LONGEST = (
+    *("test_crawl.py", "test_no_english.py", "stateful/", "sim/", "former/", "crash/", "host/"),
+    *("browser_looks.py", "browser_guests.py", "browser_jobs_trading.py"),
+)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -29,6 +29,7 @@ from passby.node.formats.readings import Mark, TwoReadings
 from passby.node.formats.word_tables import words
 from passby.node.reading.said import SaidMeaning, TypedWord, is_slip, words_of
 from passby.protocol.errors import UsageError
+from passby.protocol.language import say
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
@@ -294,6 +295,9 @@ def _measured(said: str, name: str) -> SaidMeaning | None:
     if unit is Unit.MINUTE:
         name, minutes = ("day", 1440) if LENGTHS.get(name) == "days" else ("hour", 60)
         return SaidMeaning({"amount": _plain(Fraction(value, minutes)), "unit": name})
+    has_part = re.search(r"\d[.,]\d?[1-9]0?\b", said) or PARTS.keys() & set(said.split())
+    if UNITS[name] == "MTR" and has_part:
+        return SaidMeaning({"amount": 0}, say("Lengths are counted in whole metres. How many?"))
     name = _MEASURED.get(unit, "seat" if unit is Unit.SEAT else "piece")
     return SaidMeaning({"amount": value, "unit": name})
 

@@ -28,9 +28,9 @@ def browser() -> Iterator[Browser]:
         started.close()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Household]]:
-    """Anna and Bo, who know each other."""
+    """Anna and Bo, who know each other; anew for each file, so that their order changes nothing."""
     from tests.browser.street import neighbours
 
     with neighbours(tmp_path_factory.mktemp("b"), "Anna", "Bo") as both:
