@@ -10,7 +10,8 @@ import numpy as np
 
 from passby.geo.categories import parse_category
 from passby.geo.limits import WAY_LENGTH_MAX
-from passby.geo.words.spelling import NearNames, PackedWords, Spelt, WordNumbers
+from passby.geo.words.packed import PackedWords, WordNumbers
+from passby.geo.words.spelling import NearNames, Spelt
 from passby.protocol.errors import UsageError
 
 WAYS_OF_A_THING_MAX: Final = 60

@@ -29,8 +29,8 @@ from passby.ledger.views import open_lot, said_in
 from passby.node.api.asked import NodePart, whole_body
 from passby.node.api.ledger import find_lot
 from passby.node.api.own_devices import signed_by_lister
+from passby.node.api.resting import resting_offers
 from passby.node.api.running import RunningPart
-from passby.node.api.trade_words import resting_offers
 from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX

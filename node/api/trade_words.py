@@ -7,27 +7,19 @@ are the listers of the lots in their order, of whom some may carry what others g
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import suppress
 from datetime import tzinfo
-from itertools import islice
 from typing import Final, NamedTuple
 
-from passby.geo.words.meaning import SURE
-from passby.ledger.store import until_ms
 from passby.ledger.views import cell_until, said_in
-from passby.node.api.which_words import telling_words
 from passby.node.formats.amounts import TypedAmount
 from passby.node.formats.in_language import show_amount, show_money
 from passby.node.formats.json_value import Json
-from passby.node.formats.no_longer_good import tells_no_longer_good
 from passby.node.formats.times import from_ms, show_span
-from passby.node.market.offer_entries import put_by
 from passby.node.participant import Participant
 from passby.node.storage.held_trades import owed_minor, priced_in, terms_in
 from passby.node.trust.names import Names
 from passby.protocol.entry import Entry
-from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.payloads import Terms
 from passby.protocol.trade import TAKER, Leg, Trade
@@ -382,60 +374,3 @@ def amount_in(entry: Entry | None) -> int | None:
     """Return how much a handover or a receipt says there was."""
     fact = entry.body.facts[1] if entry is not None else None
     return fact if isinstance(fact, int) else None
-
-
-# What neighbours have paused, as for a holiday: nobody can have it now, and it comes back.
-
-_PEOPLE_MAX: Final = 50
-_ENTRIES_MAX: Final = 300
-"""The newest of each: this is looked for only where nothing is on offer."""
-_SHOWN_MAX: Final = 20
-
-
-def resting_offers(node: Participant, text: str | None) -> list[Json]:
-    """Return paused offers of people who are trusted here, of those that `text` names."""
-    wanted = set(telling_words(text or ""))
-    same = node.market.meanings.same
-
-    def is_meant(name: str) -> bool:
-        return wanted <= set(telling_words(name)) or same(text or "", name) >= SURE
-
-    found = (one for one in _paused(node) if is_meant(str(one["name"])))
-    return list(islice(found, _SHOWN_MAX))
-
-
-def _paused(node: Participant) -> Iterator[Json]:
-    reader, now_ms = node.chains.reader, node.clock()
-    others = [one for one in node.circle.members() if one not in node.circle.own]
-    for author in others[:_PEOPLE_MAX]:
-        if node.blocking.has(author):
-            continue
-        for record in reader.log(author, None, _ENTRIES_MAX):
-            is_offer = record.entry.body.type == EntryType.OFFER
-            stock = reader.lot(record.entry.id) if is_offer else None
-            if stock is None or stock.closed or stock.remaining or until_ms(record.entry) < now_ms:
-                continue
-            said = said_in(record)
-            if said is not None and put_by(node.chains, author, stock):
-                yield {
-                    "id": record.entry.id.hex(),
-                    "name": said.name,
-                    "author": author.hex(),
-                    "author_name": node.names.of(author),
-                }
-
-
-# What its lister calls broken or gone while they leave a trade: it stays off the market.
-
-
-async def leave_off(node: Participant, trade: Trade, reason: str) -> None:
-    """Pause the own offers of a trade that the reason for leaving it says are no longer good.
-
-    That comes first: whoever waits for them would otherwise get them at once.
-    """
-    for leg in trade.legs:
-        said = said_in(node.chains.reader.record(leg.lot))
-        is_own = leg.lister == node.desk.me and said is not None
-        if is_own and said and tells_no_longer_good(reason, said.name):
-            with suppress(RefusedError):  # it is over, or closed
-                await node.own_offers.pause(leg.lot)

@@ -16,13 +16,15 @@ import trio
 from msgspec import UNSET, Meta
 
 from passby.node.api.asked import NodePart
-from passby.node.api.ledger import WitnessesApi, find_entry, find_lot
+from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
 from passby.node.api.messages import MessagesApi
 from passby.node.api.own_devices import NodesAgree, taken_elsewhere
+from passby.node.api.resting import leave_off
 from passby.node.api.seen import seen_in_trade
 from passby.node.api.trade_json import own_debts, shown_trade
-from passby.node.api.trade_words import another_day_words, leave_off, named_day
+from passby.node.api.trade_words import another_day_words, named_day
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
 from passby.node.formats.json_value import Json
 from passby.node.formats.prices import show_money

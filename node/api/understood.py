@@ -20,9 +20,9 @@ from passby.node.feature import route
 from passby.node.formats.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
 from passby.node.formats.changes import NothingLeft, read_change
 from passby.node.formats.json_value import Json
+from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.lot_fields import terms_json
 from passby.node.formats.moments import Now
-from passby.node.formats.numbers import SENTENCE_MAX
 from passby.node.formats.prices import parse_terms
 from passby.node.formats.readings import Habits, TwoReadings, habits_of
 from passby.node.formats.said_lot import (
@@ -43,7 +43,7 @@ from passby.node.reading.meant import as_json, meant
 from passby.node.reading.offered import CARRIED, offer_text
 from passby.node.reading.plain_meaning import beside
 from passby.node.reading.reader import KnownHere, read
-from passby.node.reading.said import Question
+from passby.node.reading.reading import Question
 from passby.node.reading.steps import steps_in
 from passby.node.reading.subjects import Subject
 from passby.protocol.errors import UsageError

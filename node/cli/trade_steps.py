@@ -510,12 +510,11 @@ def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]
 
 def _check_no_weekday(word: str) -> None:
     """Refuse a weekday with a slip in it, without which "tusday at 6" would be today."""
-    from difflib import get_close_matches
-
     from passby.node.formats.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
+    from passby.node.reading.said import is_slip
 
     low = word.casefold().strip(",.;:")
-    if low not in WEEKDAYS and get_close_matches(low, WEEKDAYS.keys() - SHORT_WEEKDAYS, 1, 0.85):
+    if low not in WEEKDAYS and any(is_slip(low, day) for day in WEEKDAYS.keys() - SHORT_WEEKDAYS):
         moment_option(word)  # it says what is wrong with that
 
 

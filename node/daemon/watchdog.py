@@ -1,4 +1,4 @@
-"""What keeps a daemon running: the service manager that watches it, its lesser tasks, its log.
+"""What keeps a daemon running: the service manager that watches it, and its own lesser tasks.
 
 The words to a service manager are those of sd_notify(3): a datagram of `NAME=value` lines to
 the unix socket in `$NOTIFY_SOCKET`. Without that variable nothing is said.
@@ -10,13 +10,11 @@ import gc
 import logging
 import os
 import socket
-import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Final
 
-import structlog
 import trio
 
 from passby.protocol.errors import LocalError
@@ -131,35 +129,3 @@ def what_stays_spared() -> Iterator[None]:
     finally:
         gc.callbacks.remove(see)
         gc.unfreeze()
-
-
-# Where a daemon's log goes, and what a line of it looks like.
-
-_OFTEN_HARMLESS: Final = ("hypercorn.error", "libp2p")
-"""Libraries that report each peer that went away; only their warnings are shown."""
-
-
-def log_to_stderr(level: str) -> None:
-    """Write one line for each event: for people on a terminal, JSON elsewhere."""
-    renderer: structlog.typing.Processor = (
-        structlog.dev.ConsoleRenderer()
-        if sys.stderr.isatty()
-        else structlog.processors.JSONRenderer()
-    )
-    handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(
-        structlog.stdlib.ProcessorFormatter(
-            processors=[structlog.stdlib.ProcessorFormatter.remove_processors_meta, renderer],
-            foreign_pre_chain=[
-                structlog.stdlib.add_log_level,
-                structlog.stdlib.add_logger_name,
-                structlog.processors.TimeStamper(fmt="iso"),
-                structlog.processors.format_exc_info,
-            ],
-        )
-    )
-    root = logging.getLogger()
-    root.handlers[:] = [handler]
-    root.setLevel(level.upper())
-    for name in _OFTEN_HARMLESS:
-        logging.getLogger(name).setLevel(logging.WARNING)

@@ -23,7 +23,8 @@ from passby.node.formats.amount_words import (
     PARTS,
     UNITS,
 )
-from passby.node.formats.numbers import DIGITS, TYPED_MAX, parse_number, shown
+from passby.node.formats.limits import TYPED_MAX
+from passby.node.formats.numbers import DIGITS, parse_number, shown
 from passby.node.formats.readings import Mark
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say

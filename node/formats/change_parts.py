@@ -8,8 +8,9 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS
 from passby.node.formats.amounts import Counted, Measure, TypedAmount, parse_amount, show_amount
+from passby.node.formats.limits import TYPED_MAX
 from passby.node.formats.moments import Now, Span, read_length, read_moment, read_when, span_of
-from passby.node.formats.numbers import DIGITS, TYPED_MAX, shown
+from passby.node.formats.numbers import DIGITS, shown
 from passby.node.formats.prices import TypedPrice, parse_price
 from passby.node.formats.readings import Habits, TwoReadings
 from passby.node.formats.sentence_money import take_price

@@ -22,8 +22,9 @@ from passby.node.formats.change_parts import (
     NothingLeft,
     one_change,
 )
+from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.moments import Now, Span
-from passby.node.formats.numbers import SENTENCE_MAX, shown
+from passby.node.formats.numbers import shown
 from passby.node.formats.readings import UNKNOWN, Habits
 from passby.node.formats.sentence_parts import (
     every_said,

@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from passby.node.formats.numbers import TYPED_MAX, shown
+from passby.node.formats.limits import TYPED_MAX
+from passby.node.formats.numbers import shown
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.price import is_iban

@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from fractions import Fraction
 from typing import Final
 
+from passby.node.formats.limits import TYPED_MAX
 from passby.node.formats.readings import Mark, TwoReadings
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
@@ -84,12 +85,3 @@ def shown(text: str) -> str:
 
 
 _SHOWN_MAX: Final = 60
-
-
-# How long a text may be that is read as an amount, a price or a time.
-
-TYPED_MAX: Final = 120
-"""Characters of an amount, price, time or code: nobody types more, and each is scanned."""
-
-SENTENCE_MAX: Final = 400
-"""Characters of a sentence that is read for its parts: a name has 120, and so has each part."""

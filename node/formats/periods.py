@@ -7,7 +7,8 @@ from datetime import date, datetime, time, timedelta, tzinfo
 from typing import Final, NamedTuple
 
 from passby.node.formats.calendar_words import MONTHS, WEEKDAYS
-from passby.node.formats.numbers import TYPED_MAX, shown
+from passby.node.formats.limits import TYPED_MAX
+from passby.node.formats.numbers import shown
 from passby.node.formats.times import from_ms, to_ms
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.errors import UsageError

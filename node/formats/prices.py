@@ -13,8 +13,9 @@ from typing import Final, Literal, NamedTuple
 
 from passby.node.formats.amount_words import NUMBERS, PARTS
 from passby.node.formats.amounts import Measure, TypedAmount, parse_amount, show_amount
+from passby.node.formats.limits import TYPED_MAX
 from passby.node.formats.money_words import CENTS, CURRENCIES, EACH, FOR, GIFTS, ONLY, PER, WHOLE
-from passby.node.formats.numbers import DIGITS, TYPED_MAX, meanings, parse_number, shown
+from passby.node.formats.numbers import DIGITS, meanings, parse_number, shown
 from passby.node.formats.readings import Mark, TwoReadings
 from passby.node.formats.times import parse_moment
 from passby.protocol.errors import UsageError

@@ -14,10 +14,10 @@ from typing import Final
 from passby.node.formats.amount_words import NUMBERS
 from passby.node.formats.amounts import Measure, TypedAmount, show_amount
 from passby.node.formats.calendar_words import LENGTHS, SHORT_WEEKDAYS, WEEKDAYS
+from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.moments import Now
 from passby.node.formats.money_words import CENTS, CURRENCIES, UNSURE
 from passby.node.formats.names import Much, count_things, take_amount, tidy_name
-from passby.node.formats.numbers import SENTENCE_MAX
 from passby.node.formats.prices import TypedPrice, show_price
 from passby.node.formats.readings import UNKNOWN, Habits, TwoReadings
 from passby.node.formats.sentence_loans import hours_said, offered_again, with_times

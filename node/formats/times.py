@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Final
 from zoneinfo import ZoneInfo
 
 from passby.node.formats.instants import from_ms, to_ms
-from passby.node.formats.numbers import TYPED_MAX, shown
+from passby.node.formats.limits import TYPED_MAX
+from passby.node.formats.numbers import shown
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say, say_number

@@ -1,10 +1,9 @@
-"""What a store in memory was made of, and types and bounds that nothing takes any more."""
+"""What a store in memory was made of: one author's chain, private notes, and topic cells."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Final, Protocol
 
 from passby.ledger.batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.ledger.chain import Head
@@ -218,31 +217,3 @@ class SpokenCells:
 
     def since(self, number: int) -> list[tuple[int, bytes, int]]:
         return [(its, *pair) for pair, its in self._numbers.items() if its > number]
-
-
-# Types and bounds that nothing takes any more.
-
-Substitutes = Mapping[str, frozenset[str]]
-"""For a product asked for, those that its asker takes as well; GTINs of fourteen digits."""
-NO_SUBSTITUTES: Final[Substitutes] = {}
-
-SUITED_NEAR: Final = 3
-"""Offers that may suit, above all others."""
-WANTED_BESIDE: Final = 5
-"""Kinds that are named beside the form."""
-WANTED_SHOWN: Final = 12
-"""Kinds that are wanted, on their own page."""
-SAVED_MEANS: Final = (
-    "Saved is how much less you paid than was first asked for as much of the same thing."
-)
-
-
-class Lasts(Protocol):
-    """In how many days something is used up: at the earliest, most likely, at the latest."""
-
-    @property
-    def early(self) -> float: ...
-    @property
-    def likely(self) -> float: ...
-    @property
-    def late(self) -> float: ...

@@ -1,8 +1,8 @@
-"""Parts of a node and of its pages that were made or asked by other calls."""
+"""Parts of a node that were made or asked by other calls."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from inspect import isawaitable
 from types import SimpleNamespace
 from typing import Any, NamedTuple, TypeVar, cast
@@ -12,11 +12,8 @@ from starlette.requests import Request
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.own_devices import _have_done, taken_elsewhere
 from passby.node.api.service import Service
-from passby.node.features.learning import Learning
-from passby.node.features.learning.words import reason_words
 from passby.node.features.makers.contact import MakerContact
 from passby.node.features.makers.maker_answers import MakerNotices
-from passby.node.features.makers.pages import MakerWord, _notices, _word
 from passby.node.features.rides import OwnRides
 from passby.node.features.rides.rides import Rides
 from passby.node.features.sensors.drafts import RuleDrafts
@@ -34,8 +31,6 @@ from passby.node.home.folder import Home
 from passby.node.language.catalogue import HomeLanguage
 from passby.node.notices.notice_book import Notice, NoticeBook, notice_id, shortened
 from passby.node.participant import Participant
-from passby.node.web.thing_details import thing_view
-from passby.node.web.visit import Visit
 from passby.protocol.language import say
 from passby.protocol.life import Life
 
@@ -144,49 +139,3 @@ def tell_mailbox(book: NoticeBook, node: Participant, gone: str, now_at: str | N
 def _name(node: Participant, peer: str | None) -> str:
     author = None if peer is None else node.peer_identities.of(peer)
     return say("Your mailbox") if author is None else node.names.shown(author)
-
-
-# What pages showed of makers, of what may suit somebody, and of things on offer.
-
-
-async def notices_about(visit: Visit, thing: str) -> list[dict[str, Any]]:
-    """Return the notices about a thing at home, as the local API has them."""
-    return await _notices(visit, thing)
-
-
-def words_about(visit: Visit, notices: Sequence[dict[str, Any]], thing: str) -> list[MakerWord]:
-    """Return what notices say about a thing at home, the most urgent first."""
-    return [
-        _word(visit, one, about)
-        for one in notices
-        for about in one["things"]
-        if about["id"] == thing
-    ]
-
-
-async def recalled(visit: Visit) -> list[tuple[dict[str, Any], MakerWord]]:
-    """Return the things at home whose recall is still to be answered, each with that."""
-    notices = await _notices(visit)
-    found = [(about, _word(visit, one, about)) for one in notices for about in one["things"]]
-    things = visit.node.feature(Keeping)
-    return [(await things.get(about["id"]), word) for about, word in found if word.is_open]
-
-
-def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the recalls among notices, but for those of makers whom the person does not hear."""
-    return [one for one in notices if one["kind"] == "recall" and not one["muted"]]
-
-
-async def suited(visit: Visit, most: int) -> list[dict[str, Any]]:
-    """Return offers that may suit this person, as things to show, each with its reason."""
-    found = await visit.node.feature(Learning).suited()
-    return [
-        {"thing": thing_view(one["lot"], visit.now_ms, visit.zone), "because": reason_words(one)}
-        for one in found["offers"][:most]
-    ]
-
-
-async def home_path(visit: Visit, lot: dict[str, Any]) -> str:
-    """Return the path of the thing at home that an own offer is about; "" for none."""
-    entry = lot.get("thing")
-    return f"/at-home/{visit.node.entries.entry(entry)['facts'][0]}" if entry else ""

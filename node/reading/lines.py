@@ -10,17 +10,12 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from passby.node.formats.calendar_words import (
-    DAYS_ON,
-    HOLIDAYS,
-    HOURS_TODAY,
-    MONTHS,
-    WEEKDAYS,
-)
+from passby.node.formats.calendar_words import DAYS_ON, HOLIDAYS, HOURS_TODAY, MONTHS, WEEKDAYS
 from passby.node.formats.prices import DECIMALS
 from passby.node.formats.word_tables import words
 from passby.node.reading.offered import CARRIED, counted, offer_text
-from passby.node.reading.said import ReadSentence, words_of
+from passby.node.reading.reading import ReadSentence
+from passby.node.reading.said import words_of
 from passby.protocol.language import say
 
 _UNITS: Final = {"hour": "hours", "day": "days", "seat": "seats", "piece": "pieces"}

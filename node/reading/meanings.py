@@ -27,7 +27,8 @@ from passby.node.formats.numbers import DIGITS, parse_number
 from passby.node.formats.prices import UnclearCurrency, parse_price
 from passby.node.formats.readings import Mark, TwoReadings
 from passby.node.formats.word_tables import words
-from passby.node.reading.said import SaidMeaning, TypedWord, is_slip, words_of
+from passby.node.reading.reading import SaidMeaning
+from passby.node.reading.said import TypedWord, is_slip, words_of
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 from passby.protocol.units import Unit

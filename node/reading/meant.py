@@ -17,7 +17,8 @@ from passby.node.reading.command_phrases import ARTICLES, plain
 from passby.node.reading.lines import line_of
 from passby.node.reading.nearest_deed import times_in
 from passby.node.reading.reader import KnownHere, likely_deed, read, says_one_of
-from passby.node.reading.said import Question, ReadSentence, TypedWord, words_of
+from passby.node.reading.reading import Question, ReadSentence
+from passby.node.reading.said import TypedWord, words_of
 from passby.node.reading.said_commands import (
     SaidInstead,
     is_question,

@@ -14,7 +14,7 @@ from passby.node.formats.prices import DECIMALS
 from passby.node.formats.word_tables import words
 
 if TYPE_CHECKING:
-    from passby.node.reading.said import ReadSentence
+    from passby.node.reading.reading import ReadSentence
 
 _SIGNS: Final = {"g": "g", "ml": "ml", "m": "m", "hour": "hours", "day": "days"}
 _PER: Final = {(1000, "g"): "kg", (1000, "ml"): "l", (1, "hour"): "hour", (1, "day"): "day"}

@@ -16,15 +16,16 @@ from typing import Any, Final, NamedTuple
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS, PARTS
 from passby.node.formats.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.formats.instants import from_ms
+from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.moments import Now
 from passby.node.formats.money_words import CURRENCIES
-from passby.node.formats.numbers import SENTENCE_MAX
 from passby.node.formats.readings import UNKNOWN, Habits
 from passby.node.formats.word_tables import words
 from passby.node.reading import meanings
 from passby.node.reading.meanings import Writing
+from passby.node.reading.reading import Question, ReadSentence, SaidMeaning
 from passby.node.reading.relabelling import relabelled
-from passby.node.reading.said import Question, ReadSentence, SaidMeaning, TypedWord, words_of
+from passby.node.reading.said import TypedWord, words_of
 from passby.node.reading.tagger import TOKEN, Tagged, network
 from passby.node.reading.unclear import UnclearError, ask_if_unclear, left_over
 from passby.node.reading.when import past, when

@@ -20,7 +20,7 @@ from passby.node.reading.command_phrases import plain, words_along
 from passby.node.reading.lines import amount_typed, has_day, line_of
 from passby.node.reading.meant import line_for_then
 from passby.node.reading.reader import PUBLISHED, read
-from passby.node.reading.said import Question
+from passby.node.reading.reading import Question
 from passby.node.reading.subjects import STEPS_OF_LOTS
 from passby.node.reading.when import when
 from passby.protocol.language import say

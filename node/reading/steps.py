@@ -10,7 +10,7 @@ import re
 from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from passby.node.formats.numbers import SENTENCE_MAX
+from passby.node.formats.limits import SENTENCE_MAX
 from passby.node.formats.word_tables import words
 from passby.node.reading import meanings
 from passby.node.reading import reply_words as known
@@ -19,7 +19,7 @@ from passby.node.reading.clause import Clause, clause_of, without_code
 from passby.node.reading.command_phrases import plain
 from passby.node.reading.meanings import ARTICLES
 from passby.node.reading.reader import PUBLISHED, read
-from passby.node.reading.said import Question
+from passby.node.reading.reading import Question
 from passby.node.reading.step_lines import StepLine, line_for
 from passby.node.reading.when import when
 from passby.protocol.language import say

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 from passby.node.formats.ids import SURE_ID
 from passby.node.formats.instants import from_ms
 from passby.node.formats.word_tables import words
-from passby.node.reading.said import Question, words_of
+from passby.node.reading.reading import Question
+from passby.node.reading.said import words_of
 from passby.protocol.language import say
 
 if TYPE_CHECKING:

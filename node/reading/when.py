@@ -46,7 +46,8 @@ from passby.node.formats.moments import Span, When, read_length, read_span, read
 from passby.node.formats.periods import parse_period
 from passby.node.formats.sentence_times import timely_words
 from passby.node.formats.word_tables import words
-from passby.node.reading.said import SaidMeaning, bare, is_slip, words_of
+from passby.node.reading.reading import SaidMeaning
+from passby.node.reading.said import bare, is_slip, words_of
 from passby.protocol.errors import UsageError
 from passby.protocol.language import say
 

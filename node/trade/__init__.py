@@ -8,5 +8,5 @@ quotes                                  agree on a price before anything is prop
 rules                                   accept without asking the person
 fulfilled_requests                      close a request once all of it has come
 threads                                 what two people say about one thing
-another_day, bad_news                   tell the parties what they need to know
+contact_details, bad_news               tell the parties what they need to know
 """

@@ -1,8 +1,8 @@
 """Whom this node trusts with what: vouches, invites, blocks, reputations and witnesses.
 
-circle, names                           the people it knows, and those it no longer sees
+circle, names, blocking                 the people it knows, and those it no longer sees
 invite_link, joining                    bring a new neighbour in
 reputation                              ratings, and trust by fulfilled trades
 witness, witness_key                    cosign neighbours' chains
-quorum, neighbour_witnesses             wait for others' cosignatures before a trade goes on
+policy_file, quorum, witness_peers      wait for others' cosignatures before a trade goes on
 """

@@ -28,7 +28,7 @@ from passby.ledger.witness import (
     parse_question,
     parse_reply,
 )
-from passby.node.api.ledger import WitnessesApi
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.lab.simulate.network import MemoryNetwork
 from passby.node.network.interface import Stream
 from passby.node.network.request import ask, read_framed

@@ -21,7 +21,7 @@ def main(home: str, neighbour: str) -> None:
     """
     # What is loaded here is shared by all, as long as nobody writes to it.
     gc.disable()
-    from passby.node.daemon.watchdog import log_to_stderr
+    from passby.node.daemon.log_lines import log_to_stderr
     from passby.node.features.guests.answer_browsers import answer_browsers, listen_for_browsers
     from passby.node.features.guests.guests import Guests
     from passby.node.features.guests.launcher import Launcher, load_all

@@ -16,7 +16,7 @@ from passby.ledger.batch import ImportStep, ListedRow, NoteChanges, RowKey
 from passby.ledger.draft import Draft
 from passby.ledger.store import UNTIL_MAX
 from passby.ledger.views import cell_until, said_in
-from passby.node.features.imports.readers import keys_of
+from passby.node.features.imports.readers.listed import keys_of
 from passby.node.formats.json_value import Json
 from passby.node.market.limits import FILES_FOLLOWED_MAX
 from passby.node.market.offer_entries import put_by

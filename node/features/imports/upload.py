@@ -17,9 +17,10 @@ from passby.node.cli.command import Session, clean
 from passby.node.cli.files import taken_photos
 from passby.node.features.imports import STOCK_ROWS_MAX
 from passby.node.features.imports.preview import lot_line
-from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots, keyed_rows
+from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
 from passby.node.features.imports.readers.draft import photo_file
 from passby.node.features.imports.readers.grid import too_many_rows
+from passby.node.features.imports.readers.listed import keyed_rows
 from passby.node.formats.lot_cells import photo_name
 from passby.protocol.errors import Exit, LocalError, NotRunningError
 from passby.protocol.language import say, say_number

@@ -19,12 +19,11 @@ from passby.node.features.imports.readers import (
     Reading,
     TableLots,
     UnreadRow,
-    keyed_rows,
-    keys_of,
     read_file,
     written_ms,
 )
 from passby.node.features.imports.readers.draft import photo_file
+from passby.node.features.imports.readers.listed import keyed_rows, keys_of
 from passby.node.features.imports.stock_files import StockFiles
 from passby.node.formats.amounts import Measure
 from passby.node.formats.times import local_zone

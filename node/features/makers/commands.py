@@ -259,7 +259,7 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     import csv
 
     from passby.node.features.things.standards.scanned_code import minted_codes
-    from passby.node.formats.lot_cells import text_cell
+    from passby.node.formats.spreadsheet import text_cell
     from passby.protocol.entry import read_record
 
     record, _ = read_record(bytes.fromhex(mint["record"]), 0)

@@ -276,7 +276,7 @@ def _keys(home: Home) -> CheckResult:
 
 def _policy(home: Home) -> CheckResult:
     from passby.ledger.policy import parse_policy
-    from passby.node.trust.witness_key import read_policy
+    from passby.node.trust.policy_file import read_policy
 
     try:
         policy = parse_policy(read_policy(home.policy_path))

@@ -12,7 +12,7 @@ from passby.node.formats.word_tables import lines_of, tables
 from passby.node.home.damaged_file import all_aside
 from passby.node.home.folder import Home
 from passby.node.trade.rules import read_rules
-from passby.node.trust.witness_key import PolicyFile
+from passby.node.trust.policy_file import PolicyFile
 from passby.protocol.errors import ConfigError
 from passby.protocol.language import say
 

@@ -187,7 +187,7 @@ def _held_still(reader: SqliteReader, entries: int, *, signatures: bool) -> Iter
 
 def _policy(path: Path, *, must_exist: bool) -> Policy | None:
     from passby.ledger.policy import parse_policy
-    from passby.node.trust.witness_key import read_policy
+    from passby.node.trust.policy_file import read_policy
 
     try:
         return parse_policy(read_policy(path))

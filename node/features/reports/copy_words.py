@@ -13,7 +13,8 @@ from typing import Any, Final, NamedTuple
 
 from passby.node.cli import show
 from passby.node.cli.trade_state import state_words
-from passby.node.formats.lot_cells import Cell, cells_of, decimal, photo_name
+from passby.node.formats.lot_cells import cells_of, photo_name
+from passby.node.formats.spreadsheet import Cell, decimal
 from passby.node.formats.times import show_moment
 from passby.node.formats.word_tables import lines_of, tables
 from passby.protocol.errors import UsageError

@@ -40,7 +40,8 @@ from passby.node.features.reports.copy_words import (
     pictures_of,
 )
 from passby.node.features.reports.receipt import receipt
-from passby.node.formats.lot_cells import cell, photo_name, text_cell
+from passby.node.formats.lot_cells import photo_name
+from passby.node.formats.spreadsheet import cell, text_cell
 from passby.node.formats.times import local_zone
 from passby.node.home.files import place_to_write
 from passby.protocol.errors import RefusedError, UsageError

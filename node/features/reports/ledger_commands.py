@@ -244,7 +244,7 @@ def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -
     from passby.node.storage.prune import DAY_MS, bound, checked_keep_ms, plain_freed, prune_alone
     from passby.node.storage.upgrade import Upgrade
     from passby.node.trust.names import held_name
-    from passby.node.trust.witness_key import PolicyFile
+    from passby.node.trust.policy_file import PolicyFile
     from passby.protocol.keys import Certificate
 
     home, now_ms = session.home, show.now_ms()
@@ -409,7 +409,7 @@ def policy_check(session: Session, *, file: Path | None) -> None:
 
 def _read(path: Path, *, missing: bool) -> Policy:
     from passby.ledger.policy import NO_POLICY, parse_policy
-    from passby.node.trust.witness_key import read_policy
+    from passby.node.trust.policy_file import read_policy
 
     try:
         return parse_policy(read_policy(path))

@@ -19,7 +19,7 @@ from passby.node.cli.typed import amount_option, limit_option
 from passby.node.cli.which import which
 from passby.node.features.rides import OwnRides
 from passby.node.features.rides.ride import RIDE_SPEED_MIN_KM_H, TRIPS_MAX
-from passby.node.features.rides.track_json import TrackPoint
+from passby.node.features.rides.track_times import TrackPoint
 from passby.node.features.rides.tracks import moving, read_trips, ways
 from passby.node.features.rides.typed_ride import moving_body, ride_body, spoken_ride, way_body
 from passby.protocol.errors import Exit, LocalError, UsageError

@@ -21,14 +21,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from passby.node.features.rides.track_json import (
-    TrackPoint,
-    Trips,
-    fix_of,
-    has_month_first,
-    json_trips,
-    ms_of,
-)
+from passby.node.features.rides.track_json import Trips, json_trips
+from passby.node.features.rides.track_times import TrackPoint, fix_of, has_month_first, ms_of
 from passby.node.formats.markup import BadXml, read_records
 from passby.node.formats.word_tables import folded
 from passby.node.formats.word_tables import folded_words as words

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from passby.node.features.rides.track_json import TrackPoint
+from passby.node.features.rides.track_times import TrackPoint
 
 TRIP_GAP_MS: Final = 30 * 60 * 1000
 """A traffic jam, a ferry or a tunnel is shorter; a stay at work is longer."""

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Sequence
 from contextlib import suppress
-from datetime import datetime
 from typing import Any, Final, NamedTuple
 from urllib.parse import quote
 
@@ -17,7 +15,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
 from passby.node.api.service import Service
-from passby.node.features.things import Keeping, adding_page, at_home_page
+from passby.node.features.things import Keeping, adding_page, at_home_page, year_page
 from passby.node.features.things.adding_page import got_thing
 from passby.node.features.things.known_words import recall_words
 from passby.node.features.things.life_moments import (
@@ -36,132 +34,12 @@ from passby.node.formats.times import local_zone
 from passby.node.home.passes import Pass
 from passby.node.network.request import Buckets
 from passby.node.web import qr_code, words
-from passby.node.web.serving import SHOWN_OWN, SHOWN_SOON, make_environment
+from passby.node.web.serving import SHOWN_OWN, SHOWN_SOON
 from passby.node.web.thing_details import picture_of, thing_view
 from passby.node.web.visit import Path, SoonRow, Visit
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.language import say
 from passby.protocol.letters import folded
-from passby.protocol.units import Unit
-
-# What became of one's things in a year: a picture to show, and the entries behind each figure.
-
-_YEAR: Final = re.compile(r"[0-9]{4}")
-_SHOWN: Final = ("kept", "handed_on", "mended", "recycled", "wasted")
-"""Figures of the picture, from under the roof to the ground."""
-_ALWAYS: Final = frozenset({"kept", "wasted"})
-"""Floors that stand empty, too: nothing thrown away is worth showing."""
-_SIGNS: Final = {
-    "kept": "house",
-    "handed_on": "gift",
-    "mended": "wrench",
-    "recycled": "recycle",
-    "wasted": "trash-2",
-}
-
-
-async def year(visit: Visit) -> Response:
-    """Show a year, and the entries behind the figure that is asked for."""
-    chosen, figure = _year_of(visit, visit.query.get("year", "")), visit.query.get("figure", "")
-    opened = figure if figure in _SHOWN else None
-    found = await visit.node.feature(Keeping).account(figure=opened, year=chosen)
-    years = [one["year"] for one in (await visit.node.feature(Keeping).account())["years"]]
-    return await visit.page(
-        "year",
-        year=chosen,
-        years=sorted({*years, chosen}, reverse=True),
-        floors=_floors(found, chosen),
-        signs=_SIGNS,
-        figure=opened or "",
-        entries=[
-            {
-                "name": _named(one),
-                "path": f"/at-home/{one['thing']}",
-                "text": ", ".join(part for part in (_much(one), _when(visit, one)) if part),
-            }
-            for one in found.get("entries", ())
-        ],
-    )
-
-
-async def picture(visit: Visit) -> Response:
-    """Give the picture alone, as a file to keep and to show."""
-    chosen = _year_of(visit, visit.part("year"))
-    found = await visit.node.feature(Keeping).account(year=chosen)
-    floors = [one for one in _floors(found, chosen) if one.things or one.kind in _ALWAYS]
-    svg = year_picture(f"{chosen}", floors)
-    return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
-
-
-def _year_of(visit: Visit, typed: str) -> int:
-    now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
-    return int(typed) if _YEAR.fullmatch(typed) else now.year
-
-
-def _floors(found: dict[str, Any], chosen: int) -> list[YearFloor]:
-    """Return the figures of a year; none of them counts what has no entry."""
-    names = {
-        "kept": say("kept in use"),
-        "handed_on": say("handed on"),
-        "mended": say("mended"),
-        "recycled": say("recycled"),
-        "wasted": say("thrown away"),
-    }
-    figures: dict[str, Any] = next((one for one in found["years"] if one["year"] == chosen), {})
-    nothing = {"things": 0, "grams": 0}
-    return [
-        YearFloor(name, one["things"], names[name], _weight(one["grams"]))
-        for name in _SHOWN
-        for one in [figures.get(name, nothing)]
-    ]
-
-
-def _weight(grams: int) -> str:
-    return words.amount(grams, Unit.GRAM.value) if grams else ""
-
-
-def _named(entry: dict[str, Any]) -> str:
-    """Return what an entry is about; of what is counted, with the number: "380 screws"."""
-    name, amount = entry["name"] or say("Something"), entry["amount"]
-    return f"{amount:,} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
-
-
-def _much(entry: dict[str, Any]) -> str:
-    """Return how much of what is measured an entry is about; "" for what is counted."""
-    is_counted = entry["unit"] == Unit.PIECE.value or not entry["amount"]
-    return "" if is_counted else words.amount(entry["amount"], entry["unit"])
-
-
-def _when(visit: Visit, entry: dict[str, Any]) -> str:
-    return words.last_day(entry["at_ms"], visit.now_ms, visit.zone)
-
-
-class YearFloor(NamedTuple):
-    """A figure of the picture.
-
-    Attributes:
-        kind: what is drawn: "kept", "handed_on", "mended", "recycled" or "wasted".
-        things: how many.
-        name: what it is, in two or three words.
-        weight: how much of it is known to weigh, "" for nothing.
-    """
-
-    kind: str
-    things: int
-    name: str
-    weight: str
-
-
-def year_picture(year: str, floors: Sequence[YearFloor]) -> str:
-    """Return the picture of a year as an SVG file of its own."""
-    return make_environment().get_template("year_picture.html").render(year=year, floors=floors)
-
-
-_YEAR_PATHS: Final[list[Path]] = [
-    ("GET", "/things/year", year),
-    ("GET", "/things/year/{year}.svg", picture),
-]
-
 
 # The code to stick on a thing: a sheet to print, and what whoever scans it sees.
 
@@ -476,7 +354,7 @@ PATHS: Final[list[Path]] = [
     *adding_page.PATHS,
     *at_home_page.PATHS,
     *_LABEL_PATHS,
-    *_YEAR_PATHS,
+    *year_page.PATHS,
 ]
 BESIDE: Final = {
     "soon": _soon,

@@ -36,7 +36,7 @@ from passby.node.features.learning.judge import (
 )
 from passby.node.features.learning.next_places import Stay, judged_places, stays_of
 from passby.node.features.learning.searches import COUNT_CAP, SEASON_DAYS, noised, pooled
-from passby.node.features.rides.track_json import TrackPoint
+from passby.node.features.rides.track_times import TrackPoint
 from passby.node.lab.bench import learn_town
 from passby.protocol.errors import LocalError
 

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from passby.geo.cells import centre_of, parse_cell
 from passby.node.clock import machine_clock
-from passby.node.features.rides.track_json import TrackPoint
+from passby.node.features.rides.track_times import TrackPoint
 from passby.node.features.rides.tracks import laid, read_trips
 from passby.node.lab.demo.street import Household, ListStep, Tell, wait_for
 

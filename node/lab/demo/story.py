@@ -15,7 +15,8 @@ from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text, ring
 from passby.node.clock import machine_clock
-from passby.node.features.imports.readers import BadRow, Reading, lot_of, read_file
+from passby.node.features.imports.readers import BadRow, Reading, read_file
+from passby.node.features.imports.readers.listed import lot_of
 from passby.node.home.config import with_value
 from passby.node.lab.demo.deals import (
     NoShow,

@@ -24,7 +24,7 @@ from passby.geo.cells import (
 )
 from passby.node.api.people import PeopleApi
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.market.offer_entries import LocationPrivacy
+from passby.node.market.location_privacy import LocationPrivacy
 from passby.node.trust.invite_link import Invite
 from passby.protocol.payloads import Offer, decode_payload
 

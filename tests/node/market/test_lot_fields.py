@@ -17,7 +17,8 @@ from tests.ledger.authors import Author
 from passby.geo.cells import cell_at
 from passby.node.cli.lots import offer_command, request_command
 from passby.node.features.imports.export_lots import schemaorg, table
-from passby.node.features.imports.readers import LotDraft, Reading, lot_of, read_file
+from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers.listed import lot_of
 from passby.node.formats.lot_fields import FIELDS
 from passby.node.market.listing import UNSAID, Listing, draft_of, read_listed
 from passby.node.market.offer_entries import as_told, listing_of

@@ -15,8 +15,9 @@ from passby.node.api.messages import MessagesApi
 from passby.node.home import files
 from passby.node.home.files import PrivateFile, write_private
 from passby.node.messages import message_store
+from passby.node.messages.message_filter import TALK_ABOUT_MAX, TALK_STRANGERS_MAX
 from passby.node.messages.message_store import TALK_FOR_S, MessageLine
-from passby.node.messages.messenger import TALK_ABOUT_MAX, TALK_PROTOCOL, TALK_STRANGERS_MAX
+from passby.node.messages.messenger import TALK_PROTOCOL
 from passby.node.network.request import ask
 from passby.node.participant import Private
 from passby.protocol.errors import LocalError, RefusedError, UsageError

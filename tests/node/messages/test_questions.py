@@ -12,7 +12,7 @@ from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
 from passby.node.formats.json_value import Json
-from passby.node.messages.messenger import QUESTIONS_WAITING_MAX
+from passby.node.messages.message_filter import QUESTIONS_WAITING_MAX
 from passby.node.network.blocklist import Block
 from passby.node.participant import Private
 from passby.protocol.errors import RefusedError

@@ -8,7 +8,7 @@ from tests.node.reading.test_reader import NOW
 from passby.node.formats.word_tables import words
 from passby.node.reading.lines import line_of
 from passby.node.reading.reader import KnownHere, read
-from passby.node.reading.said import Question, ReadSentence
+from passby.node.reading.reading import Question, ReadSentence
 
 BINDING = words("""
     buy bid quote accept later cancel nobody_came handover receive return paid got_paid refund

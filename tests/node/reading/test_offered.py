@@ -8,7 +8,7 @@ from tests.node.reading.test_reader import NOW, SAID, ZONE
 from passby.node.formats.sentence import read_sentence
 from passby.node.reading.offered import counted, offer_text
 from passby.node.reading.reader import read
-from passby.node.reading.said import ReadSentence
+from passby.node.reading.reading import ReadSentence
 from passby.protocol.units import Unit
 
 DEEDS = {"sell", "give", "lend", "request", "borrow"}

@@ -12,10 +12,10 @@ import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import BRAKE_FLUID, MINUTE_MS, Household, Street, street
 
-from passby.node.api.ledger import WitnessesApi
 from passby.node.api.limits import API_LIST_MAX
 from passby.node.api.messages import MessagesApi
 from passby.node.api.trades import ProposeBody, StepBody, TradesApi
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.participant import Private
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState

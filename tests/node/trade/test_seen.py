@@ -15,10 +15,10 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.api.ledger import WitnessesApi
 from passby.node.api.messages import MessagesApi
 from passby.node.api.seen import seen_in_trade
 from passby.node.api.trades import StepBody, TradesApi
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.storage.held_trades import offer_of, terms_in
 from passby.node.trade.seen import Seen, as_seen, check_seen, seen_of
 from passby.node.trade.yes_for_less import ForLessError

@@ -10,9 +10,9 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.api.ledger import WitnessesApi
 from passby.node.api.messages import MessagesApi
 from passby.node.api.trades import StepBody, TradesApi
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.storage.held_trades import terms_in
 from passby.node.trade.yes_for_less import ForLessError
 from passby.protocol.errors import RefusedError

@@ -13,7 +13,7 @@ from tests.node.street import MINUTE_MS, Household, Street, street
 from passby.ledger.checkpoint import origin_of
 from passby.ledger.policy import Policy, k_of
 from passby.ledger.tree import root_at
-from passby.node.api.ledger import WitnessesApi
+from passby.node.api.witnesses import WitnessesApi
 from passby.node.trade.yes import CONFIRM_WITHIN_S
 from passby.node.trust.quorum import Cover, NoQuorumError
 from passby.protocol.errors import ConfigError, RefusedError

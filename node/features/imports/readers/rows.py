@@ -66,11 +66,11 @@ from passby.node.features.imports.readers.table_cells import (
 )
 from passby.node.features.imports.readers.titles import AUCTIONS, TOTALS, Title
 from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.lot_cells import plain_text
 from passby.node.formats.markup import WORD_MAX, clean
 from passby.node.formats.money_words import CURRENCIES, WHOLE
 from passby.node.formats.numbers import shown
 from passby.node.formats.sentence_loans import is_work
+from passby.node.formats.spreadsheet import plain_text
 from passby.node.formats.times import from_ms
 from passby.node.formats.word_tables import folded
 from passby.node.formats.word_tables import folded_words as words

@@ -8,14 +8,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.examples import examples
 
-from passby.node.features.imports.readers import (
-    BadRow,
-    Columns,
-    LotDraft,
-    Reading,
-    lot_of,
-    read_file,
-)
+from passby.node.features.imports.readers import BadRow, Columns, LotDraft, Reading, read_file
+from passby.node.features.imports.readers.listed import lot_of
 from passby.node.formats.times import from_ms, to_ms
 from passby.node.market.listing import read_listed
 from passby.protocol.errors import UsageError

@@ -10,7 +10,7 @@ from tests.node.features.imports.test_stock_files import EGGS, MILK, NOW_MS, Sho
 
 from passby.ledger.draft import Draft, ReserveStock, Resolve
 from passby.node.features.imports.import_undo import ImportUndo
-from passby.node.features.imports.readers import keys_of
+from passby.node.features.imports.readers.listed import keys_of
 from passby.node.market.listing import close
 from passby.protocol.types import EntryType
 

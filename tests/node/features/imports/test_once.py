@@ -22,7 +22,8 @@ from passby.node.api.lots import LotsJson
 from passby.node.features.imports import stock_files as stock_module
 from passby.node.features.imports.export_lots import table
 from passby.node.features.imports.import_undo import ImportUndo
-from passby.node.features.imports.readers import LotDraft, Reading, keys_of, lot_of, read_file
+from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers.listed import keys_of, lot_of
 from passby.node.market.listing import close
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.types import EntryType

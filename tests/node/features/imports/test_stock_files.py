@@ -17,7 +17,8 @@ from passby.geo.lots import Side
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.ledger.views import said_in
 from passby.node.features.imports import stock_files as stock_module
-from passby.node.features.imports.readers import LotDraft, Reading, keys_of, lot_of, read_file
+from passby.node.features.imports.readers import LotDraft, Reading, read_file
+from passby.node.features.imports.readers.listed import keys_of, lot_of
 from passby.node.features.imports.stock_files import StockFiles
 from passby.node.features.imports.watched_folder import WatchedFolders
 from passby.node.home.config import Config

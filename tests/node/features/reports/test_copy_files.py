@@ -10,7 +10,7 @@ import pytest
 
 from passby.node.features.reports.copy_words import CopyWords
 from passby.node.features.reports.everything import COPY_PAGE_MAX, CopyFiles
-from passby.node.formats.lot_cells import cell
+from passby.node.formats.spreadsheet import cell
 
 WORDS = CopyWords()
 

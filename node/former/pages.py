@@ -1,0 +1,56 @@
+"""What pages showed of makers, of what may suit somebody, and of things on offer."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from passby.node.features.learning import Learning
+from passby.node.features.learning.words import reason_words
+from passby.node.features.makers.pages import MakerWord, _notices, _word
+from passby.node.features.things import Keeping
+from passby.node.web.thing_details import thing_view
+from passby.node.web.visit import Visit
+
+
+async def notices_about(visit: Visit, thing: str) -> list[dict[str, Any]]:
+    """Return the notices about a thing at home, as the local API has them."""
+    return await _notices(visit, thing)
+
+
+def words_about(visit: Visit, notices: Sequence[dict[str, Any]], thing: str) -> list[MakerWord]:
+    """Return what notices say about a thing at home, the most urgent first."""
+    return [
+        _word(visit, one, about)
+        for one in notices
+        for about in one["things"]
+        if about["id"] == thing
+    ]
+
+
+async def recalled(visit: Visit) -> list[tuple[dict[str, Any], MakerWord]]:
+    """Return the things at home whose recall is still to be answered, each with that."""
+    notices = await _notices(visit)
+    found = [(about, _word(visit, one, about)) for one in notices for about in one["things"]]
+    things = visit.node.feature(Keeping)
+    return [(await things.get(about["id"]), word) for about, word in found if word.is_open]
+
+
+def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the recalls among notices, but for those of makers whom the person does not hear."""
+    return [one for one in notices if one["kind"] == "recall" and not one["muted"]]
+
+
+async def suited(visit: Visit, most: int) -> list[dict[str, Any]]:
+    """Return offers that may suit this person, as things to show, each with its reason."""
+    found = await visit.node.feature(Learning).suited()
+    return [
+        {"thing": thing_view(one["lot"], visit.now_ms, visit.zone), "because": reason_words(one)}
+        for one in found["offers"][:most]
+    ]
+
+
+async def home_path(visit: Visit, lot: dict[str, Any]) -> str:
+    """Return the path of the thing at home that an own offer is about; "" for none."""
+    entry = lot.get("thing")
+    return f"/at-home/{visit.node.entries.entry(entry)['facts'][0]}" if entry else ""
