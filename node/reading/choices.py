@@ -8,11 +8,11 @@ for that day.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.formats.word_tables import lines_of, tables, words
 from passby.node.reading import reply_words as known
+from passby.node.reading.clause import name_stems, stem
 from passby.node.reading.command_phrases import plain
 from passby.node.reading.step_lines import StepLine, line_alone, line_for
 from passby.node.reading.subjects import STEPS_OF_LOTS
@@ -87,7 +87,7 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
     """
     if before and before.who and not said.people:
         said = said._replace(people=frozenset([before.who] if said.has(known.HIM) else []))
-    stems = set(map(_stem, said.bare))
+    stems = set(map(stem, said.bare))
     there = {one.name for one in around.subjects}
     names = {name: _names(said, stems, name, around) for name in there}
     last = max((one for one in around.subjects if one.is_unanswered), key=_at, default=None)
@@ -121,8 +121,16 @@ def choices(said: Clause, around: Situation, before: Subject | None = None) -> l
             (messages if told.is_words else found).append(
                 StepChoice(step, one, likely, chance, told)
             )
-    # Words for one person are one choice: they go where the two have spoken last.
-    messages.sort(key=lambda one: (one.likely, _at(one.subject)))
+    # Words for one person are one choice: they go to the thing of whose name they have a word, else
+    # where the two have spoken last.
+    touched = set() if best else set(filter(said.names, there))
+    messages.sort(
+        key=lambda one: (
+            one.subject is not None and one.subject.name in touched,
+            one.likely,
+            _at(one.subject),
+        )
+    )
     found += {one.subject and one.subject.who: one for one in messages}.values()
     found.sort(key=lambda one: -one.likely)
     return [one for at, one in enumerate(found) if all(not _is_same(one, it) for it in found[:at])]
@@ -260,17 +268,17 @@ def _thing_fits(said: Clause, one: Subject, step: str, named: float, best: float
 
 def _names(said: Clause, stems: set[str], name: str, around: Situation) -> float:
     """Return how surely a clause, which has these `stems`, names a thing, 0 to 1."""
-    called = _called(name)
+    called = name_stems(name)
     best = 0.0
     for thing in said.things[:THINGS_MAX] if called else ():
-        typed = [_stem(word) for word in thing.split()]
+        typed = [stem(word) for word in thing.split()]
         if typed[-1] in called or called.issubset(typed):
             best = max(best, 1 if called == set(typed) else 0.9 if called >= set(typed) else 0.7)
         elif (
             same := max(around.same(thing, one) for one in (name, name.rsplit(maxsplit=1)[-1]))
         ) >= NEARLY:
             best = max(best, 0.9 * same)
-    if not best and called and _stem(name.rsplit(maxsplit=1)[-1]) in stems:
+    if not best and called and stem(name.rsplit(maxsplit=1)[-1]) in stems:
         # It stands in a reason, or in a message.
         is_whole = called <= stems
         return NEARLY / _MORE if said.things else 0.9 if is_whole else 0.7
@@ -279,19 +287,6 @@ def _names(said: Clause, stems: set[str], name: str, around: Situation) -> float
 
 THINGS_MAX: Final = 4
 """Things of one clause that are held against each name: a step is about one of them."""
-WORDS_REMEMBERED: Final = 4096
-"""Names, and words of them: each part of a sentence is held against all that is on offer."""
-
-
-@lru_cache(WORDS_REMEMBERED)
-def _called(name: str) -> frozenset[str]:
-    small = _DEFINITE | known.JOINING
-    return frozenset(_stem(word) for word in name.split() if plain(word) not in small)
-
-
-@lru_cache(WORDS_REMEMBERED)
-def _stem(word: str) -> str:
-    return plain(word).removesuffix("'s").rstrip("s").removesuffix("e")
 
 
 def _person_fits(said: Clause, one: Subject, before: Subject | None) -> float:

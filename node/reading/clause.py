@@ -7,6 +7,7 @@ likely it is: what is open with neighbours decides among it.
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS
@@ -71,8 +72,8 @@ class Clause(NamedTuple):
         return any(f" {one} " in text for one in phrases)
 
     def names(self, thing: str) -> bool:
-        """Tell whether the last word of a name stands in it."""
-        return plain(thing.rpartition(" ")[2]) in self.bare
+        """Tell whether a word of a name stands in it: "the benches" name a beer bench set."""
+        return not name_stems(thing).isdisjoint(map(stem, self.bare))
 
     @property
     def besides(self) -> list[str]:
@@ -92,6 +93,23 @@ class Clause(NamedTuple):
     def is_question(self) -> bool:
         """Whether it asks something."""
         return self.text.endswith("?") or self.bare[0] in known.ASKING
+
+
+WORDS_REMEMBERED: Final = 4096
+"""Names, and words of them: each part of a sentence is held against all that is on offer."""
+
+
+@lru_cache(WORDS_REMEMBERED)
+def name_stems(name: str) -> frozenset[str]:
+    """Return the stems of the words of a name that say something."""
+    small = meanings.ARTICLES | known.JOINING
+    return frozenset(stem(word) for word in name.split() if plain(word) not in small)
+
+
+@lru_cache(WORDS_REMEMBERED)
+def stem(word: str) -> str:
+    """Return a word without case, accents and the ending of a plural."""
+    return plain(word).removesuffix("'s").rstrip("s").removesuffix("e")
 
 
 def clause_of(text: str, home: KnownHere) -> Clause | None:

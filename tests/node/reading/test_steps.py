@@ -135,3 +135,12 @@ def test_of_a_thousand_offers_that_of_the_named_neighbour_is_found() -> None:
     (part,) = steps_in(said, AROUND._replace(subjects=[*others, *THERE]))
     assert part.is_sure
     assert part.found[0].told.line[:2] == ["buy", "offer:muffins"]
+
+
+def test_words_go_to_the_trade_of_whose_name_they_have_a_word() -> None:
+    two = [
+        open_one("trade", "beer bench set", "Bo", "accept decline", 500, at_ms=1),
+        open_one("trade", "lemonade", "Bo", AGREED, 400, at_ms=2),
+    ]
+    said = "tell Bo the benches are in the garage, just ring the bell"
+    assert meaning(said, AROUND._replace(subjects=two)) == "say trade:beer bench set"
