@@ -84,10 +84,10 @@ def _set_aside_for(path: Path, why: str) -> None:
 
 def set_aside(path: Path) -> Path:
     """Rename a damaged file, a database with its log, or a folder; return where it is now."""
-    return _rename(path, path.with_name(path.name + _ASIDE))
+    return rename_numbered(path, path.with_name(path.name + _ASIDE))
 
 
-def _rename(path: Path, to: Path) -> Path:
+def rename_numbered(path: Path, to: Path) -> Path:
     """Give a file this name and the first number that is free."""
     number = 1
     while os.path.lexists(free := to.with_name(f"{to.name}-{number}")):
@@ -154,7 +154,7 @@ def decide(home: Path, name: str, *, comes_back: bool) -> None:
             say("Nothing called {name} was set aside.", name=name),
             say("`passby doctor` names what was."),
         )
-    _rename(one.path, home / f"{one.name}{_BACK if comes_back else _KEPT}")
+    rename_numbered(one.path, home / f"{one.name}{_BACK if comes_back else _KEPT}")
 
 
 def bring_back(home: Path) -> None:
@@ -162,5 +162,5 @@ def bring_back(home: Path) -> None:
     for one in _marked(home, _BACK):
         there = home / one.name
         if os.path.lexists(there):
-            _rename(there, home / f"{one.name}{_KEPT}")
+            rename_numbered(there, home / f"{one.name}{_KEPT}")
         _move(one.path, there)

@@ -21,6 +21,7 @@ from typing import Final
 import msgspec
 
 from passby.node.home.backup import FORMER_BOXES_MAX, Backup
+from passby.node.home.damaged_file import rename_numbered
 from passby.node.home.files import sync_folder, unwritable
 from passby.node.home.folder import Home
 from passby.protocol.keys import Certificate, SigningKey
@@ -82,7 +83,7 @@ def take_prepared(home: Home) -> None:
                 else:
                     path.replace(there)
             if old.is_dir():
-                old.rename(home.path / time.strftime(f"{_ASIDE}%Y-%m-%d-%H%M%S"))
+                rename_numbered(old, home.path / time.strftime(f"{_ASIDE}%Y-%m-%d"))
             sync_folder(home.path / "keys")
             sync_folder(home.path)
         shutil.rmtree(work, ignore_errors=True)

@@ -133,3 +133,15 @@ def test_words_are_read_as_people_copy_them() -> None:
         typed_words(WORDS.removesuffix("art"))
     with pytest.raises(UsageError, match="Word 24 cannot be “arts”"):
         typed_words(WORDS + "s")
+
+
+def test_homes_that_are_replaced_within_one_second_are_all_kept(
+    tmp_path: Path, anna: tuple[Backup, SigningKey], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("time.strftime", lambda form: form.partition("%")[0] + "2026")
+    home, seeds = in_use(tmp_path / "bo"), set()
+    for _ in range(3):
+        seeds.add(home.ledger_seed)
+        prepare(home, *anna, 0, "")
+        take_prepared(home)
+    assert {Home.open(one).ledger_seed for one in home.path.glob("replaced-*")} == seeds

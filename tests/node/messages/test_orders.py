@@ -12,7 +12,7 @@ import trio.testing
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.messages import messenger
+from passby.node.messages import message_filter, messenger
 from passby.node.participant import Private
 
 
@@ -84,7 +84,7 @@ async def test_orders_about_one_lot_never_run_out(
     lot = await ann.list()
     await eventually(lambda: ben.has_lot(lot))
     share_a_person(ann, ben)
-    monkeypatch.setattr(messenger, "TALK_ABOUT_MAX", 1)
+    monkeypatch.setattr(message_filter, "TALK_ABOUT_MAX", 1)
 
     async def act(_path: str, _body: bytes) -> tuple[int, bytes]:
         return 200, b"{}"
