@@ -2,6 +2,8 @@
 
     python scripts/public_names.py > tests/public_names/$(git rev-parse --short HEAD).txt
 
+With `--calls` and into a file `.calls`: a line for each function, method and record, with its
+parameters; `*` stands before those that are given by name, `?` behind those with a default.
 Names are classes, functions, type aliases and bounds that a module defines, or names in `__all__`;
 of a folder also what it imports from passby, as that is the place people import it from.
 """
@@ -9,6 +11,8 @@ of a folder also what it imports from passby, as that is the place people import
 from __future__ import annotations
 
 import ast
+import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 PACKAGES = ("protocol", "ledger", "geo", "node")
@@ -39,12 +43,42 @@ def names_of(tree: ast.Module, folder: str | None) -> set[str]:
     return {name for name in names if not name.startswith("_")}
 
 
+def calls_of(body: list[ast.stmt], within: str = "") -> Iterator[str]:
+    """Yield each public function, method and record with its parameters."""
+    for node in body:
+        name = getattr(node, "name", "_")
+        if name.startswith("_") and name != "__init__":
+            continue
+        if isinstance(node, ast.ClassDef):
+            kinds = ast.unparse(ast.Tuple([*node.bases, *node.decorator_list]))
+            if "Protocol" not in kinds:
+                yield from calls_of(node.body, f"{name}.")
+            is_whole = not any(ast.unparse(one)[0] == "_" for one in node.bases)
+            if is_whole and any(kind in kinds for kind in ("dataclass", "NamedTuple", "Struct")):
+                fields = [one for one in node.body if isinstance(one, ast.AnnAssign)]
+                fields = [one for one in fields if "init=False" not in ast.unparse(one)]
+                said = [ast.unparse(one.target) + "?" * bool(one.value) for one in fields]
+                said = ["*"] * any(one.arg == "kw_only" for one in node.keywords) + said
+                yield " ".join([name, *("*" if one == "_" else one for one in said)])
+        elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            has = node.args
+            placed = [one.arg for one in (*has.posonlyargs, *has.args)]
+            needed = len(placed) - len(has.defaults)
+            said = [one + "?" * (at >= needed) for at, one in enumerate(placed)]
+            named = zip(has.kwonlyargs, has.kw_defaults, strict=True)
+            said += ["*"] * bool(has.kwonlyargs) + [one.arg + "?" * bool(to) for one, to in named]
+            yield " ".join([within + name, *(one for one in said if one not in ("self", "cls"))])
+
+
 def main() -> None:
     """Print the list of the checkout that this script lies in."""
     root = Path(__file__).resolve().parent.parent
     for path in sorted(path for package in PACKAGES for path in (root / package).rglob("*.py")):
         module = ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
         tree = ast.parse(path.read_text(encoding="utf-8"))
+        if "--calls" in sys.argv:
+            print(*(f"{module}:{line}\n" for line in calls_of(tree.body)), sep="", end="")
+            continue
         names = names_of(tree, f"passby.{module}" if path.name == "__init__.py" else None)
         print(f"passby.{module}:", *sorted(names))
 

@@ -1,104 +1,125 @@
-"""Functions that only other programs call still answer, asked of a whole node."""
+"""Whatever could be called once still can, with the parameters of then."""
 
 from __future__ import annotations
 
 import random
+import re
+from importlib import import_module
+from inspect import Parameter, getattr_static, getsource, isclass, signature
 from pathlib import Path
 from typing import Any
 
+import click
 import pytest
 import trio
-from starlette.requests import Request
+from tests.node.networks import MemoryMaker
+from tests.node.street import street
 
-from passby.node.api.service import Service
-from passby.node.features.makers import MakersAndOwners
-from passby.node.features.rides import OwnRides
-from passby.node.features.sharing import Sharing
-from passby.node.features.things import Keeping
-from passby.node.former_names import service_parts
-from passby.node.home.folder import Home
-from passby.node.home.passes import Pass
-from passby.node.lab.simulate.network import MemoryWorld
+from passby.node.former import calls, made
+from passby.node.former_names import ANSWERS, CALLS
+from passby.node.lab.simulate.network import MemoryWorld, NetworkFaults
 from passby.node.lab.simulate.people import VirtualHome
-from passby.node.web.serving import SentForm, make_environment
-from passby.node.web.visit import States, Visit
 
-FLUID = {"name": "Brake fluid", "gtin": "4006381333931"}
-PRICE = {"minor": 900, "per_amount": 1, "currency": "EUR"}
+pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
+LISTED = Path(__file__).parent / "public_names" / "e0914400.calls"
 
 
-def asked(path: str, **named: str) -> Request:
-    scope = {"type": "http", "method": "POST", "path": path, "headers": [], "query_string": b""}
-    return Request({**scope, "path_params": named})
+def does_not_take(now: Any, said: list[str], *, has_self: bool) -> bool:
+    """Tell whether a call with all these parameters, or with the fewest, goes wrong today."""
+    today = list(signature(now).parameters.values())[has_self:]
+    placed = [one.rstrip("?") for one in said[: said.index("*") if "*" in said else None]]
+    named = {one.rstrip("?") for one in said} - {"*"}
+    needed = {one.name for one in today if one.default is Parameter.empty}
+    if any(one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD) for one in today):
+        return False
+    return (
+        [one.name for one in today[: len(placed)]] != placed
+        or bool(named - {one.name for one in today})
+        or bool(needed - set(said))
+    )
 
 
-@pytest.mark.filterwarnings("ignore::DeprecationWarning")
-async def test_former_functions_answer_as_they_did(tmp_path: Path) -> None:
-    from passby.node.api.own_devices import OwnDevices
-    from passby.node.api.things import recalls_of
-    from passby.node.daemon.parts import make_auto_buy, make_sensing
-    from passby.node.notices.street import tell_mailbox
-    from passby.node.web.maker_words import notices_about, recalled, recalls_in, words_about
-    from passby.node.web.pages.wanted import suited
-    from passby.node.web.thing_offers import home_path
+def test_every_call_of_before_fits_or_has_a_line_in_the_table() -> None:
+    lines = LISTED.read_text(encoding="utf-8").splitlines()
+    assert len(lines) > 5000
+    broken = []
+    for place, *said in map(str.split, lines):
+        module, _, name = place.partition(":")
+        kind, _, member = name.partition(".")
+        found = getattr(import_module(f"passby.{module}"), kind)
+        if isinstance(found, click.Command):  # typed, not called
+            continue
+        today = f"{found.__module__[7:]}:{found.__name__}{name[len(kind) :]}"
+        told = CALLS.get(today, CALLS.get(f"{today}.__init__"))
+        if isclass(found) and issubclass(found, calls.FormerPart):
+            told = ANSWERS.get(name, "+made" if member == "__init__" else None)
+            folder, feature = ANSWERS[kind].split(".")
+            found = getattr(import_module(f"passby.node.features.{folder}"), feature)
+        if told is not None:
+            continue
+        now = getattr_static(found, member, None) if member else found
+        if now is None and re.search(rf"self\.{member}\b[^=\n]* = ", getsource(found)):
+            continue  # each has its own, as with callbacks
+        has_self = bool(member) and not isinstance(now, staticmethod)
+        now = getattr(now, "__func__", now)
+        if now is None or (callable(now) and does_not_take(now, said, has_self=has_self)):
+            broken.append(place)
+    assert not broken
 
-    nodes: list[Service] = []
-    async with trio.open_nursery() as nursery:
-        ann = VirtualHome(
-            "ann",
-            tmp_path,
-            MemoryWorld(1),
-            random.Random(1),
-            nursery,
-            tasks=lambda service: nodes.append(service) or (),
-        )
-        await ann.start()
-        (service,) = nodes
-        node, home = service.participant, Home(service.home)
-        new: dict[str, Any] = {"things": [{"product": FLUID}]}
-        (thing,) = (await ann.ask("POST", "/v1/things", new))["things"]
-        entry = (await service.feature(Keeping).publish(thing["id"]))["entry"]
-        lot = {"side": "offer", "unit": "H87", "amount": 1, "price": PRICE, "thing": entry}
-        listed = await ann.ask("POST", "/v1/lots", {"lots": [lot | {"name": "Brake fluid"}]})
-        (offer,) = listed["results"]
-        makers = service.feature(MakersAndOwners)
-        await makers.notify("recall", "Do not use it.", gtin=FLUID["gtin"])
 
-        holder = Pass("1", "", "", "whole", 0)
-        visit = Visit(
-            make_environment(), asked("/"), SentForm({}), holder, "", States(service), service
-        )
-        notices = await notices_about(visit, thing["id"])
-        assert recalls_in(notices) == notices
-        (word,) = words_about(visit, notices, thing["id"])
-        assert (word.text, word.is_open) == ("Do not use it.", True)
-        ((about, same),) = await recalled(visit)
-        assert (about["id"], same) == (thing["id"], word)
-        assert await suited(visit, 3) == []
-        assert await home_path(visit, {"thing": entry}) == f"/at-home/{thing['id']}"
+def test_each_line_of_the_table_gives_all_that_today_needs() -> None:
+    for place, line in CALLS.items():
+        module, _, name = place.partition(":")
+        if line in ("+method", "+value"):
+            assert callable(getattr(made, name.partition(".")[2]))
+            continue
+        now: Any = import_module(f"passby.{module}")
+        for part in name.split("."):
+            now = getattr(now, part)
+        assert all(hasattr(made, make) for make in re.findall(r"=(\w+)", line)), place
+        given = {re.split("[=:]", word)[0].split(">")[-1] for word in line.split()}
+        today = signature(now).parameters.values()
+        needed = {one.name for one in today if one.default is Parameter.empty} - {"self"}
+        assert needed <= given or given & {"body", "instead"}, place
 
-        life = service.feature(Keeping).things.find(thing["id"]).life
-        (told,) = recalls_of(node, life)
-        assert (told["text"], told["sure"]) == ("Do not use it.", True)
 
-        sensing = make_sensing(home, home.config(), node, service.feature(OwnRides).rides)
-        assert list(sensing.sensors.every()) == []
-        sensing.sensors.close()
-        assert make_auto_buy(home, service) is make_auto_buy(home, service)
-        tell_mailbox(service.notices, node, "a peer", None)
-        assert "no longer keeps your messages" in service.notices.latest()[0].text
+async def test_a_service_is_asked_as_before(
+    tmp_path: Path, nursery: trio.Nursery, autojump_clock: object
+) -> None:
+    from passby.node.api.lots import LotsApi
+    from passby.node.api.mailbox import MailboxApi
+    from passby.node.api.own_rules import RuleBody
+    from passby.node.api.things import NewThing, NewThingsBody
+    from passby.node.market.stock_files import StockFiles
 
-        for name in service_parts():
-            assert getattr(service, name) is getattr(service, name)
-        assert service.sums.deals_of == service.deals_of
-        assert service.sharing is service.feature(Sharing)
-        assert not hasattr(service, "nothing")
+    found: list[Any] = []
+    world, dice = MemoryWorld(1, NetworkFaults()), random.Random(1)
+    home = VirtualHome("Ann", tmp_path, world, dice, nursery, tasks=lambda s: found.append(s) or ())
+    await home.start()
+    (service,), price = found, {"minor": 0, "per_amount": 1, "currency": "EUR"}
+    node = service.participant
+    jam = {"side": "offer", "name": "jam", "unit": "H87", "amount": 1, "price": price}
+    lot = (await service.lots.open([jam]))["results"][0]["id"]
+    by_hand = LotsApi(node, StockFiles(None, node), service.shown, 1000)
+    assert by_hand.lot(lot=lot) == service.lots.lot(id=lot) == service.lots.lot(lot)
+    assert service.lots.repeat(lot, 7 * 86_400)["id"] == lot
+    assert service.trading.trades(only_open=True, limit=1) == {"trades": []}
+    assert service.mailing.show() == MailboxApi(node, service.people).show()
+    service.wants.add("Golf")
+    assert len(service.wants.garage()["things"]) == 1
+    service.own_rules.add(RuleBody("low"))
+    assert len(service.own_rules.every(None)["rules"]) == 1
+    await service.things.add(NewThingsBody([NewThing({"name": "drill"})]))
+    (drill,) = node.things.every()
+    assert (await service.things.get(thing=drill.id.hex()))["id"] == drill.id.hex()
+    await home.stop()
 
-        devices = OwnDevices(node)
-        request = asked(f"/v1/lots/{offer['id']}/close", id=offer["id"])
-        assert await devices.sign_lot(lambda body, _request: body)("closed here", request) == (
-            "closed here"
-        )
-        step = devices.sign_trade(lambda body, _request: body, lambda _id: "shown")
-        assert await step("here", asked("/", id=offer["id"], step="accept")) == "here"
-        nursery.cancel_scope.cancel()
+
+async def test_a_participant_alone_keeps_things_once_they_are_asked_for() -> None:
+    async with street(MemoryMaker()) as lane:
+        (ann,) = await lane.settle("ann")
+        node = ann.participant
+        assert node.things is node.things
+        assert (list(node.things.every()), await node.makers.concerned.every()) == ([], [])
+        with pytest.raises(TypeError, match="part of a running node's Service"):
+            calls.MailboxApi(node, None)

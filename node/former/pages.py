@@ -5,12 +5,40 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from passby.node.api.own_devices import LocalApi
 from passby.node.features.learning import Learning
 from passby.node.features.learning.words import reason_words
 from passby.node.features.makers.pages import MakerWord, _notices, _word
 from passby.node.features.things import Keeping
 from passby.node.web.thing_details import thing_view
 from passby.node.web.visit import Visit
+from passby.protocol.errors import UsageError
+from passby.protocol.language import say
+
+
+class FormerLocalApi(LocalApi):
+    """Also asks for what is no JSON, as pages did."""
+
+    async def post_photo(self, photo: bytes) -> str:
+        """Hand a photo in for an offer; return what its listing says of it."""
+        return str((await self._json("POST", "/v1/pictures", "", photo))["picture"])
+
+    async def code_in(self, photo: bytes) -> str:
+        """Return the text of the bar code in a photo."""
+        codes = (await self._json("POST", "/v1/code", "", photo))["codes"]
+        if not codes:
+            raise UsageError(
+                say("No bar code can be seen in this photo."), say("Go nearer, or type its digits.")
+            )
+        return str(codes[0]["text"])
+
+    async def photo(self, picture: str, *, is_small: bool) -> bytes:
+        """Return the JPEG of a photo."""
+        return await self._ask("GET", f"/v1/pictures/{picture}", "size=small" * is_small, b"")
+
+    async def backup(self) -> bytes:
+        """Return a copy of the home, which only the 24 words open."""
+        return await self._ask("GET", "/v1/backup", "", b"")
 
 
 async def notices_about(visit: Visit, thing: str) -> list[dict[str, Any]]:

@@ -1,13 +1,11 @@
-"""Types and bounds that nothing takes any more."""
+"""Types, bounds and functions that nothing takes any more."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Final, Protocol
 
-Substitutes = Mapping[str, frozenset[str]]
-"""For a product asked for, those that its asker takes as well; GTINs of fourteen digits."""
-NO_SUBSTITUTES: Final[Substitutes] = {}
+from passby.geo.lots import BookLot, in_book
+from passby.protocol.payloads import Offer, Request
 
 SUITED_NEAR: Final = 3
 """Offers that may suit, above all others."""
@@ -29,3 +27,19 @@ class Lasts(Protocol):
     def likely(self) -> float: ...
     @property
     def late(self) -> float: ...
+
+
+def offered(
+    lot_id: bytes, author: bytes, at_ms: int, until_ms: int, remaining: int, offer: Offer,
+    kind: str | None = None,
+) -> BookLot:  # fmt: skip
+    """Return what a book holds of an offer."""
+    return in_book(lot_id, author, at_ms, until_ms, remaining, offer, kind)
+
+
+def wanted(
+    lot_id: bytes, author: bytes, at_ms: int, until_ms: int, remaining: int, request: Request,
+    kind: str | None = None,
+) -> BookLot:  # fmt: skip
+    """Return what a book holds of a request."""
+    return in_book(lot_id, author, at_ms, until_ms, remaining, request, kind)

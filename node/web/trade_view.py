@@ -256,8 +256,8 @@ class TradeView(NamedTuple):
     other_keys: frozenset[str]
     sums: tuple[Settling, ...]
     handed: int
-    seen: Mapping[str, str]
-    may_leave: bool
+    seen: Mapping[str, str] = {}
+    may_leave: bool = False
     owes: str = ""
     has_paid: bool = False
     beside: Turn | None = None

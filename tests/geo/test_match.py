@@ -134,6 +134,21 @@ def test_every_rule_of_the_market_has_a_case() -> None:
     assert {rule for rule, *_ in REFUSED} == set(Mismatch)
 
 
+def test_only_an_agreed_substitute_stands_in_for_a_product() -> None:
+    agreed = {GTINS[0]: frozenset({GTINS[1]})}
+    named, other = {"gtin": GTINS[0]}, {"gtin": GTINS[1], "category": "elsewhere"}
+    assert matched(other, named, substitutes=agreed).by is Fit.SUBSTITUTE
+    assert held(named, {"gtin": GTINS[1]}, substitutes=agreed) is Mismatch.PRODUCT
+    offers, requests = Book(Side.OFFER), Book(Side.REQUEST)
+    offers.insert(offer(**other))
+    requests.insert(request(**named))
+    for found in (
+        matches_for_request(offers, request(**named), NOW_MS, 5, substitutes=agreed),
+        matches_for_offer(requests, offer(**other), NOW_MS, 5, substitutes=agreed),
+    ):
+        assert [match.by for match in found] == [Fit.SUBSTITUTE]
+
+
 def test_a_curve_is_held_against_the_limit_at_the_moment_asked_about() -> None:
     falling = Price(0, 500, "EUR", ((NOW_MS, 1600), (at(2), 0)))
     offers = Book(Side.OFFER)

@@ -13,7 +13,8 @@ from passby.geo.buckets import subtree_label
 from passby.geo.categories import ancestors
 from passby.geo.limits import ANY_PRICE_MINOR
 from passby.geo.lots import BookLot, Side
-from passby.geo.match import REFUSED, Match, fit, points
+from passby.geo.match import Match, fit
+from passby.geo.rank import REFUSED, points
 from passby.protocol.price import Price
 
 WHOLE = st.integers(1, 2**53 - 1)

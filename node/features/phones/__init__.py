@@ -21,25 +21,31 @@ from passby.protocol.language import say, speaking
 if TYPE_CHECKING:
     from passby.node.api.service import Service
     from passby.node.home.config import Config
+    from passby.node.notices.teller import Teller
 
 
 class PushMessages(NodeFeature):
     """Adds phones and ntfy to the ways by which the person is told."""
 
     def __init__(self, node: Service) -> None:
-        self._passes, teller = node.passes, node.teller
+        self._passes = node.passes
         path, clock = Home(node.home).phones_path, node.participant.clock
         self._phones = phones = Phones(path, node.passes, node.config, clock, node.pushes)
-        phones.on_told_later = lambda: teller.faults.pop("phones", None)
         node.passes.on_take_back(phones.forget)
+        self.tell_by(node.teller, phones)
+        node.tasks["telling phones later"] = lambda: phones.run(
+            node.teller.is_quiet, lambda: bool(node.notices.unseen())
+        )
+
+    @staticmethod
+    def tell_by(teller: Teller, phones: Phones) -> None:
+        """Give a teller the two ways."""
+        phones.on_told_later = lambda: teller.faults.pop("phones", None)
         teller.by["phones"] = TellingWay(
             lambda: say("on your phone"), lambda _: bool(phones.all()), lambda *_: phones.tell()
         )
         teller.by["ntfy"] = TellingWay(
             lambda: say("by ntfy"), lambda config: config.ntfy is not None, _tell_topic
-        )
-        node.tasks["telling phones later"] = lambda: phones.run(
-            teller.is_quiet, lambda: bool(node.notices.unseen())
         )
 
     @route("GET /v1/phones")

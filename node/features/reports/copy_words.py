@@ -57,8 +57,8 @@ class CopyWords:
     price: Callable[[dict[str, Any], str], str] = show.price
     state: Callable[[Record], str] = state_words
     zone: tzinfo = UTC
-    now_ms: int = 0
     event: Callable[[Record, str], str] = lambda event, _unit: str(event["kind"])
+    now_ms: int = 0
 
     def entry(self, kind: str, record: Record, row: Row) -> CopyEntry:
         """Return a record, whose first row is `row`, as an entry of a page."""

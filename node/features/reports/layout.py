@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from heapq import heapify, heappop, heappush
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 from msgspec import structs
@@ -52,17 +52,17 @@ class DrawnMark(msgspec.Struct, frozen=True):
     """
 
     lane: int
+    strip: int
+    column: int
     kind: DrawnMarkKind
     from_seq: int
     to_seq: int
     at_ms: int
     point: DrawnEntry | None = None
     gap: GapKind | None = None
-    refs: tuple[bytes, ...] = ()
-    strip: int = 0
-    column: int = 0
     findings: tuple[int, ...] = ()
     above: bool = False
+    refs: tuple[bytes, ...] = ()
 
     @property
     def count(self) -> int:
@@ -203,7 +203,7 @@ def _squeezed(drafts: list[DrawnMark], most: int) -> list[DrawnMark]:
         return drafts
     old, new = chain[: 1 - most], chain[1 - most :]
     first, last = old[0], old[-1]
-    stretch = DrawnMark(
+    stretch = _unplaced(
         first.lane, DrawnMarkKind.GAP, first.from_seq, last.to_seq, last.at_ms, gap=GapKind.UNDRAWN
     )
     return [stretch, *new, *(draft for draft in drafts if draft.kind is DrawnMarkKind.STRAY)]
@@ -227,7 +227,7 @@ def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]
         run = []
         if isinstance(piece, Gap):
             gap = piece
-            yield DrawnMark(lane, DrawnMarkKind.GAP, gap.from_seq, gap.to_seq, at_ms, gap=gap.kind)
+            yield _unplaced(lane, DrawnMarkKind.GAP, gap.from_seq, gap.to_seq, at_ms, gap=gap.kind)
             continue
         at_ms = max(at_ms, piece.at_ms)
         yield _single(lane, DrawnMarkKind.ENTRY, piece, at_ms)
@@ -236,8 +236,13 @@ def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]
         yield _single(lane, DrawnMarkKind.STRAY, stray, stray.at_ms)
 
 
+def _unplaced(lane: int, *fields: Any, **named: Any) -> DrawnMark:
+    """Return a mark that has no strip and column yet."""
+    return DrawnMark(lane, 0, 0, *fields, **named)
+
+
 def _single(lane: int, kind: DrawnMarkKind, point: DrawnEntry, at_ms: int) -> DrawnMark:
-    return DrawnMark(lane, kind, point.seq, point.seq, at_ms, point, refs=point.refs)
+    return _unplaced(lane, kind, point.seq, point.seq, at_ms, point, refs=point.refs)
 
 
 def _run(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark]:
@@ -248,7 +253,7 @@ def _run(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark
         return
     refs = tuple(dict.fromkeys(ref for point in run for ref in point.refs))
     first, last = run[0], run[-1]
-    yield DrawnMark(
+    yield _unplaced(
         lane, DrawnMarkKind.RUN, first.seq, last.seq, max(at_ms, first.at_ms), refs=refs
     )
 

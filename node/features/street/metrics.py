@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Final, cast
 
@@ -31,8 +31,10 @@ from passby.node.web.server import listen
 log = logging.getLogger(__name__)
 
 
-async def show_metrics(address: str, service: Service) -> None:
-    """Answer at an address, or the next free port, until cancelled."""
+async def show_metrics(
+    address: str, service: Service, stop: Callable[[], Awaitable[None]] = trio.sleep_forever
+) -> None:
+    """Answer at an address, or the next free port, until `stop` returns."""
     port = listen(address)
     if port is None:
         log.warning("no port from %s on is free, so there are no metrics", address)
@@ -44,7 +46,7 @@ async def show_metrics(address: str, service: Service) -> None:
         config.accesslog = None
         config.errorlog = logging.getLogger("hypercorn.error")
         app = cast("ASGIFramework", metrics_app(service))
-        await serve(app, config, mode="asgi", shutdown_trigger=trio.sleep_forever)
+        await serve(app, config, mode="asgi", shutdown_trigger=stop)
 
 
 def metrics_app(service: Service) -> Starlette:

@@ -230,7 +230,7 @@ class OfferHistory(NamedTuple):
         state: "none", as the offer names no thing; "known"; "false", as its lister gives it;
             "away", as nobody here has it; or "coming".
         fault: what is false.
-        cautions: what speaks against it, the most urgent first.
+        cautions: what speaks against it, the most urgent first; `warning` is that one.
         levels: who has signed what of it.
         short: all of it in some words.
         life, thing: as pictures show them; None unless it is known.
@@ -239,17 +239,13 @@ class OfferHistory(NamedTuple):
 
     state: str
     fault: str = ""
-    cautions: Sequence[Caution] = ()
-    levels: Sequence[str] = ()
+    warning: str = ""
     short: str = ""
     life: LifeView | None = None
     thing: KeptThing | None = None
     facts: tuple[Fact, ...] = ()
-
-    @property
-    def warning(self) -> str:
-        """The most urgent of what speaks against it; "" for nothing."""
-        return self.cautions[0].text if self.cautions else ""
+    cautions: Sequence[Caution] = ()
+    levels: Sequence[str] = ()
 
 
 async def history_of(visit: Visit, lot: dict[str, Any]) -> OfferHistory:
@@ -261,20 +257,21 @@ async def history_of(visit: Visit, lot: dict[str, Any]) -> OfferHistory:
     found = None
     with trio.move_on_after(float("inf") if "whole" in visit.query else HISTORY_WITHIN_S):
         found = await visit.node.feature(Keeping).on_offer(lot["id"], anyway=True)
+    against = cautions(found or {"is_away": True})
+    told = partial(OfferHistory, warning=against[0].text if against else "", cautions=against)
     if found is None:
-        return OfferHistory("coming", cautions=cautions({"is_away": True}))
+        return told("coming")
     if "is_away" in found:
-        return OfferHistory("away" if found["is_away"] else "none", cautions=cautions(found))
+        return told("away" if found["is_away"] else "none")
     if found["fault"]:
-        return OfferHistory("false", found["fault"], cautions(found))
+        return told("false", found["fault"])
     checked = say_number(
         found["signatures"],
         "Your node has just checked it: {number} signature",
         "Your node has just checked it: {number} signatures",
     )
-    return OfferHistory(
+    return told(
         "known",
-        cautions=cautions(found),
         levels=list(levels(found, partial(day_of, visit))),
         short=in_short(found),
         life=life_view(with_recalls(found, found["recalls"]), visit.now_ms, visit.zone),

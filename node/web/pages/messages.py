@@ -37,9 +37,9 @@ class Said(NamedTuple):
     text: str
     mine: bool
     waits: bool
-    lost: str = ""
     quote: str = ""
     thing: str = ""
+    lost: str = ""
 
 
 async def talk_of(visit: Visit, found: dict[str, Any]) -> list[Said]:
