@@ -226,6 +226,7 @@ class Asking:
         self._finishing = False
         self._asked: dict[bytes, Range] = {}
         self._unsaid: list[Want] = []
+        self._to_await: dict[bytes, Want] = {}
         self._bisections: dict[bytes, Bisection] = {}
         self._to_bisect: dict[bytes, int] = {}
         self._to_grant = 0
@@ -322,6 +323,10 @@ class Asking:
         """Tell whether a range or a bisection of this chain is open with the peer."""
         return author in self._asked or author in self._bisections
 
+    def awaits(self, author: bytes) -> bool:
+        asked = self._asked.get(author)
+        return asked is not None and asked.waits
+
     def asked_to(self, author: bytes) -> int:
         asked = self._asked.get(author)
         return asked.to_seq if asked is not None else 0
@@ -331,12 +336,17 @@ class Asking:
         """Whether a further range may be asked for."""
         return len(self._asked) < WANTS_OPEN_MAX and not self._finishing
 
-    def want(self, author: bytes, from_seq: int, to_seq: int) -> None:
+    def want(self, author: bytes, from_seq: int, to_seq: int, *, waits: bool = False) -> None:
         if self.is_asking(author) or not 1 <= from_seq <= to_seq <= SEQ_MAX:
             raise ValueError("a range is open for this author, or this is none")
         if len(self._asked) >= WANTS_OPEN_MAX:
             raise ValueError(f"{WANTS_OPEN_MAX} ranges are open with one peer")
-        if not self._finishing:
+        if self._finishing:
+            return
+        if waits:
+            self._asked[author] = Range(from_seq, to_seq, waits=True)
+            self._to_await[author] = Want(author, from_seq, to_seq)
+        else:
             self._ask(author, from_seq, to_seq)
 
     def _ask(self, author: bytes, from_seq: int, to_seq: int) -> None:
@@ -393,10 +403,15 @@ class Asking:
         wants, self._unsaid = self._unsaid, []
         return wants
 
+    def take_awaits(self) -> list[Want]:
+        """Return the AWAITs to say, once."""
+        awaited, self._to_await = self._to_await, {}
+        return list(awaited.values())
+
     @property
     def has_unsaid(self) -> bool:
         """Whether a WANT or a CREDIT waits to be said."""
-        return bool(self._unsaid) or self._to_grant >= CREDIT_GRANT_MIN
+        return bool(self._unsaid or self._to_await) or self._to_grant >= CREDIT_GRANT_MIN
 
     def take_grant(self) -> int:
         """Return the bytes of credit to give, once; 0 while they are not worth a frame."""
@@ -410,6 +425,7 @@ class Asking:
         """Ask for nothing more. Answers to what was asked may still come."""
         self._finishing = True
         self._unsaid.clear()
+        self._to_await.clear()
 
     def give_up(self) -> None:
         """Forget what was asked for: no answer will come."""

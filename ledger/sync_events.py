@@ -11,7 +11,7 @@ from passby.ledger.proof import Proof
 from passby.protocol.entry import Record
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PEER_HEADS_MAX, SEQ_MAX, WANTS_PER_FRAME_MAX
-from passby.protocol.messages import Copy, Follow, Follows, Frame, NamedHead, Want, Wants
+from passby.protocol.messages import Awaits, Copy, Follow, Follows, Frame, NamedHead, Want, Wants
 
 
 class Met(msgspec.Struct, frozen=True):
@@ -233,8 +233,8 @@ class NamedHeads:
             raise RemoteError(Code.BAD_FIELD, "a FOLLOW of a head that was not named")
         return Want(self._ours[follow.place], follow.from_seq, SEQ_MAX)
 
-    def asking(self, wants: Sequence[Want]) -> list[Frame]:
-        """Return the messages that ask for `wants`."""
+    def asking(self, wants: Sequence[Want], awaited: Sequence[Want] = ()) -> list[Frame]:
+        """Return the messages that ask for `wants`, and for ranges that are to stay open."""
         placed = [want for want in wants if want.follows and want.author in self._place]
         # One alone would be a frame so small that it counts as one of a flood.
         placed = placed if len(placed) > 1 else []
@@ -243,6 +243,7 @@ class NamedHeads:
         follows = [Follow(self._place[want.author], want.from_seq) for want in placed]
         # A WANT that takes back may be of a chain that was asked for just before.
         return [
+            *(Awaits(tuple(part)) for part in _parts(awaited)),
             *(Follows(tuple(part)) for part in _parts(follows)),
             *(Wants(tuple(part)) for part in _parts(rest)),
         ]

@@ -163,11 +163,13 @@ class Range(msgspec.Struct):
     next_seq: int
     to_seq: int
     stopping: bool = False
+    waits: bool = False
+    """Whether it was asked for by AWAIT."""
 
     @property
     def follows(self) -> bool:
         """Whether it goes on as the chain grows."""
-        return self.to_seq == SEQ_MAX
+        return self.waits or self.to_seq == SEQ_MAX
 
 
 class Serving:
@@ -207,12 +209,12 @@ class Serving:
 
     # --- what the peer asks ------------------------------------------------------------
 
-    def want(self, want: Want) -> None:
+    def want(self, want: Want, *, waits: bool = False) -> None:
         if want.author in self._wanted:
             raise RemoteError(Code.OUT_OF_ORDER, "a second WANT for a chain while one is open")
         if len(self._wanted) >= WANTS_OPEN_MAX:
             raise RemoteError(Code.FLOOD, f"over {WANTS_OPEN_MAX} open WANTs")
-        self._wanted[want.author] = Range(want.from_seq, want.to_seq)
+        self._wanted[want.author] = Range(want.from_seq, want.to_seq, waits=waits)
         self._ready[want.author] = None
 
     def take_back(self, author: bytes) -> bool:

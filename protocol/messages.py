@@ -231,6 +231,7 @@ class Feature(IntFlag):
     STATEMENTS = 4
     SCOPE = 8
     HOPS = 16
+    AWAIT = 32
 
 
 class Statements(msgspec.Struct, frozen=True):
@@ -368,12 +369,14 @@ class FrameKind(IntEnum):
     STATEMENT = 19
     CHECKPOINT = 20
     HOPS = 21
+    AWAIT = 22
 
 
 NEEDS: Final[dict[FrameKind, Feature]] = {
     FrameKind.PROOF: Feature.PROOFS,
     FrameKind.SCOPE: Feature.SCOPE,
     FrameKind.HOPS: Feature.HOPS,
+    FrameKind.AWAIT: Feature.AWAIT,
     FrameKind.STATEMENT: Feature.STATEMENTS,
     FrameKind.ASK: Feature.PAYLOADS,
     FrameKind.PAYLOAD: Feature.PAYLOADS,
@@ -433,6 +436,12 @@ class Want(msgspec.Struct, frozen=True, gc=False):
 
 class Wants(msgspec.Struct, frozen=True):
     """Ranges asked for."""
+
+    wants: tuple[Want, ...]
+
+
+class Awaits(msgspec.Struct, frozen=True):
+    """Ranges asked for that stay open until their last entry is there, and has been sent."""
 
     wants: tuple[Want, ...]
 
@@ -502,6 +511,7 @@ Frame = (
     | Heads
     | Listed
     | Wants
+    | Awaits
     | Follows
     | Hops
     | Changes
@@ -551,9 +561,10 @@ def encode_message(  # noqa: PLR0912  # one branch for each message
             return frame(FrameKind.HEADS, b"".join(packed))
         case Listed():
             return frame(FrameKind.LISTED, b"")
-        case Wants():
+        case Wants() | Awaits():
             asked = (_want.pack(want.author, want.from_seq, want.to_seq) for want in message.wants)
-            return frame(FrameKind.WANT, b"".join(asked))
+            kind = FrameKind.WANT if isinstance(message, Wants) else FrameKind.AWAIT
+            return frame(kind, b"".join(asked))
         case Follows():
             followed = (_follow.pack(each.place, each.from_seq) for each in message.follows)
             return frame(FrameKind.FOLLOW, b"".join(followed))
@@ -614,6 +625,13 @@ def _read_wants(body: bytes) -> Wants:
         if want.takes_back and want.from_seq:
             raise RemoteError(Code.BAD_FIELD, "a WANT of no range")
     return Wants(wants)
+
+
+def _read_awaits(body: bytes) -> Awaits:
+    wants = _read_wants(body).wants
+    if any(want.takes_back for want in wants):
+        raise RemoteError(Code.BAD_FIELD, "an AWAIT of no range")
+    return Awaits(wants)
 
 
 def _read_follows(body: bytes) -> Follows:
@@ -688,6 +706,7 @@ _READERS: Final[dict[int, Callable[[bytes], Frame]]] = {
     FrameKind.DONE: _read_done,
     FrameKind.FOLLOW: _read_follows,
     FrameKind.HOPS: _read_hops,
+    FrameKind.AWAIT: _read_awaits,
     FrameKind.CHANGES: _read_changes,
     FrameKind.STATEMENT: read_statements,
     FrameKind.ASK: read_ask,

@@ -16,7 +16,7 @@ sends its entries as they come. Who that is depends on what happens:
 So nobody can keep a chain back, and who names what does not exist wins one stall. What is asked
 for depends on what is known of the author:
 
-    nothing against it              what is wanted of the chain: all there will be, or a quota
+    nothing against it              what is wanted of the chain, as it comes: all, or a quota
     frozen, entries lacking below   of that, what comes before the seq from which it is proven false
     frozen, a trade open with it    what is wanted, once at each neighbour: it may end the trade
     frozen                          nothing
@@ -125,6 +125,7 @@ class SourceChoice:
         chains: what is held.
         wanted_to: the highest seq wanted of an author: 0 for none, SEQ_MAX for all there will be.
         is_open_with: whether a trade is open with an author.
+        takes_in: whether an author's news are wanted, and not only a look at who that is.
     """
 
     def __init__(
@@ -133,7 +134,9 @@ class SourceChoice:
         chains: Chains,
         wanted_to: Callable[[bytes], int],
         is_open_with: Callable[[bytes], bool],
+        takes_in: Callable[[bytes], bool] = lambda _author: True,
     ) -> None:
+        self._takes_in = takes_in
         self._links = links
         self._chains = chains
         self._wanted_to = wanted_to
@@ -190,8 +193,16 @@ class SourceChoice:
         What a neighbour named counts once it turns out to be true, or whoever guessed would be
         followed; and few are moved at a time, since a chain that moves is sent twice for a while.
         """
-        for author in self._behind.keys() & authors:
-            self._came(author)
+        for author in authors:
+            if author in self._behind:
+                self._came(author)
+            self.look_at(author)
+
+    def look_at(self, author: bytes) -> None:
+        """Await no more of an author who is proven false, or turns out to live elsewhere."""
+        source = self._links.get(self.at.get(author, ""))
+        if source and source.session.awaits(author) and not self._is_awaited(author):
+            _let_go(source, author)
 
     def _came(self, author: bytes) -> None:
         behind = self._behind[author]
@@ -239,7 +250,7 @@ class SourceChoice:
         may_ask_again = complete or author in asked.let_go
         asked.let_go.discard(author)
         if complete and author not in self.at:
-            self._follow_anyone(author)
+            self._follow_anyone(author, link)
         elif author not in self.at:
             self._fetch_from_any(author, besides=None if may_ask_again else link.peer)
         elif not complete and link.session.can_fetch(author) is not None:
@@ -262,9 +273,9 @@ class SourceChoice:
             if source is None:
                 self._follow_anyone(author)
             elif source.session.asked_to(author) > self._wanted_to(author):
-                source.chains_asked.let_go.add(author)
-                source.chains_asked.from_seq.pop(author, None)
-                _stop(source, author)
+                _let_go(source, author)
+            else:
+                self.look_at(author)
 
     def ask_again(self, authors: Iterable[bytes]) -> None:
         """Ask again for chains, of neighbours as well that had nothing to give before."""
@@ -398,7 +409,10 @@ class SourceChoice:
             return False
         else:
             asked.from_seq[author] = found.from_seq
-            session.want(author, found.from_seq, min(found.to_seq, to_seq))
+            if session.can_follow(to_seq) and found.from_seq <= to_seq and self._is_open(author):
+                session.follow(author, found.from_seq, to_seq)
+            else:
+                session.want(author, found.from_seq, min(found.to_seq, to_seq))
         self._set_source(author, link)
         return True
 
@@ -425,32 +439,38 @@ class SourceChoice:
 
     # --- following a chain from its head on --------------------------------------------
 
-    def _follow_anyone(self, author: bytes) -> None:
-        """Find a source for a chain: who has more of it, or else who has as much."""
+    def _is_open(self, author: bytes) -> bool:
+        """Tell whether a chain is another's, and may go on."""
+        return author != self._chains.author and not self._chains.is_closed(author)
+
+    def _is_awaited(self, author: bytes) -> bool:
+        return self._is_open(author) and self._takes_in(author)
+
+    def _follow_anyone(self, author: bytes, *last: SourceNeighbour) -> None:
+        """Find a source for a chain: who has more of it, or else who has as much, `last` first."""
         self._fetch_from_any(author)
         if author in self.at:
             return
         held = self._chains.head_seq(author)
-        for link in self._links.values():
+        for link in (*last, *self._links.values()):
             holds = link.author == author or link.session.named_seq(author) == held > 0
             if holds and self._follow_on(link, author):
                 return
 
     def _follow_on(self, link: SourceNeighbour, author: bytes) -> bool:
         """Follow a chain from its head on, though the peer names nothing behind it yet."""
-        chains, session = self._chains, link.session
+        session, held, to_seq = link.session, self._chains.head_seq(author), self._wanted_to(author)
         if (
-            self._wanted_to(author) < SEQ_MAX
-            or author == chains.author
-            or author in chains.sealed
-            or chains.is_frozen(author)
+            to_seq <= held
+            or not session.can_follow(to_seq)
+            or not self._is_awaited(author)
             or session.is_asking(author)
             or not session.can_ask
             # Two that follow each other would both wait.
             or session.is_sending(author)
         ):
             return False
-        session.follow(author, chains.head_seq(author) + 1)
+        session.follow(author, held + 1, to_seq)
         self._set_source(author, link)
         return True
 
@@ -463,6 +483,13 @@ class SourceChoice:
             former.chains_asked.let_go.add(author)
             _stop(former, author)
         return True
+
+
+def _let_go(link: SourceNeighbour, author: bytes) -> None:
+    """Stop a chain for our own reasons: the neighbour may be asked for it again."""
+    link.chains_asked.let_go.add(author)
+    link.chains_asked.from_seq.pop(author, None)
+    _stop(link, author)
 
 
 def _stop(link: SourceNeighbour, author: bytes) -> None:

@@ -52,7 +52,17 @@ from passby.protocol.keys import (
     root_from_words,
     root_words,
 )
-from passby.protocol.messages import Ask, Copy, Frame, Hops, Payloads, Statements, encode_message
+from passby.protocol.messages import (
+    Ask,
+    Awaits,
+    Copy,
+    Frame,
+    Hops,
+    Payloads,
+    Statements,
+    Want,
+    encode_message,
+)
 from passby.protocol.payloads import (
     Carriage,
     Condition,
@@ -138,6 +148,10 @@ def frames() -> list[Json]:
     said: list[tuple[Frame, Json]] = [
         (Statements((heal.raw,)), {"kind": "STATEMENT", "statements": [heal.raw.hex()]}),
         (Hops(((DEVICE.public, 2),)), {"kind": "HOPS", "author": DEVICE.public.hex(), "hops": 2}),
+        (
+            Awaits((Want(DEVICE.public, 3, 14),)),
+            {"kind": "AWAIT", "author": DEVICE.public.hex(), "from": 3, "to": 14},
+        ),
         (Ask(tuple(ids)), {"kind": "ASK", "ids": [each.hex() for each in ids]}),
         (
             Payloads((Copy(ids[0], signature, salt + payload), Copy(ids[1]))),

@@ -1,0 +1,91 @@
+"""A stranger's entries come once, by sync and within the quota; gossip is for nodes of before."""
+
+from __future__ import annotations
+
+import struct
+from itertools import pairwise
+
+import pytest
+import trio
+from tests.ledger.test_sync_order import NETWORK, hear, refused
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Household, Street, street
+
+from passby.ledger.limits import UNVOUCHED_ENTRIES
+from passby.ledger.sync import SyncSession
+from passby.node.storage.batching import HEADS_EVERY_S
+from passby.node.sync import replication
+from passby.protocol.errors import Code
+from passby.protocol.limits import SEQ_MAX
+from passby.protocol.messages import Feature, FrameKind, frame
+
+
+async def strangers(here: Street) -> list[Household]:
+    """Return four in a row, of whom the first has listed something."""
+    homes = [await here.open(name) for name in ("ann", "ben", "cat", "dan")]
+    for before, home in pairwise(homes):
+        await home.join(before)
+    await trio.sleep(1)
+    lot = await homes[0].list()
+    await eventually(lambda: homes[-1].has_lot(lot))
+    await trio.sleep(2)
+    return homes
+
+
+def published(home: Household, monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
+    said, publish = [], home.network.publish
+
+    async def noted(topic: str, data: bytes) -> None:
+        said.append(data)
+        await publish(topic, data)
+
+    monkeypatch.setattr(home.network, "publish", noted)
+    return said
+
+
+async def test_news_are_sent_on_without_gossip_and_only_within_the_quota(
+    autojump_clock: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, *others = await strangers(here)
+        gossiped = published(ann, monkeypatch)
+        for _ in range(UNVOUCHED_ENTRIES - 2):
+            lot = await ann.list()
+            await trio.sleep(0.8 * HEADS_EVERY_S)
+            assert all(home.has_lot(lot) for home in others)
+        assert not gossiped
+        assert not any(home.participant.replication.counts.repeated for home in others)
+        await ann.list()
+        await trio.sleep(10)
+        held = {home.participant.chains.head_seq(ann.author) for home in others}
+        assert held == {UNVOUCHED_ENTRIES}
+
+
+async def test_a_burst_beyond_what_is_awaited_comes_whole(autojump_clock: object) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, *_, dan = await strangers(here)
+        async with trio.open_nursery() as nursery:
+            for _ in range(40):
+                nursery.start_soon(ann.list)
+        await eventually(lambda: dan.participant.chains.head_seq(ann.author) == 42)
+
+
+async def test_a_neighbour_who_cannot_await_is_told_by_gossip(
+    autojump_clock: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(replication, "FEATURES", replication.FEATURES & ~Feature.AWAIT)
+    async with street(MemoryMaker()) as here:
+        ann, *_, dan = await strangers(here)
+        gossiped = published(ann, monkeypatch)
+        lot = await ann.list()
+        await eventually(lambda: dan.has_lot(lot))
+        assert len(gossiped) == 1
+
+
+@pytest.mark.parametrize(("first", "last"), [(0, 0), (0, 5), (6, 5)])
+def test_an_await_of_no_range_is_refused(first: int, last: int) -> None:
+    one, other = (SyncSession(NETWORK, {}, lambda _: SEQ_MAX, Feature.AWAIT) for _ in range(2))
+    hear(other, one.data_to_send())
+    other.data_to_send()
+    said = frame(FrameKind.AWAIT, bytes(32) + struct.pack(">II", first, last))
+    assert refused(other, said) is Code.BAD_FIELD
