@@ -10,9 +10,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import assert_never
 
-from passby.ledger.batch import Overlay, View
+from passby.ledger.batch import Batch, Overlay, View
 from passby.ledger.chain import Append, Breach, Duplicate, Fork, Frozen, Missing
-from passby.ledger.ingest import ingest
+from passby.ledger.ingest import append_signed, ingest
 from passby.protocol.entry import SALT_BYTES, Body, Record, payload_hash, sign
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
 from passby.protocol.keys import SigningKey
@@ -82,7 +82,18 @@ def compose(
     at_ms: int,
     salt: Callable[[int], bytes],
 ) -> list[Record]:
-    """Return signed records that follow the author's head in `view`, in the drafts' order.
+    """Return the records of `composed`."""
+    return [one.record for one in composed(key, view, drafts, at_ms, salt).appended]
+
+
+def composed(
+    key: SigningKey,
+    view: View,
+    drafts: Sequence[Draft],
+    at_ms: int,
+    salt: Callable[[int], bytes],
+) -> Batch:
+    """Return signed records that follow the author's head in `view`, judged and ready to commit.
 
     Args:
         key: the author's.
@@ -94,8 +105,7 @@ def compose(
     Raises:
         RefusedError: more than is left, a closed lot, or a chain that may not go on.
     """
-    overlay = Overlay(view)
-    records: list[Record] = []
+    overlay, batch = Overlay(view), Batch()
     for draft in drafts:
         head = overlay.head(key.public)
         seq = head.seq + 1 if head else 1
@@ -123,7 +133,7 @@ def compose(
         record = Record(sign(key, body), salted, draft.payload)
         match ingest(overlay, record.entry):
             case Append() as verdict:
-                overlay.append(record, verdict)
+                append_signed(overlay, record, verdict, batch)
             case Breach(rule=rule):
                 raise RefusedError(say("The stock rule forbids it: {rule}.", rule=rule))
             case Frozen():
@@ -138,8 +148,8 @@ def compose(
                 raise AssertionError(f"an own entry at the head cannot be {verdict}")
             case verdict:
                 assert_never(verdict)
-        records.append(record)
-    return records
+    overlay.into(batch)
+    return batch
 
 
 def _stock(move: Move | None, view: View, author: bytes, seq: int) -> tuple[int, ...]:

@@ -458,6 +458,13 @@ def _append(overlay: Overlay, record: Record, verdict: Append, batch: Batch) -> 
         _note_statement(record, batch)
 
 
+def append_signed(overlay: Overlay, record: Record, verdict: Append, batch: Batch) -> None:
+    """Put a record that this node has just signed and judged into the batch."""
+    _append(overlay, record, verdict, batch)
+    batch.appended.append(Appended(record, checked=True))
+    batch.outcomes.append(verdict)
+
+
 def _note_statement(record: Record, batch: Batch) -> None:
     statement = statement_in(record)
     if statement is not None:

@@ -11,7 +11,9 @@ is told of it, the new head is written into a small file beside the ledger, whic
 What can happen:
 
     a crash between ledger and guard      safe: the guard names an earlier entry of the same chain
-    a write that was cut short            safe: one slot is spoiled, the other is one entry behind
+    a write that was cut short            safe: one slot is spoiled, the other is as it was synced
+    power fails before the guard is       as the first: an entry waits for one sync, the ledger's.
+      synced, within a second               Should the ledger be lost, too, only neighbours know
     the ledger ends before the guard      an old ledger: nothing is appended until the neighbours
                                           have given back the very entry that the guard names
     the guard is gone, or a copy          maybe a copied home: nothing is appended until its
@@ -34,6 +36,7 @@ import os
 import platform
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Self
@@ -154,9 +157,14 @@ class HeadGuard:
         path: the guard's file.
         machine: `machine_id()`; something else only in tests.
         system: `running_system()`, likewise.
+        syncs: whether `write` waits for the disk; if not, its caller calls `sync` soon.
     """
 
-    def __init__(self, path: Path, machine: str, system: str | None = None) -> None:
+    def __init__(
+        self, path: Path, machine: str, system: str | None = None, *, syncs: bool = True
+    ) -> None:
+        self._syncs = syncs
+        self.is_synced = True
         self._path = path
         self._machine = machine
         self._system = running_system() if system is None else system
@@ -235,6 +243,7 @@ class HeadGuard:
             self._open()
             for _ in range(2):
                 self.write(head)
+                self.sync()
             self._write_mark(self._mark())
             self._began_s = _running_s()
             folder = os.open(self._path.parent, os.O_RDONLY | os.O_DIRECTORY)
@@ -246,7 +255,7 @@ class HeadGuard:
             raise _failed(self._path, error) from error
 
     def write(self, head: Head | None) -> None:
-        """Note the new head; on disk when this returns."""
+        """Note the new head; no crash of this process loses it when this returns."""
         try:
             file = self._open()
             slot = _Slot(
@@ -255,12 +264,25 @@ class HeadGuard:
                 machine=self._machine,
                 inode=self._inode,
             )
-            self._newest = 1 - self._newest
+            if self.is_synced:
+                self._newest, self.is_synced = 1 - self._newest, False
             os.pwrite(file, slot.render(), self._newest * _SLOT_BYTES)
-            # The file's size never changes after `renew`, so only its data has to be synced.
-            getattr(os, "fdatasync", os.fsync)(file)
         except OSError as error:
             raise _failed(self._path, error) from error
+        if self._syncs:
+            self.sync()
+
+    def sync(self) -> None:
+        """Return when what was written is on disk. After a failure, each `write` waits for that."""
+        if self.is_synced or self._file is None:
+            return
+        try:
+            # The file's size never changes after `renew`, so only its data has to be synced.
+            getattr(os, "fdatasync", os.fsync)(self._file)
+        except OSError as error:
+            self._syncs = True
+            raise _failed(self._path, error) from error
+        self.is_synced = True
 
     def _mark(self) -> bytes:
         """Return what tells this file, as long as the system runs, from any copy of it."""
@@ -276,8 +298,10 @@ class HeadGuard:
 
     def close(self) -> None:
         if self._file is not None:
+            with suppress(LocalError):  # it is a step behind then, as after a crash
+                self.sync()
             os.close(self._file)
-            self._file = None
+            self._file, self.is_synced = None, True
 
     def _open(self) -> int:
         if self._file is None:

@@ -11,7 +11,7 @@ more. An own entry is appended in this order, and a crash at each point is safe:
 
     1. compose on the head that the transaction will follow
     2. commit, synced to disk           a crash before: the entry never was
-    3. head guard, synced               a crash before: the guard is a step behind, which
+    3. head guard, synced soon after    a crash before: the guard is a step behind, which
                                         `HeadGuard.check` allows; nobody was told of the entry,
                                         and after the restart sync tells of it
     4. return, so that it is published  a crash before: as after 3

@@ -64,8 +64,9 @@ def _helpers() -> tuple[ThreadPoolExecutor, int]:
     return ThreadPoolExecutor(max(count, 1), thread_name_prefix="passby-checks"), count
 
 
-Composer = Callable[[View], list[Record]]
-"""Given what is held, returns own records that follow the own head; may be called again."""
+Composer = Callable[[View], list[Record] | Batch]
+"""Given what is held, returns own records that follow the own head, judged already if as a batch;
+may be called again."""
 Noter = Callable[[Sequence[Record]], NoteChanges]
 """Given own records that are about to be written, returns what is noted with them."""
 T = TypeVar("T")
@@ -265,11 +266,12 @@ class OwnAppend(Judged[list[Record]]):
         self._notes = notes
 
     def judge(self, view: Overlay) -> Batch:
-        records = self._make(view)
-        batch = admit(view, records, SignatureCheck.OWN)
-        for record, outcome in zip(records, batch.outcomes, strict=True):
-            assert record.entry.author == self.own, "an own append of another author's entry"
+        made = self._make(view)
+        batch = made if isinstance(made, Batch) else admit(view, made, SignatureCheck.OWN)
+        records = [appended.record for appended in batch.appended]
+        for outcome in batch.outcomes:
             assert isinstance(outcome, Append), f"an own entry that is not appended: {outcome}"
+        assert batch.heads.keys() <= {self.own}, "an own append of another author's entry"
         batch.notes = [note(records) for note in self._notes]
         self.settle(records)
         return batch

@@ -7,7 +7,10 @@ connections read: for quick looks in trio's own thread, for long ones in threads
 
 from __future__ import annotations
 
+import logging
+import math
 import threading
+import time
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, closing, suppress
@@ -35,7 +38,7 @@ from passby.node.storage.writer_tasks import (
     OwnAppend,
 )
 from passby.protocol.entry import Record
-from passby.protocol.errors import RefusedError
+from passby.protocol.errors import LocalError, RefusedError
 
 WRITES_WAITING_MAX: Final = 64
 """Tasks before the writer thread; whoever brings the next waits, and so stops reading."""
@@ -44,6 +47,10 @@ WRITE_GROUP_MAX: Final = 32
 BULK_IDLE_S: Final = 20
 """The bulk process holds some 80 MiB; when nothing has come for so long it ends."""
 
+GUARD_SYNC_EVERY_S: Final = 1.0
+"""The head guard is synced as soon as an own entry is out, but of many only so often."""
+
+log = logging.getLogger(__name__)
 T = TypeVar("T")
 SWITCH_INTERVAL_S: Final = 1e-3
 """How often Python lets another thread run. Beside a busy main thread a writer with Python's own
@@ -136,9 +143,8 @@ class SqliteStorage(Storage):
     ) -> None:
         self._path = path
         self._own = own
-        self._guard_path = guard_path
-        self._machine = machine
-        self._system = system
+        self._guard = HeadGuard(guard_path, machine, system, syncs=False)
+        self._guard_due_s = -math.inf
         self._token = trio.lowlevel.current_trio_token()
         self._places = trio.Semaphore(WRITES_WAITING_MAX)
         self._queue: SimpleQueue[AnyWriterTask[Any] | None] = SimpleQueue()
@@ -210,7 +216,7 @@ class SqliteStorage(Storage):
         except Exception as error:  # noqa: BLE001  # raised again by `start`
             self._open_failed(error)
             return
-        guard = HeadGuard(self._guard_path, self._machine, self._system)
+        guard = self._guard
         try:
             self._writer = Writer(store, guard, self._own, self._helper)
         except Exception as error:  # noqa: BLE001  # raised again by `start`
@@ -231,6 +237,15 @@ class SqliteStorage(Storage):
 
     def _next(self) -> AnyWriterTask[Any] | None:
         """Return the next request; end the bulk process if none comes for BULK_IDLE_S."""
+        if not self._guard.is_synced:
+            if (wait_s := self._guard_due_s - time.monotonic()) > 0:
+                with suppress(Empty):
+                    return self._queue.get(timeout=wait_s)
+            self._guard_due_s = time.monotonic() + GUARD_SYNC_EVERY_S
+            try:
+                self._guard.sync()
+            except LocalError as error:
+                log.warning("%s", error)
         if self._helper.is_running:
             try:
                 return self._queue.get(timeout=BULK_IDLE_S)

@@ -507,3 +507,16 @@ def test_the_machine_s_name_stays_the_same_and_is_not_told() -> None:
     source = Path("/etc/machine-id")
     if source.exists():
         assert source.read_text().strip()[:16] != machine_id()
+
+
+def test_a_guard_that_is_synced_later_keeps_its_last_synced_slot(tmp_path: Path) -> None:
+    path = tmp_path / "head.guard"
+    begin(path, "m")
+    guard = HeadGuard(path, "m", syncs=False)
+    for synced in (0, 3, 6):
+        for seq in range(synced + 1, synced + 4):
+            guard.write(Head(seq, named("written"), NOW_MS))
+            slots = {int(line.split()[2]) for line in path.read_text().splitlines()[:2]}
+            assert (slots, guard.is_synced) == ({synced, seq}, False)
+        guard.sync()
+    guard.close()
