@@ -37,7 +37,7 @@ from passby.node.trade.deals import refunds_of
 from passby.node.trade.limits import RESPOND_WITHIN_S
 from passby.node.trade.seen import Seen, SeenLots, TradeCheck, as_seen, check_seen
 from passby.node.trade.yes_for_less import ForLessError
-from passby.node.trust.reputation import rate, ratings_of
+from passby.node.trust.reputation import ratings_of
 from passby.protocol.errors import ChangedError, Exit, LocalError, RefusedError, UsageError
 from passby.protocol.language import say
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX, LOTS_PER_PROPOSE_MAX, TEXT_MAX
@@ -420,8 +420,7 @@ class TradesApi(NodePart):
         return trade
 
     async def _rate(self, trade_id: bytes, body: StepBody) -> None:
-        trade = self._node.desk.trade(trade_id)
-        await rate(self._node.chains, trade, body.stars or 0, body.text)
+        await self._node.kept_ratings.give(trade_id, body.stars or 0, body.text)
 
     async def _later(self, trade_id: bytes, body: StepBody) -> None:
         """Ask for another day, or say yes to the one that is asked for."""
@@ -524,6 +523,7 @@ class TradesApi(NodePart):
             "back_code": node.desk.return_code(trade, also_kept=True),
             "payments": self._talking.payments(trade),
             "queued": node.waiting_list.has(trade.id),
+            "kept_rating": node.kept_ratings.shown(trade),
             "ratings": [
                 {
                     "author": rating.author.hex(),

@@ -348,7 +348,8 @@ class WhichApi(NodePart):
                     leg["handed_over"] and not leg["returned"] for leg in trade["legs"]
                 )
             case "rate":
-                return bool(trade["fulfilled"]) and not self._is_rated(trade)
+                is_handed = any(leg["handed_over"] for leg in trade["legs"])
+                return (trade["fulfilled"] or is_handed) and not self._is_rated(trade)
             case _ if purpose in _MONEY:
                 return _is_paid_for(purpose, trade, commands)
             case _:

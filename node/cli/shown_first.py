@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from passby.node.formats.json_value import Json
 
 _ASKED: Final = re.compile(r"/v1/(\w+)(?:/(\w+)/(\w+))?")
+_RATED: Final = frozenset({"IN_CUSTODY", "DELIVERED", "SETTLED", "RETURNED"})
 
 
 def show_first(*, is_needed: bool = True) -> None:
@@ -147,7 +148,7 @@ def _of_trade(trade: Json, step: str, body: Json) -> str:
             return say("Tell {who} that you have paid {price} for {thing}", **told)
         case "refund":
             return say("Tell {who} that you gave {price} back for {thing}", **told)
-        case "rate" if trade["state"] in {"SETTLED", "RETURNED"}:  # else the node says why not
+        case "rate" if trade["state"] in _RATED:  # else the node says why not
             stars = "★" * body["stars"] + (f" “{body['text']}”" if "text" in body else "")
             return say("Give {who} {stars} for {thing}, for all to read", **told, stars=stars)
         case _:

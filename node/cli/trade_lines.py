@@ -156,7 +156,20 @@ def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
         *talk_lines(trade.get("talk", [])),
         *payment_lines(trade.get("payments", [])),
         *rating_lines(trade.get("ratings", [])),
+        *kept_lines(trade),
     ]
+
+
+def kept_lines(trade: dict[str, Any]) -> list[str]:
+    """Return what becomes of an own rating that waits for the end of a trade, if one does."""
+    if not (kept := trade.get("kept_rating")):
+        return []
+    told = say(
+        "Your {stars} are kept here, and published once the trade is finished and paid. "
+        "Until then you can rate anew; if the trade goes wrong, they are dropped.",
+        stars="★" * kept["stars"],
+    )
+    return [told]
 
 
 def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:

@@ -9,7 +9,7 @@ import click
 
 from passby.node.cli import show
 from passby.node.cli.command import CommandGroup, Session, clean, command
-from passby.node.cli.trade_lines import rating_lines, trade_lines, trade_row
+from passby.node.cli.trade_lines import kept_lines, rating_lines, trade_lines, trade_row
 from passby.node.cli.trade_state import called_off, counted_marks, how_early, state_words
 from passby.node.cli.typed import amount_option, in_unit, measure_option
 from passby.node.cli.which import spoken_of, which, which_person
@@ -258,14 +258,17 @@ _STARS = ("1", "2", "3", "4", "5")
 @command("rate", "passby rate 5", 'passby rate 5c77aa01 5 "Sealed, as described"')
 @click.argument("words", nargs=-1, metavar="[TRADE] STARS [TEXT]")
 def rate_command(session: Session, *, words: tuple[str, ...]) -> None:
-    """Rate a finished trade, from 1 to 5 stars. Everybody can read it, and it cannot be changed."""
+    """Rate a trade, from 1 to 5 stars. Everybody can read it, and it cannot be changed.
+
+    Between the hand-over and the end of the trade, your node keeps it and publishes it then.
+    """
     at = next((at for at, word in enumerate(words) if word in _STARS), None)
     if at is None:
         raise UsageError("How many stars, from 1 to 5?", "Like this: `passby rate 5`")
     text = " ".join(words[at + 1 :])
     body = {"stars": int(words[at]), **({"text": text} if text else {})}
     answer = session.post(f"/v1/trades/{which(session, 'rate', words[:at])}/rate", body)
-    session.out(answer, lambda: rating_lines(answer["ratings"]))
+    session.out(answer, lambda: [*rating_lines(answer["ratings"]), *kept_lines(answer)])
 
 
 @command("reputation", "passby reputation Ben", "passby reputation 4be1f0a2 --json")

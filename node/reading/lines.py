@@ -404,7 +404,8 @@ _LINES: Final[dict[str, Callable[[ReadSentence], list[str] | None]]] = {
     "refund": _with_price("refund"),
     "rate": lambda found: [
         "rate",
-        *(str(found.values.get(key, "")) for key in ("who", "stars", "text")),
+        " ".join(_about(found)).strip(),
+        *(str(found.values.get(key, "")) for key in ("stars", "text")),
     ],
     "find": _find,
     "wish": _wish,

@@ -7,6 +7,7 @@ handover                                goods and money change hands
 quotes                                  agree on a price before anything is proposed
 rules                                   accept without asking the person
 fulfilled_requests                      close a request once all of it has come
+kept_ratings                            publish a rating once its trade is finished
 threads                                 what two people say about one thing
 contact_details, bad_news               tell the parties what they need to know
 """

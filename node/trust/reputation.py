@@ -107,20 +107,25 @@ async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> No
     Raises:
         RefusedError: not its trade, not fulfilled, or rated already.
     """
-    if chains.author not in trade.parties():
-        raise RefusedError("You are no party to this trade.")
+    draft = rating_draft(chains, trade, stars, text)
     if not is_fulfilled(trade):
         raise RefusedError(
             "A trade can be rated once it is finished.",
             say("`passby trade show {id}` tells whose turn it is.", id=trade.id.hex()[:8]),
         )
+    await chains.say(lambda _at_ms: [draft])
+
+
+def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> Draft:
+    """Return the entry of a rating; refuses as `rate` does, however far the trade has come."""
+    if chains.author not in trade.parties():
+        raise RefusedError("You are no party to this trade.")
     if chains.reader.noted(EntryType.RATING, trade.id, chains.author):
         raise RefusedError("You have rated this trade already; the first word counts.")
     if not 1 <= stars <= STARS_MAX:
         raise UsageError(say("A rating has 1 to {stars_max} stars.", stars_max=STARS_MAX))
     payload = encode_payload(Note(plain_text(text))) if text else None
-    draft = Draft(EntryType.RATING, (trade.id,), (stars,), payload)
-    await chains.say(lambda _at_ms: [draft])
+    return Draft(EntryType.RATING, (trade.id,), (stars,), payload)
 
 
 def _text(record: Record) -> str | None:

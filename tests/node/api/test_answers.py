@@ -365,9 +365,9 @@ def of_a_trade(anna: Caller, bo: Caller, lot: str, request: str) -> None:
     step(anna, "handover", "CONFIRMED", code=code)
     step(bo, "receive", "IN_CUSTODY")
     step(bo, "pay", "DELIVERED")
+    step(bo, "rate", "DELIVERED", stars=5, text="As described")
     step(anna, "paid", "DELIVERED")
-    for who in (anna, bo):
-        step(who, "rate", "SETTLED", stars=5, text="As described")
+    step(anna, "rate", "SETTLED", stars=5, text="As described")
     anna("GET /v1/witnesses")
     assert not bo("GET /v1/witnesses/{id}", trade)["proven_false"]
     counted = bo("GET /v1/lots/{id}/recount", lot)

@@ -1,0 +1,70 @@
+"""Stars that are given between the hand-over and the end of a trade."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from tests.node.networks import MemoryMaker, eventually
+from tests.node.street import Household, street
+
+from passby.node.participant import Private
+from passby.node.trust.reputation import ratings_of
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.trade import TradeState
+
+Agreed = tuple[Household, Household, bytes]
+
+
+@pytest.fixture
+async def agreed(tmp_path: Path) -> AsyncIterator[Agreed]:
+    async with street(MemoryMaker()) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        await ben.stop()
+        ben.private = Private(ratings_path=tmp_path / "ratings.json")
+        await ben.start()
+        await ben.join(ann)
+        lot = await ann.list()
+        await eventually(lambda: ben.has_lot(lot))
+        trade = (await ben.participant.desk.propose(lot, 400)).id
+        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.participant.desk.accept(trade)
+        for household in (ann, ben):
+            await household.sees(trade, TradeState.CONFIRMED)
+        yield ann, ben, trade
+
+
+async def hand_over(ann: Household, ben: Household, trade: bytes) -> None:
+    await ann.participant.desk.handover(trade, ben.code(trade), None)
+    await ben.sees(trade, TradeState.IN_CUSTODY)
+
+
+def stars(one: Household, trade: bytes) -> list[int]:
+    node = one.participant
+    return [rating.stars for rating in ratings_of(node.chains, node.desk.trade(trade))]
+
+
+async def test_the_last_stars_are_published_when_the_money_has_come(agreed: Agreed) -> None:
+    ann, ben, trade = agreed
+    with pytest.raises(RefusedError, match="once it is finished"):
+        await ben.participant.kept_ratings.give(trade, 5, None)
+    await hand_over(*agreed)
+    with pytest.raises(UsageError):
+        await ben.participant.kept_ratings.give(trade, 6, None)
+    for given in (3, 5):
+        await ben.participant.kept_ratings.give(trade, given, "good")
+    await ben.participant.desk.receive(trade, None)
+    await ben.restart(ann)
+    await ann.sees(trade, TradeState.DELIVERED)
+    await ann.participant.desk.paid(trade, None)
+    await eventually(lambda: stars(ann, trade) == [5])
+
+
+async def test_stars_are_dropped_when_the_trade_is_disputed(agreed: Agreed, tmp_path: Path) -> None:
+    _, ben, trade = agreed
+    await hand_over(*agreed)
+    await ben.participant.kept_ratings.give(trade, 5, None)
+    await ben.participant.desk.receive(trade, 100)
+    await ben.sees(trade, TradeState.DISPUTED)
+    await eventually(lambda: trade.hex() not in (tmp_path / "ratings.json").read_text())
