@@ -82,7 +82,7 @@ def buy_command(
         much = 1  # who wants to come along does not take the whole car
     much = _share(session, lot, much)
     text = text or when
-    _tell_return(session, lot, text)
+    when = None if _tell_return(session, lot, text) else when  # the yes is to the loan as offered
     quote = _answered(session, lot, much)
     named = None if deal.price is None else _total(deal.price, lot, much)
     if deal.price is not None and named is not None and named < _asked(lot, much):
@@ -104,7 +104,7 @@ def buy_command(
             asking = _asking(session, lot, much, quote, text) + " --anyway" * anyway
             raise UsageError(line, say("To ask for it: {asking}", asking=asking))
         seen = seen_in_lot(lot, lot["remaining"] if much is None else much, show.now_ms())
-        click.echo(line)
+        click.echo(show.with_weekdays(line))
         agree(question(seen if quote is None else [quote], when))
         if quote is None:  # what an owner has promised does not change
             body["seen"] = seen
@@ -123,29 +123,52 @@ def _days_in(words: tuple[str, ...]) -> str | None:
     return next((" ".join(said[start:end]) for start, end in times_in(said)), None)
 
 
-def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> None:
-    """Say when a thing is to come back, to who has named another end: only its owner can."""
+def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> bool:
+    """Say what to do to who wants a thing for another time than it is lent; True if for longer."""
+    from passby.node.formats.said_lot import lent_until_ms
     from passby.node.formats.sentence_times import take_times
 
     if not text or not lot["lent_s"]:
-        return
+        return False
+    now_ms = show.now_ms()
     try:
-        times = take_times(text, Now(show.now_ms(), local_zone()))
+        times = take_times(text, Now(now_ms, local_zone()))
     except (UsageError, OverflowError, ValueError):  # no day that can be
-        return
-    span = times.span
-    is_span = span is not None and span.until_ms - span.from_ms > _DAY_MS  # and not only a day
-    if is_span or times.until_ms is not None or times.lent_s is not None:
+        return False
+    span, from_ms, until_ms = times.span, now_ms, times.until_ms
+    if span is not None:
+        from_ms = max(span.from_ms, now_ms)
+        until_ms = span.until_ms if span.until_ms - span.from_ms > _DAY_MS else until_ms
+    until_ms = from_ms + times.lent_s * 1000 if times.lent_s else until_ms
+    fixed_ms = lent_until_ms(lot, now_ms)
+    due_ms = fixed_ms or from_ms + lot["lent_s"] * 1000
+    if until_ms is None or abs(until_ms - due_ms) < _SAME_MS:
+        return False
+    told = {"loan": loan(lot), "words": text}
+    if until_ms < due_ms:
+        session.note(say("It is {loan}, so “{words}” fits: you may bring it back early.", **told))
+    else:
+        end = show.span(times.lent_s) if times.lent_s and not span else show.day(until_ms)
+        later = shlex.join(["later", lot["name"] or "", end])
         session.note(
             say(
-                "Its owner has said when it comes back: {loan}. “{words}” only goes along as a "
-                "message.",
-                loan=loan(lot),
-                words=text,
+                "It is {loan}, and “{words}” is longer: its owner can agree to that only after "
+                "the hand-over. Then ask: {command}",
+                **told,
+                command=session.line(later),
             )
         )
+    days, lent = (max(1, round(ms / _DAY_MS)) for ms in (until_ms - from_ms, lot["lent_s"] * 1000))
+    if lot["total_minor"] and days != lent and is_single(lot) and not fixed_ms:
+        price = show.money(-(-lot["total_minor"] * days // lent), lot["price"]["currency"])
+        bid = shlex.join(["bid", show.short(lot["id"]), "--price", price, "--text", text])
+        told = {"command": session.line(bid)}
+        session.note(say("A loan has one price. To offer one for your days: {command}", **told))
+    return until_ms > due_ms
 
 
+_SAME_MS: Final = 3_600_000
+"""Ends of a loan that are nearer to each other than this are one."""
 _DAY_MS: Final = 86_400_000
 
 

@@ -12,6 +12,7 @@ import click
 from passby.node.api.seen import seen_in_trade
 from passby.node.cli import show
 from passby.node.cli.command import Session, agree, beside, clean
+from passby.node.cli.lot_lines import loan
 from passby.node.cli.shown_first import much_of
 from passby.node.cli.trade_state import day, seen
 from passby.node.cli.typed import moment_option
@@ -304,6 +305,8 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str
     trade = session.get(f"/v1/trades/{trade_id}")
     if session.as_json:
         return {}
+    if session.can_ask and trade["state"] == "PROPOSED":
+        _show_words(session, trade)
     for leg in trade["legs"]:
         if (leg["now_minor"] or 0) > (leg["total_minor"] or 0):
             told = {
@@ -324,6 +327,19 @@ def yes_to_trade(session: Session, trade_id: str, *, is_named: bool) -> dict[str
             }
             agree(say("{who} asks for {what} now, {price}. Say yes?", **told))
     return _compared(trade, seen_in_trade(trade))
+
+
+def _show_words(session: Session, trade: dict[str, Any]) -> None:
+    """Show what the taker has written; of a loan also its length, which words do not change."""
+    who = show.who(trade["taker_name"], trade["taker"])
+    said = (*trade["entries"], *trade["talk"])
+    texts = [one["text"] for one in said if one["author"] == trade["taker"] and one.get("text")]
+    for text in texts:
+        click.echo(say("{who} writes: “{text}”", who=who, text=clean(text)))
+    for leg in trade["legs"] if texts else ():
+        if leg["own"] and leg["lent_s"]:
+            lent = loan(session.get(f"/v1/lots/{leg['lot']}"))
+            click.echo(show.with_weekdays(f"{clean(leg['name'] or '?')}: {lent}"))
 
 
 def _has_asked_before(session: Session, trade: dict[str, Any]) -> bool:

@@ -158,7 +158,7 @@ def read_sentence(
     if much.amount is None and times.lent_s is None:
         found, hours = offered_again(found)
     notes = _notes(found, times, haggled, is_fixed=is_fixed, is_guess=much.amount is None)
-    found = found._replace(notes=(*notes, *_doubts(hours, tidy_name(much.text))))
+    found = found._replace(notes=(*found.notes, *notes, *_doubts(hours, tidy_name(much.text))))
     parts = _understood(found, now, is_only=first.is_only, is_by_hour=hours is not None)
     return found._replace(understood=tuple(parts))
 

@@ -10,7 +10,7 @@ from passby.node.formats.moments import Now, Span
 from passby.node.formats.sentence_parts import ONE, Sentence
 from passby.node.formats.sentence_times import Times
 from passby.node.formats.sentence_words import TURNS
-from passby.node.formats.times import from_ms
+from passby.node.formats.times import from_ms, show_span
 from passby.protocol.language import say
 from passby.protocol.units import Unit
 
@@ -123,7 +123,14 @@ def _rented(found: Sentence, lent_s: int | None) -> tuple[Sentence, int | None]:
     times = max(1, round(lent_s / each_s)) if lent_s else 1
     amount = ONE if found.amount == price.per else found.amount
     whole = price._replace(minor=price.minor * times, per="all")
-    return found._replace(price=whole, amount=amount), lent_s or each_s
+    note = say(
+        "A loan has one length and one price, so this is for {span}. Neighbours can ask for longer "
+        'and offer more; or say how long: "5 euro a day, for 3 days".',
+        span=show_span(each_s * 1000),
+    )
+    return found._replace(
+        price=whole, amount=amount, notes=() if lent_s else (note,)
+    ), lent_s or each_s
 
 
 # Lessons, help and other work by the hour, which one person offers again and again.

@@ -110,3 +110,20 @@ def test_several_steps_are_all_taken_or_all_listed(pair: Pair, capsys: Capture, 
     until(lambda: "handover" in told(tom, capsys, "trade show toaster"))
     told(tom, capsys, f"handover toaster {code}")
     says(tom, "receive toaster --money --paid 5", "the other 2.00 EUR are then no longer owed")
+
+
+def test_a_yes_follows_the_askers_words_and_stars_wait_for_the_money(
+    pair: Pair, capsys: Capture, says
+) -> None:
+    ida, tom = pair
+    told(ida, capsys, "sell kettle for 4 euro")
+    finds(tom, capsys, "kettle")
+    tom.says(capsys, "buy", "kettle", "--yes", "--text", "with its lid")
+    until(lambda: "kettle" in told(ida, capsys, "trades"))
+    says(ida, "Tom can have the kettle", "Tom writes: “with its lid”\nSay yes to Tom: kettle")
+    code = until(lambda: tom.says(capsys, "trade", "show", "kettle")["code"])
+    until(lambda: "handover" in told(ida, capsys, "trade show kettle"))
+    says(tom, "can we move the kettle to thursday at 5 pm", "by Thursday 20")
+    told(ida, capsys, f"handover kettle {code}")
+    assert "★★★★ are kept here" in told(ida, capsys, "rate kettle 4")
+    assert "★★★★ are kept here" in told(ida, capsys, "trade show kettle")
