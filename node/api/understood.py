@@ -18,6 +18,7 @@ from passby.node.api.lots import LotsApi
 from passby.node.api.running import RunningNode, RunningPart
 from passby.node.feature import route
 from passby.node.formats.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
+from passby.node.formats.bare_hours import with_clear_hour
 from passby.node.formats.changes import NothingLeft, read_change
 from passby.node.formats.json_value import Json
 from passby.node.formats.limits import SENTENCE_MAX
@@ -103,7 +104,7 @@ class UnderstoodApi(RunningPart):
         reader = _HomeReader(self._running.config(), self._node.clock(), body.measure)
         words = with_hour(" ".join(body.words.split()))
         try:
-            said = reader.sentence(reader.clear(words, body.side), lend=body.lend)
+            said = reader.sentence(reader.clear(with_clear_hour(words), body.side), lend=body.lend)
         except (TwoReadings, AmbiguousMeasure) as error:
             unread: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
             return unread | _asked(error, words)

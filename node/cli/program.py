@@ -289,8 +289,8 @@ def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
     if is_rule(words):
         return ["rule", "add", *words]
     has_price = not CURRENCIES.keys().isdisjoint(" ".join(words).casefold().split())
-    if heard.is_left and first in SPEAKERS and has_price:
-        raise OpenSentenceError(heard.question)  # no ad, that could be offered as it is
+    if heard.question and first in SPEAKERS and heard.is_left == has_price:
+        raise OpenSentenceError(heard.question)  # no ad; and no menu settles it
     return ["ask", *line] if is_question(words) else line
 
 

@@ -43,6 +43,7 @@ from passby.node.cli.typed import (
     price_in,
     text_option,
 )
+from passby.node.cli.typed_lot import until_clear
 from passby.node.cli.which import can_be_done, thing_in, which
 from passby.node.formats.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
@@ -434,7 +435,7 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
     if asked and not when and not asked["said"]:
         body |= yes_to_day(session, trade)
     if when:
-        until_ms = moment_of(trade, when)
+        until_ms = moment_of(trade, until_clear(session, when.split(), lambda text, _: text))
         # Who is asked for Friday at six, and says Friday, agrees.
         is_yes = asked is not None and day(asked["until_ms"]).startswith(day(until_ms))
         body["until_ms"] = asked["until_ms"] if asked and is_yes else until_ms

@@ -208,12 +208,13 @@ def until_clear(
         UsageError: they cannot be read, or mean two things and nobody can be asked.
     """
     from passby.node.formats.amounts import AmbiguousMeasure
+    from passby.node.formats.bare_hours import with_clear_hour
     from passby.node.formats.said_lot import with_hour
 
     text = about + with_hour(" ".join(words))
     while True:
         try:
-            return read(text, measure_of(session, measure))
+            return read(with_clear_hour(text), measure_of(session, measure))
         except AmbiguousMeasure as error:
             measure = ask_measure(session, error)
         except TwoReadings as error:

@@ -25,7 +25,7 @@ from passby.node.reading.said_commands import (
     said_instead,
     without_manners,
 )
-from passby.node.reading.unclear import has_two_meanings
+from passby.node.reading.unclear import SEVERAL, has_two_meanings
 from passby.node.reading.when import tells_time, when
 
 if TYPE_CHECKING:
@@ -168,7 +168,8 @@ def _meant(words: Sequence[str], commands: Collection[str], now: Now, known: Kno
 def _is_likely(command: str, text: str) -> bool:
     """Tell whether a line is worth showing, of which only a value has two meanings."""
     deeds = {"later": ("later",), "request": ("request", "borrow", "ride")}
-    return likely_deed(text) in deeds.get(command, ())
+    deed = likely_deed(text)
+    return deed in deeds.get(command, ()) and not (deed == "ride" and SEVERAL.search(text))
 
 
 def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> bool:
@@ -187,7 +188,8 @@ def _says_more(said: SaidInstead, found: ReadSentence, line: Sequence[str]) -> b
         return False  # "yes Lou, come round" blames nobody
     if found.do == "borrow" and said.line[0] in _GIVING:
         return False  # "hedge trimmer wanted to borrow" lends none
-    if found.do in _PUBLISHED and said.line[0] in ("later", "cancel"):
+    is_priced = found.do == "edit" and "price" in found.values
+    if (is_priced or found.do in _PUBLISHED) and said.line[0] in ("later", "cancel"):
         return False  # "I have a tent to lend, friday" is no reason for another day
     if said.line[0] == "book" and found.do in _SOUGHT:
         # To look comes before others are asked, unless it is said what for and when.
@@ -294,17 +296,19 @@ def line_for_then(line: Sequence[str], said: Sequence[str], now: Now) -> list[st
         said: the words that it was made of.
         now: the present.
     """
-    if not line or line[0] not in _AT_ONCE or "--ask" in line:
+    is_news = "--ask" in line and plain(said[0]) not in _TAKING  # "sold the bike on friday"
+    if not line or line[0] not in _AT_ONCE or is_news:
         return None
     named, at = _still_to_come(said, now)
     if not named:
         return None
-    rest = _without(line[1:], named)
+    rest = _without([word for word in line[1:] if word != "--ask"], named)
     if line[0] in _LATER and at:
         return [_LATER[line[0]], *(word for word in rest if word != "--all"), "until", *at.split()]
     return [line[0], *rest]
 
 
+_TAKING: Final = listed("take pull withdraw nimm haal")
 _LATER: Final = {"close": "edit", "resume": "pause"}
 
 

@@ -14,6 +14,7 @@ from functools import cache
 from typing import Any, Final, NamedTuple
 
 from passby.node.formats.amount_words import CONTAINERS, NUMBERS, PARTS
+from passby.node.formats.bare_hours import with_half_of_day
 from passby.node.formats.calendar_words import DAYS_ON, EACH_WEEK, SHORT_WEEKDAYS, WEEKDAYS
 from passby.node.formats.instants import from_ms
 from passby.node.formats.limits import SENTENCE_MAX
@@ -27,7 +28,7 @@ from passby.node.reading.reading import Question, ReadSentence, SaidMeaning
 from passby.node.reading.relabelling import relabelled
 from passby.node.reading.said import TypedWord, words_of
 from passby.node.reading.tagger import TOKEN, Tagged, network
-from passby.node.reading.unclear import UnclearError, ask_if_unclear, left_over
+from passby.node.reading.unclear import UnclearError, ask_if_unclear, ask_of_ride, left_over
 from passby.node.reading.when import past, when
 from passby.protocol.language import say
 
@@ -134,13 +135,15 @@ def _read(text: str, now: Now, known: KnownHere, told: str) -> ReadSentence:
                 raise left_over(word.text) from None
         raise
     found = _CollectedValues(do, text, now, writing_of(text, known))
-    for one in relabelled(tagged, text, is_edit=do == "edit", is_published=do in PUBLISHED):
+    tagged = relabelled(tagged, text, is_edit=do == "edit", is_published=do in PUBLISHED)
+    ask_of_ride(do, text, tagged)
+    for one in tagged:
         found.take(_known(one, text, known))
     values = found.values_together()
     do = found.do
     said = frozenset(map(str.casefold, found.idle))
-    if do in PUBLISHED and _DONE & said:
-        raise left_over(text)  # "I sold my pogo stick" offers nothing
+    if (do in PUBLISHED and _DONE & said) or (do in _HAS_HAPPENED and _NOT & said):
+        raise left_over(text)  # "I sold my stick" offers nothing, "Kofi didnt pay" confirms nothing
     if do in _PAYING and "thing" not in values and _ON_LOAN & said:
         raise left_over(text)  # "I lent Dora 20 euro" pays for nothing
     if do in _WANTED and _HAVING.search(text[: text.find(found.said.get("thing", "\n"))]):
@@ -180,6 +183,8 @@ _DONE: Final = words("sold gave lent swapped verkauft verschenkt verkocht weggeg
 _WITH_WHOM: Final = words("borrow swap")
 """Published deeds that may still be meant for one neighbour's thing."""
 _PAYING: Final = words("paid got_paid refund")
+_HAS_HAPPENED: Final = _PAYING | words("handover receive return")
+_NOT: Final = words("not never nicht niet didn't didnt hasn't hasnt haven't havent")
 _PAID_TO: Final = re.compile(r"(?i)\b(?:paid|habe?|heb) $")
 """Before a sum, a name without an article behind these is of who has got it."""
 _ON_LOAN: Final = words("""
@@ -412,7 +417,7 @@ class _CollectedValues:
             self._listed += gap == ","
             if self._listed > 1 or (gap == "," and before.casefold() in CONTAINERS):
                 raise _several(raw)
-            if gap in _JOINING:
+            if gap in _JOINING or (gap, self.do) == ("to", "request"):
                 name = f"{before} {gap} {name}"
             elif before.casefold() not in CONTAINERS:  # "5 more jars to the honey"
                 name = f"{before} {name}"
@@ -516,7 +521,7 @@ class _CollectedValues:
                 raise left_over(" / ".join(self._times))
         raw = " ".join(self._times)
         plain = re.sub(r"(?i)^voor (?=[a-z]+$)", "before ", raw) if self.do in _LEAVING else raw
-        found = read_all(plain, self.now)
+        found = read_all(with_half_of_day(plain, self.text), self.now)
         if found is None:
             raise left_over(raw)
         if found.doubt:

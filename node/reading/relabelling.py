@@ -28,8 +28,11 @@ def relabelled(
         is_published: it offers something, or asks all for it.
     """
     found = _with_units(_with_months(tagged, text), text)
-    found = _with_more(found, text) if is_edit else found
-    if is_published:
+    found = _with_price(_with_more(found, text), text) if is_edit else found
+    if not is_published:
+        found = _with_kept(_with_reason(found, text), text)
+    else:
+        found = _with_old(_with_helpers(_with_speaker(found, text), text))
         found = _with_each(_with_whole_name(_with_sizes(_with_list(found, text), text), text), text)
     leading = {"time": _RATHER, "amount": _THE} | ({} if is_published else {"thing": _REMAINING})
     return [_without(one, text, leading.get(one.label)) for one in _with_vessels(found, text)]
@@ -45,6 +48,87 @@ _RATHER: Final = re.compile(r"(?i)(?:far|preferably|rather|ideally|lieber|am lie
 """Words before a time that are no part of it; "far" is what "so far" leaves."""
 _THE: Final = re.compile(rf"(?i)the (?=(?:{'|'.join(sorted(CONTAINERS))})$)")
 _REMAINING: Final = re.compile(r"(?i)(?:remaining|restlichen?|übrigen?|resterende) ")
+
+
+def _as(tagged: list[Tagged], label: str, start: int, end: int) -> list[Tagged]:
+    """Return the labels with one for the words from `start` to `end`, whatever these had."""
+    before = [one._replace(end=min(one.end, start - 1)) for one in tagged if one.start < start - 1]
+    behind = [one._replace(start=max(one.start, end + 1)) for one in tagged if one.end > end + 1]
+    return [*before, tagged[0]._replace(label=label, start=start, end=end, sure=1), *behind]
+
+
+def _with_speaker(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with the speaker among the people who are counted: "my wife and i"."""
+    for one in tagged:
+        found = _AND_I.match(text, one.start)
+        if one.label == "amount" and found and found.start(1) <= one.end < found.end():
+            return _as(tagged, "amount", *found.span())
+    return tagged
+
+
+_AND_I: Final = re.compile(r"(?i).+?( (?:and|und|en|&) (?:i|me|myself|ich|mich|ik|mij))\b")
+
+
+def _with_helpers(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with people who are to do something as what is counted: "2 men to dig"."""
+    for one, joining, thing in zip(tagged, tagged[1:], tagged[2:], strict=False):
+        found = _HELPERS.fullmatch(text, one.start, joining.end)
+        if found and (one.label, thing.label) == ("amount", "thing"):
+            return _as(tagged, "thing", found.start(1), thing.end)
+    return tagged
+
+
+_HELPERS: Final = re.compile(
+    r"(?i)\w+ (people|persons|leute|personen|mensen) (?:to|for|who can|zum|für|die|om|voor)\b.*"
+)
+
+
+def _with_old(tagged: list[Tagged]) -> list[Tagged]:
+    """Return the labels with a former price in the words that go on from it: "was 120 new"."""
+    for old, one in pairwise(tagged):
+        if (old.label, one.label) == ("old", "why"):
+            return _as(tagged, "why", old.start, one.end)
+    return tagged
+
+
+def _with_reason(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with what has happened to a thing apart from its name: "paint dried up"."""
+    for one in tagged:
+        found = _HAPPENED.search(text, one.start) if one.label == "thing" else None
+        if found and found.start() <= one.end:
+            return _as(tagged, "why", *found.span(1))
+    return tagged
+
+
+_HAPPENED: Final = re.compile(
+    r"(?i) ((?:\w{2,}[^e\W]ed|died|broke|fell|froze|tore|ran|went|got|has|have|is|are)"
+    r"(?: (?:up|out|off|down|apart|away|over|bad|\w+ed))?)(?=(?:[,;.]| so| -) .*\b(?:it|them)\b)"
+)
+
+
+def _with_kept(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with the thing that a reason keeps at home: "I need the saw myself"."""
+    found = _KEPT.search(text)
+    if found is None or any(one.label == "thing" for one in tagged):
+        return tagged
+    is_reason = any(one.label == "why" and one.start < found.start(1) < one.end for one in tagged)
+    return _as(tagged, "thing", *found.span(1)) if is_reason else tagged
+
+
+_KEPT: Final = re.compile(
+    r"(?i)\b(?:the|my|our|den|die|das|meinen?|de|het|mijn) (?!money|geld)(\w+(?: \w+)?) "
+    r"(?:(?:for )?(?:myself|ourselves)|after all|selbst|selber|zelf)\b"
+)
+
+
+def _with_price(tagged: list[Tagged], text: str) -> list[Tagged]:
+    """Return the labels with a number that no word makes an hour as a price: "make it 3.50"."""
+    return [
+        one._replace(label="price")
+        if one.label == "time" and re.fullmatch(r"\d+[.,]\d\d", text[one.start : one.end])
+        else one
+        for one in tagged
+    ]
 
 
 def _with_months(tagged: list[Tagged], text: str) -> list[Tagged]:

@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, Any, Final
 from passby.node.formats.ids import SURE_ID
 from passby.node.formats.instants import from_ms
 from passby.node.formats.word_tables import words
+from passby.node.reading.meanings import people
 from passby.node.reading.reading import Question
 from passby.node.reading.said import words_of
 from passby.protocol.language import say
 
 if TYPE_CHECKING:
     from passby.node.formats.moments import Now
+    from passby.node.reading.tagger import Tagged
 
 _NEEDED: Final[dict[str, str]] = {
     "sell": "thing", "give": "thing", "lend": "thing", "swap": "thing for", "seats": "place",
@@ -118,8 +120,11 @@ def ask_if_unclear(
     is_part = values.get("unit") in ("g", "ml") and values.get("amount", _WHOLE) < _WHOLE
     if do in ("sell", "seats") and is_open and values.get("amount", 1) != 1 and not is_part:
         raise UnclearError(say('Is "{price}" for each, or for all?', price=price), price)
+    per = values.get("per", 0)
+    is_counted = isinstance(per, int) and not values.keys() & {"unit", "per_unit"}
+    is_short = is_counted and values.get("amount", per) < per  # "3 euro, 2 for 5": two prices
     is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _WHOLE
-    if do == "sell" and is_weighed and values.get("per") == 1 and "per_unit" not in values:
+    if do == "sell" and (is_short or (is_weighed and per == 1 and "per_unit" not in values)):
         raise left_over(said["per"])  # "2 kg apples, 3 euro each": a kilo, or an apple
     field = next((key for key in ("until", "at", "from") if key in values), "")
     present = from_ms(now.ms, now.tz).isoformat()
@@ -127,6 +132,29 @@ def ask_if_unclear(
         raise UnclearError(say('"{words}" is over already.', words=said[field]), said[field])
 
 
+def ask_of_ride(do: str, text: str, tagged: list[Tagged]) -> None:
+    """Ask where more people are spoken of than are counted, or the only place is the start.
+
+    Raises:
+        UnclearError: so it is.
+    """
+    if do != "ride":
+        return
+    counted = (people(text[one.start : one.end]) for one in tagged if one.label == "amount")
+    is_counted = any(one and one.fields["amount"] > 1 for one in counted)
+    if not is_counted and (several := SEVERAL.search(text)):
+        raise UnclearError(say('How many seats do you need? Add "for 2 people".'), several[0])
+    places = [one for one in tagged if one.label == "place"]
+    if len(places) == 1 and _FROM.search(text[: places[0].start]):
+        raise UnclearError(say("Where do you want to go?"))
+
+
+SEVERAL: Final = re.compile(
+    r"(?i)\b(?:we|us|wir|uns|wij|(?:and|und|en) (?:i|ich|ik) (?:need|want|brauchen|suchen|zoeken)"
+    r"|(?:me|mich|mij) (?:and|und|en|plus)|(?:with|mit|met) (?:my|meine\w*|mijn) "
+    r"|com(?:es|ing) (?:too|along|as well|with)|kommt (?:auch )?mit)\b"
+)
+_FROM: Final = re.compile(r"(?i)\b(?:from|vo[nm]|vanaf)(?: the| der| de| het)? $")
 _IS: Final = frozenset({"is", "ist", "est"})
 
 

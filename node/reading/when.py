@@ -211,6 +211,8 @@ def _parts(low: tuple[str, ...], now: Now) -> SaidMeaning | None:
         day = _one(low[:cut], now)
         if day is None or "every" in day.fields:
             continue
+        if low[cut - 1] in HOURS and low[cut] == "before" and low[-1] in {*WEEKDAYS, *HOLIDAYS}:
+            return None  # "the night before christmas" is no night of that day
         if found := _one((*low[cut:], *low[:cut]), now):
             return found  # "tomorrow before ten" is "before ten tomorrow"
     for cut in range(len(low) - 1, 0, -1):
@@ -393,7 +395,7 @@ def _shown(at_ms: int, now: Now) -> str:
 
 
 _HALF: Final = 12
-_BARE_HOURS: Final = frozenset(range(6, 9))
+_BARE_HOURS: Final = frozenset(range(6, 10))
 """At these hours people meet in the morning and in the evening: "at seven" alone tells neither."""
 _CONTINENTAL: Final = words("om um naar uur uhr morgen vanavond vanmiddag vandaag heute")
 """Beside these, "half 5" is 4:30."""

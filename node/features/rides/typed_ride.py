@@ -10,7 +10,7 @@ from typing import Any, Final
 from passby.node.cli import show
 from passby.node.cli.command import Session
 from passby.node.cli.typed import amount_option, place_option, span_option
-from passby.node.cli.typed_lot import lot_of, read_words
+from passby.node.cli.typed_lot import lot_of, read_words, until_clear
 from passby.node.features.rides.ride import WAY_FIXES_MAX
 from passby.node.features.rides.tracks import next_way, read_trips, thinned
 from passby.node.formats.prices import show_money
@@ -43,7 +43,8 @@ def spoken_ride(session: Session, words: Sequence[str], given: dict[str, Any]) -
 
     Who says a ride in words offers a seat in it, unless another number is said.
     """
-    text = _ROOM_FOR.sub(r"\1 seats", _BY_CAR.sub("", " ".join(words)))
+    text = until_clear(session, words, lambda typed, _: typed)
+    text = _ROOM_FOR.sub(r"\1 seats", _BY_CAR.sub("", text))
     seats = _SEATS.search(text)
     said = read_words(session, ["ride", *_SEATS.sub("", text).split()])
     found = {**given, "goal": given["goal"] or said.to}

@@ -51,7 +51,7 @@ def test_what_is_borrowed_is_not_offered_without_asking(pair: Pair, capsys: Capt
 
 def test_a_ride_begins_with_its_time_and_others_come_along(pair: Pair, capsys: Capture) -> None:
     anna, bo = pair
-    told(anna, capsys, "mañana a las 9 voy en coche a Amsterdam, tengo 3 plazas")
+    told(anna, capsys, "mañana a las 10 voy en coche a Amsterdam, tengo 3 plazas")
     until(lambda: "3 seats" in told(bo, capsys, "who is driving to Amsterdam"))
     line = "can I come along to amsterdam tomorrow?"
     assert "passby buy " in " ".join(refused(bo, capsys, line))

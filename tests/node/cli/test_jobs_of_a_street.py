@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from datetime import UTC, datetime, timedelta
 
+import pytest
 from tests.node.cli.neighbours import Capture, Pair, finds, refused, told, until
 
 
@@ -47,8 +48,38 @@ def test_what_is_lent_until_a_day_is_shown_with_it_whatever_the_taker_says(
     assert "ladder, to borrow until " in told(anna, capsys, f"lend my ladder until {day}")
     finds(bo, capsys, "ladder")
     said = " ".join(refused(bo, capsys, f"borrow the ladder until {later}"))
-    assert "Its owner has said when it comes back: to borrow until " in said
+    assert "It is to borrow until " in said
+    assert "only after the hand-over. Then ask: passby later ladder 20" in said
     assert "It is lent for" in told(anna, capsys, "lend my drill for free until 23:58")
+
+
+def test_who_borrows_for_other_days_is_told_what_holds_and_what_to_type(
+    pair: Pair, capsys: Capture
+) -> None:
+    anna, bo = pair
+    assert "one length and one price" in told(anna, capsys, "lend my sander for 5 euros a day")
+    assert "3 days, 6.00 EUR" in told(anna, capsys, "lend my jigsaw, 2 euro a day, for 3 days")
+    finds(bo, capsys, "jigsaw")
+    said = " ".join(refused(bo, capsys, "borrow the jigsaw for 2 days"))
+    assert "you may bring it back early" in said
+    assert "--price '4.00 EUR'" in said
+    said = " ".join(refused(bo, capsys, "borrow the sander for 3 days"))
+    assert "passby later sander '3 days'" in said
+    assert "--price '15.00 EUR'" in said
+
+
+@pytest.mark.parametrize(
+    ("line", "asked"),
+    [
+        ("offer cake 3 euro thursday at 9", "offer cake 3 euro thursday at 21:00"),
+        ("ride to Haarlem thursday at 9, 2 seats", "ride to Haarlem thursday at 21:00, 2 seats"),
+        ("we need a ride to Haarlem on friday", "How many seats"),
+    ],
+)
+def test_an_hour_or_seats_that_are_open_are_asked_about(
+    pair: Pair, capsys: Capture, line: str, asked: str
+) -> None:
+    assert asked in " ".join(refused(pair[0], capsys, line))
 
 
 def test_who_asks_whether_anybody_has_something_sees_what_there_is(

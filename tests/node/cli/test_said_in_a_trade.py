@@ -83,7 +83,7 @@ def test_what_rests_is_shown_as_it_was_offered(pair: Pair, capsys: Capture) -> N
 
 def test_words_for_a_ride_are_said_when_one_gets_in(pair: Pair, capsys: Capture) -> None:
     ida, tom = pair
-    told(ida, capsys, "offer ride to Haarlem tomorrow at 9 for 3 euro")
+    told(ida, capsys, "offer ride to Haarlem tomorrow at 9 am for 3 euro")
     finds(tom, capsys, "ride to Haarlem")
     told(tom, capsys, "buy ride to Haarlem --yes")
     until(lambda: "Haarlem" in told(ida, capsys, "trades"))

@@ -150,3 +150,32 @@ def test_who_has_something_does_not_ask_for_it() -> None:
 def test_a_number_of_jars_is_never_passed_over() -> None:
     found = read("apple juice, 3 euro a bottle, we made 45 bottles", NOW)
     assert isinstance(found, Question) or found.values["amount"] == 45
+
+
+@pytest.mark.parametrize(
+    ("said", "meant"),
+    [
+        ("need a lift to the airport thursday at 9", "?"),
+        ("sell party tent 40 euro, pick up thursday at 9", "?"),
+        ("need a lift to the concert on saturday at 8", "ride at=2026-12-26T20:00"),
+        ("need a lift to school tomorrow at 9", "ride at=2026-12-23T09:00"),
+        ("my wife and i need a ride to the airport", "ride amount=2"),
+        ("Tom and I need a lift to Delft on sunday", "ride amount=2"),
+        ("we need a ride to the airport on friday", "?"),
+        ("we need a ride to the airport on friday for 2 people", "ride amount=2"),
+        ("need a ride to utrecht tomorrow, my husband is coming too", "?"),
+        ("need a ride back from the airport on monday at 3pm", "?"),
+        ("decline kim, i need the projector myself", "decline who=kim thing=projector"),
+        ("I need two people to help me carry a sofa on Saturday", "request amount=2 at=2026-12-26"),
+        ("need 3 helpers to move house", "request amount=3 thing=helpers_to_move_house"),
+        ("the paint dried up, take it down", "close thing=paint"),
+        ("the milk expired, remove it", "close thing=milk"),
+        ("the bunk bed, take it down", "close thing=bunk_bed"),
+        ("make the jam 3.50 instead of 4", "edit thing=jam price=350"),
+        ("kofi didnt pay for the speaker", "?"),
+        ("sell bread 3 euro, 2 for 5", "?"),
+        ("remind me the night before christmas to return the saw", "?"),
+    ],
+)
+def test_no_hour_person_thing_or_denial_is_lost(said: str, meant: str) -> None:
+    assert outcome(said, meant) == "right"
