@@ -104,10 +104,24 @@ class GapFiller:
         """How often they had when all signatures were verified."""
         self._open: tuple[GapNeighbour, float] | None = None
         """Who is being asked, and since when."""
+        self._woken = trio.Event()
         chains.on_heads(self._count)
 
     def _count(self, _authors: Iterable[bytes]) -> None:
         self._news += 1
+        self.wake()
+
+    def wake(self) -> None:
+        """Say that there may be something to do: a chain has changed, or a neighbour has come."""
+        self._woken.set()
+
+    async def until_due(self, links: Iterable[GapNeighbour]) -> None:
+        """Return once something is left to verify, or to ask of a neighbour."""
+        unasked = (one for link in links if not (one := link.asked).is_spent)
+        is_asked = not any(one.place or one.news != self._news for one in unasked)
+        if is_asked and self._checked == self._news and self._open is None:
+            self._woken = trio.Event()
+            await self._woken.wait()
 
     async def look(self, links: Sequence[GapNeighbour]) -> None:
         """Verify some signatures, and ask somebody for some of what is lacking."""
@@ -196,7 +210,7 @@ class GapFiller:
 
 
 async def keep_whole(refill: GapFiller, links: Iterable[GapNeighbour], pace: BatchPace) -> None:
-    """Look every REFILL_EVERY_S, until cancelled; seldom while the node is behind.
+    """Look every REFILL_EVERY_S while there is a reason, until cancelled; seldom while behind.
 
     Args:
         refill: asks neighbours.
@@ -205,6 +219,7 @@ async def keep_whole(refill: GapFiller, links: Iterable[GapNeighbour], pace: Bat
     """
     looked_s = trio.current_time()
     while True:
+        await refill.until_due(links)
         await trio.sleep(REFILL_EVERY_S)
         if pace.is_behind and trio.current_time() < looked_s + REFILL_LATEST_S:
             continue

@@ -150,6 +150,8 @@ class SourceChoice:
         """When a chain was last followed elsewhere to have it earlier."""
         self._healed: dict[bytes, int] = {}
         """Author -> where its chain ended when its fork was healed: more may be there to fetch."""
+        self.is_due = trio.Event()
+        """Set while `look_after_all` has something to look after."""
 
     def _set_source(self, author: bytes, link: SourceNeighbour | None) -> None:
         if link is None:
@@ -182,6 +184,7 @@ class SourceChoice:
                 {}, _ChainEnd(now_s, held), _ChainEnd(now_s, held)
             )
         behind.named_by[link.peer] = None
+        self.is_due.set()
         named_seq, short_id = link.session.named_head(author)
         # The lowest, or the others would not count once somebody names what will never be.
         if named_seq and (behind.first is None or named_seq < behind.first.seq):
@@ -304,6 +307,7 @@ class SourceChoice:
         while len(self._healed) >= HEALED_MAX:
             del self._healed[next(iter(self._healed))]
         self._healed[author] = self._chains.head_seq(author)
+        self.is_due.set()
         former = self._links.get(self.at.pop(author, ""))
         if former is not None:
             # What is open there goes on from the branch that was given up.
@@ -328,6 +332,8 @@ class SourceChoice:
             self._look_after(author, trio.current_time())
         for author in list(self._healed):
             self.fetch_healed(author)
+        if not self._behind and not self._healed:
+            self.is_due = trio.Event()
 
     def _look_after(self, author: bytes, now_s: float) -> None:
         behind = self._behind[author]

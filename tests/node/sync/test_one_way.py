@@ -89,3 +89,21 @@ def test_an_await_of_no_range_is_refused(first: int, last: int) -> None:
     other.data_to_send()
     said = frame(FrameKind.AWAIT, bytes(32) + struct.pack(">II", first, last))
     assert refused(other, said) is Code.BAD_FIELD
+
+
+async def test_sync_does_nothing_while_nobody_says_anything(autojump_clock: object) -> None:
+    woken: list[str] = []
+
+    class Steps(trio.abc.Instrument):
+        def before_task_step(self, task: trio.lowlevel.Task) -> None:
+            woken.append(task.name)
+
+    async with street(MemoryMaker()) as here:
+        ann, *_ = await strangers(here)
+        await trio.sleep(10)
+        trio.lowlevel.add_instrument(Steps())
+        await trio.sleep(60)
+        assert not [name for name in woken if "Replication" in name]
+        await ann.list()
+        await trio.sleep(5)
+        assert any(name.endswith("Replication.keep_whole") for name in woken)
