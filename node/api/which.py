@@ -348,7 +348,9 @@ class WhichApi(NodePart):
                     leg["handed_over"] and not leg["returned"] for leg in trade["legs"]
                 )
             case "rate":
-                is_handed = any(leg["handed_over"] for leg in trade["legs"])
+                is_handed = state in {"IN_CUSTODY", "DELIVERED"} or any(
+                    leg["returned"] and leg["lent_s"] for leg in trade["legs"]
+                )
                 return (trade["fulfilled"] or is_handed) and not self._is_rated(trade)
             case _ if purpose in _MONEY:
                 return _is_paid_for(purpose, trade, commands)

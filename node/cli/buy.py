@@ -26,6 +26,7 @@ from passby.node.cli.typed import (
 )
 from passby.node.cli.which import can_be_done, which
 from passby.node.formats.ids import is_id
+from passby.node.formats.in_language import with_weekdays
 from passby.node.formats.moments import Now
 from passby.node.formats.times import local_zone
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
@@ -104,7 +105,7 @@ def buy_command(
             asking = _asking(session, lot, much, quote, text) + " --anyway" * anyway
             raise UsageError(line, say("To ask for it: {asking}", asking=asking))
         seen = seen_in_lot(lot, lot["remaining"] if much is None else much, show.now_ms())
-        click.echo(show.with_weekdays(line))
+        click.echo(with_weekdays(line))
         agree(question(seen if quote is None else [quote], when))
         if quote is None:  # what an owner has promised does not change
             body["seen"] = seen

@@ -16,6 +16,7 @@ from passby.node.cli.lot_lines import loan
 from passby.node.cli.shown_first import much_of
 from passby.node.cli.trade_state import day, seen
 from passby.node.cli.typed import moment_option
+from passby.node.formats.in_language import with_weekdays
 from passby.node.formats.instants import from_ms, to_ms
 from passby.node.formats.moments import Now, read_when
 from passby.node.formats.no_longer_good import tells_no_longer_good
@@ -339,7 +340,7 @@ def _show_words(session: Session, trade: dict[str, Any]) -> None:
     for leg in trade["legs"] if texts else ():
         if leg["own"] and leg["lent_s"]:
             lent = loan(session.get(f"/v1/lots/{leg['lot']}"))
-            click.echo(show.with_weekdays(f"{clean(leg['name'] or '?')}: {lent}"))
+            click.echo(with_weekdays(f"{clean(leg['name'] or '?')}: {lent}"))
 
 
 def _has_asked_before(session: Session, trade: dict[str, Any]) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import sys
 import time
 from collections.abc import Sequence
@@ -157,19 +156,6 @@ def hour(at_ms: int) -> str:
     """Return a time of day for today, else a date with it; to the minute, for what is planned."""
     said = moment(at_ms)
     return said[:5] if len(said) == len("00:00:00") else said
-
-
-def with_weekdays(text: str) -> str:
-    """Return a text with the weekday before each date: people plan by that, and see a slip."""
-
-    def named(found: re.Match[str]) -> str:
-        try:
-            weekday = say(time.strftime("%A", time.strptime(found[0], "%Y-%m-%d")))
-        except ValueError:  # the number of a part
-            return found[0]
-        return say("{weekday} {date}", weekday=weekday, date=found[0])
-
-    return re.sub(r"(?<![\w-])20\d\d-\d\d-\d\d(?![\w-])", named, text)
 
 
 def window(times: dict[str, int]) -> str:

@@ -1,9 +1,12 @@
-"""Amounts and money in the language that is spoken, for people alone.
+"""Amounts, money and days in the language that is spoken, for people alone.
 
 Files and rules keep what `amounts.py` and `prices.py` write, which is the same in every home.
 """
 
 from __future__ import annotations
+
+import re
+import time
 
 from passby.node.formats import amounts, prices
 from passby.protocol.language import say, say_number
@@ -22,3 +25,16 @@ def show_amount(amount: amounts.TypedAmount) -> str:
 def show_money(minor: int, currency: str) -> str:
     """Return "4.00 EUR"; "free" for 0."""
     return prices.show_money(minor, currency) if minor else say("free")
+
+
+def with_weekdays(text: str) -> str:
+    """Return a text with the weekday before each date: people plan by that, and see a slip."""
+
+    def named(found: re.Match[str]) -> str:
+        try:
+            weekday = say(time.strftime("%A", time.strptime(found[0], "%Y-%m-%d")))
+        except ValueError:  # the number of a part
+            return found[0]
+        return say("{weekday} {date}", weekday=weekday, date=found[0])
+
+    return re.sub(r"(?<![\w-])20\d\d-\d\d-\d\d(?![\w-])", named, text)

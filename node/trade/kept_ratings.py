@@ -48,7 +48,7 @@ class KeptRatings:
             RefusedError: nothing was handed over, the parties do not agree, or as `rate`.
         """
         trade = fold_of(self._chains, trade_id, self._clock())
-        if not self._is_early(trade):
+        if not self._is_early(trade) and self.shown(trade) is None:
             await rate(self._chains, trade, stars, text)
             return
         rating_draft(self._chains, trade, stars, text)  # what is wrong with it is said now
@@ -58,7 +58,7 @@ class KeptRatings:
     def shown(self, trade: Trade) -> Json | None:
         """Return the rating that waits for a trade, as the API has it."""
         kept = self._file.read().get(trade.id.hex())
-        return {"stars": kept[0], "text": kept[1]} if kept and self._is_early(trade) else None
+        return {"stars": kept[0], "text": kept[1]} if kept and self._waits(trade) else None
 
     def see_trade(self, trade: Trade) -> None:
         if trade.id.hex() in self._file.read():
@@ -80,7 +80,7 @@ class KeptRatings:
     async def _look(self, trade_id: str) -> None:
         try:
             trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
-            if self._is_early(trade) or trade_id not in self._file.read():
+            if self._waits(trade) or trade_id not in self._file.read():
                 return
             await rate(self._chains, trade, *self._file.read()[trade_id])
         except RestoredError:
@@ -89,6 +89,12 @@ class KeptRatings:
             log.info("a kept rating is dropped: %s", error.message)
         # A crash here is safe: a trade is rated only once.
         self._file.write({one: kept for one, kept in self._file.read().items() if one != trade_id})
+
+    def _waits(self, trade: Trade) -> bool:
+        """Tell whether a kept rating stays at home: a loan is settled before it comes back."""
+        lent = lent_in(trade, self._chains.reader.record)
+        is_out = any(leg.number in lent and leg.returned is None for leg in trade.legs)
+        return self._is_early(trade) or (trade.state is TradeState.SETTLED and is_out)
 
     def _is_early(self, trade: Trade) -> bool:
         """Tell whether goods have moved, and the trade is on its way to a good end."""

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
 
@@ -68,3 +69,22 @@ async def test_stars_are_dropped_when_the_trade_is_disputed(agreed: Agreed, tmp_
     await ben.participant.desk.receive(trade, 100)
     await ben.sees(trade, TradeState.DISPUTED)
     await eventually(lambda: trade.hex() not in (tmp_path / "ratings.json").read_text())
+
+
+async def test_a_lenders_stars_wait_until_the_thing_is_back(autojump_clock: object) -> None:
+    async with street(MemoryMaker()) as lane:
+        ann, ben = await lane.settle("ann", "ben")
+        lot = await ann.list(lent_s=86_400, price={"minor": 0, "per_amount": 1, "currency": "EUR"})
+        await eventually(lambda: ben.has_lot(lot))
+        trade = (await ben.participant.desk.propose(lot, 473)).id
+        await ann.sees(trade, TradeState.PROPOSED)
+        await ann.participant.desk.accept(trade)
+        for household in (ann, ben):
+            await household.sees(trade, TradeState.CONFIRMED)
+        await hand_over(ann, ben, trade)
+        await ann.participant.kept_ratings.give(trade, 5, None)
+        await ben.participant.desk.receive(trade, None)
+        settled = await ann.sees(trade, TradeState.SETTLED)
+        await trio.sleep(5)
+        assert not stars(ben, trade)
+        assert ann.participant.kept_ratings.shown(settled) == {"stars": 5, "text": None}
