@@ -336,6 +336,11 @@ class Asking:
         """Whether a further range may be asked for."""
         return len(self._asked) < WANTS_OPEN_MAX and not self._finishing
 
+    @property
+    def can_await(self) -> bool:
+        """Whether a further one may stay open: quiet strangers leave half of the room to others."""
+        return len(self._asked) < WANTS_OPEN_MAX // 2
+
     def want(self, author: bytes, from_seq: int, to_seq: int, *, waits: bool = False) -> None:
         if self.is_asking(author) or not 1 <= from_seq <= to_seq <= SEQ_MAX:
             raise ValueError("a range is open for this author, or this is none")
@@ -451,6 +456,9 @@ class Asking:
             complete = seq == asked.to_seq
             if complete:
                 del self._asked[author]
+                if asked.stopping:
+                    # Said now, it would take back what is asked for next.
+                    self._unsaid = [want for want in self._unsaid if want.author != author]
             if author in self._bisections:
                 after.append(Compare(author, read_record(entries.packed, place.start)[0]))
                 continue

@@ -13,7 +13,7 @@ What can happen:
     a crash between ledger and guard      safe: the guard names an earlier entry of the same chain
     a write that was cut short            safe: one slot is spoiled, the other is as it was synced
     power fails before the guard is       as the first: an entry waits for one sync, the ledger's.
-      synced, within a second               Should the ledger be lost, too, only neighbours know
+      synced, as a rule within a second     Should the ledger be lost, too, only neighbours know
     the ledger ends before the guard      an old ledger: nothing is appended until the neighbours
                                           have given back the very entry that the guard names
     the guard is gone, or a copy          maybe a copied home: nothing is appended until its

@@ -201,10 +201,11 @@ class SourceChoice:
                 self._came(author)
             self.look_at(author)
 
-    def look_at(self, author: bytes) -> None:
-        """Await no more of an author who is proven false, or turns out to live elsewhere."""
+    def look_at(self, author: bytes, *, is_forgotten: bool = False) -> None:
+        """Await no more of an author who is proven false, lives elsewhere, or had to make room."""
         source = self._links.get(self.at.get(author, ""))
-        if source and source.session.awaits(author) and not self._is_awaited(author):
+        is_open = source is not None and source.session.awaits(author)
+        if source and is_open and (is_forgotten or not self._is_awaited(author)):
             _let_go(source, author)
 
     def _came(self, author: bytes) -> None:
@@ -486,8 +487,7 @@ class SourceChoice:
         if former is link or not self._follow_on(link, author):
             return False
         if former is not None:
-            former.chains_asked.let_go.add(author)
-            _stop(former, author)
+            _let_go(former, author)
         return True
 
 

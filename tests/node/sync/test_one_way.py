@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from functools import partial
 from itertools import pairwise
 
 import pytest
@@ -80,6 +81,45 @@ async def test_a_neighbour_who_cannot_await_is_told_by_gossip(
         lot = await ann.list()
         await eventually(lambda: dan.has_lot(lot))
         assert len(gossiped) == 1
+
+
+async def test_quiet_strangers_leave_room_for_others(
+    autojump_clock: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in ("ask", "serve"):
+        monkeypatch.setattr(f"passby.ledger.sync_{module}.WANTS_OPEN_MAX", 6)
+    async with street(MemoryMaker()) as here:
+        ben, cat = await here.settle("ben", "cat")
+        for number in range(10):
+            stranger = await here.open(f"stranger {number}")
+            await stranger.join(ben)
+            await eventually(partial(cat.has_lot, await stranger.list()))
+            await stranger.stop()
+
+
+async def test_who_had_to_make_room_is_awaited_no_more(autojump_clock: object) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, *_, dan = await strangers(here)
+        sources = dan.participant.replication.eager.at
+        assert ann.author in sources
+        await dan.participant.quotas._forget([ann.author])
+        await eventually(lambda: ann.author not in sources)
+
+
+async def test_who_claims_a_chain_and_leaves_shuts_no_source_out(autojump_clock: object) -> None:
+    async with street(MemoryMaker()) as here:
+        (ann, ben), (cat, eve) = await here.settle("ann", "ben"), await here.settle("cat", "eve")
+        await ann.list()
+        await trio.sleep(3)
+        sync = cat.participant.replication
+        claims = [partial(sync._introduced, sync._links[eve.network.peer_id], ann.author)]
+        # Just when it has been asked for, and nothing has come yet.
+        sync.eager.on_source(lambda author: author == ann.author and claims and claims.pop()())
+        await cat.join(ben)
+        await trio.sleep(10)
+        await eve.stop()
+        await eventually(partial(cat.has_lot, await ann.list()))
+        assert not claims
 
 
 @pytest.mark.parametrize(("first", "last"), [(0, 0), (0, 5), (6, 5)])
