@@ -103,8 +103,11 @@ async def test_a_service_is_asked_as_before(
     by_hand = LotsApi(node, StockFiles(None, node), service.shown, 1000)
     assert by_hand.lot(lot=lot) == service.lots.lot(id=lot) == service.lots.lot(lot)
     assert service.lots.repeat(lot, 7 * 86_400)["id"] == lot
+    assert (await service.lots.repeat(lot, 8 * 86_400))["id"] == lot
+    assert (await service.lots.repeat(id=lot, every_s=None))["id"] == lot
     assert service.trading.trades(only_open=True, limit=1) == {"trades": []}
     assert service.mailing.show() == MailboxApi(node, service.people).show()
+    assert len([one async for one in service.entries.export(None)]) == 2
     service.wants.add("Golf")
     assert len(service.wants.garage()["things"]) == 1
     service.own_rules.add(RuleBody("low"))

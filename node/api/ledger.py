@@ -125,11 +125,16 @@ class LedgerApi(RunningPart):
         }
 
     @route("GET /v1/ledger/export")
-    def export(self, author: str | None = None) -> Response:
+    def exported(self, author: str | None = None) -> Response:
         """Return every record of one chain, or of all, in chain order, a line of JSON each."""
-        known = sorted(self._node.chains.heads)
-        lines = self._export(known if author is None else [self._author(author)])
+        records = self.export(author)
+        lines = (msgspec.json.encode({"record": one.hex()}) + b"\n" async for one in records)
         return StreamingResponse(lines, media_type="application/x-ndjson")
+
+    def export(self, author: str | None) -> AsyncIterator[bytes]:
+        """Return the records of one chain, or of all, as they travel."""
+        known = sorted(self._node.chains.heads)
+        return self._export(known if author is None else [self._author(author)])
 
     async def _export(self, authors: Sequence[bytes]) -> AsyncIterator[bytes]:
         chains = self._node.chains
@@ -140,7 +145,7 @@ class LedgerApi(RunningPart):
                 if not records:
                     break
                 for record in records:
-                    yield msgspec.json.encode({"record": encode_record(record).hex()}) + b"\n"
+                    yield encode_record(record)
                 seq = records[-1].entry.seq + 1
                 await trio.lowlevel.checkpoint()
 

@@ -73,8 +73,8 @@ class _FormerCall:
         if "then" in self.new:
             found = _made(self.new["then"])(before, found)
         if "+plain" in self.marks:
-            return at_once(found)
-        return _later(found) if "+awaited" in self.marks else found
+            found = at_once(found)
+        return _also_awaited(found) if self.marks else found
 
 
 def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
@@ -87,8 +87,14 @@ def at_once(answer: Coroutine[Any, Any, Any]) -> Any:
     raise TypeError(f"{answer} must be awaited")
 
 
-async def _later(found: Any) -> Any:
-    return found
+def _also_awaited(found: Any) -> Any:
+    """Return a text or a dict that may be awaited, too: so it serves calls of then and of today."""
+
+    async def itself() -> Any:
+        return found
+
+    kind: Any = type(found)
+    return type(kind.__name__, (kind,), {"__await__": lambda _: itself().__await__()})(found)
 
 
 def _either(former: _FormerCall) -> Callable[..., Any]:
@@ -98,7 +104,8 @@ def _either(former: _FormerCall) -> Callable[..., Any]:
     def either(*given: Any, **named: Any) -> Any:
         # Nothing in its arguments tells whether a call is awaited.
         caller = sys._getframe(1).f_globals.get("__name__", "")  # noqa: SLF001 - as warnings does
-        if (former.marks and not caller.startswith("passby.")) or former.is_meant(given, named):
+        is_foreign = not caller.startswith("passby.") and named.keys() <= former.renamed.keys()
+        if (former.marks and is_foreign) or former.is_meant(given, named):
             return former(*given, **named)
         return former.now(*given, **named)
 

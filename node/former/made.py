@@ -257,3 +257,7 @@ def with_error(said: Any, found: Any) -> Any:
 
 def as_record(said: Any) -> None:
     vars(said.self).update(vars(said))
+
+
+def without_hint(_said: Any, found: tuple[bool, str, str]) -> tuple[bool, str]:
+    return found[0], " ".join(filter(None, found[1:]))
