@@ -221,7 +221,9 @@ def _amounts(labelled: Iterable[str]) -> Iterator[tuple[int, str]]:
 
 
 _TO_ME: Final = frozenset({"me", "us", "mir", "uns"})
-_BEING: Final = frozenset({"is", "are", "sind", "lauten", "zijn", "sont", "son"})
+_BEING: Final = frozenset(
+    {"is", "are", "was", "were", "ist", "sind", "war", "waren", "lauten", "zijn", "sont", "son"}
+)
 """Only behind "code" or "words" do they tell of one: "it is *worth more than that*"."""
 
 
@@ -236,7 +238,7 @@ def without_code(text: str) -> tuple[str, list[str]]:
         end = at + CODE_WORDS
         is_said = set(bare[max(at - 2, 0) : at]) & (known.TELLING - _BEING)
         is_told = (
-            bare[at - 1] in known.TELLING | _TO_ME
+            bare[at - 1] in known.TELLING | _TO_ME | _BEING
             and is_said
             and (end == len(said) or said[end - 1][-1] in ",.;")
         )

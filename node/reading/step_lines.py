@@ -318,7 +318,8 @@ _TWO: Final = 2
 
 def _is_their_day(asked: _StepSaid, wanted: str) -> bool:
     day_ms = asked.one.day_ms
-    return day_ms is not None and from_ms(day_ms, asked.now.tz).isoformat().startswith(wanted)
+    theirs = "" if day_ms is None else from_ms(day_ms, asked.now.tz).isoformat()[:16]
+    return bool(theirs) and (theirs.startswith(wanted[:16]) or theirs.endswith(f"T{wanted}"))
 
 
 def _names_their_day(asked: _StepSaid, time: str) -> bool:

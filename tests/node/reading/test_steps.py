@@ -14,6 +14,7 @@ from passby.node.cli import COMMANDS, UNLISTED
 from passby.node.formats.instants import to_ms
 from passby.node.formats.moments import Now
 from passby.node.reading.choices import Situation
+from passby.node.reading.clause import without_code
 from passby.node.reading.meant import meant
 from passby.node.reading.plain_meaning import beside
 from passby.node.reading.reader import KnownHere
@@ -144,3 +145,9 @@ def test_words_go_to_the_trade_of_whose_name_they_have_a_word() -> None:
     ]
     said = "tell Bo the benches are in the garage, just ring the bell"
     assert meaning(said, AROUND._replace(subjects=two)) == "say trade:beer bench set"
+
+
+@pytest.mark.parametrize("told", ["his words were", "her code was", "his words are", "she said"])
+def test_the_words_of_a_hand_over_are_heard_in_any_tense(told: str) -> None:
+    code = ["shiver", "debate", "winter", "burst"]
+    assert without_code(f"Bo has the eggs, {told} {' '.join(code)}") == ("Bo has the eggs", code)
