@@ -40,6 +40,7 @@ from passby.node.lab.simulate.village import (
     neighbours,
     topic_cells,
 )
+from passby.node.storage.batching import HEADS_EVERY_S
 from passby.node.storage.writer_thread import InlineStorage
 from passby.protocol.errors import UsageError
 
@@ -86,13 +87,13 @@ def test_a_fault_is_drawn_up_to_what_the_scenario_says_and_only_where_it_says_so
     assert drawn(SMALL, random.Random(1)) is SMALL
 
 
-def test_above_the_gossip_budget_the_news_of_whom_one_follows_come_sooner() -> None:
+def test_above_the_gossip_budget_strangers_news_wait_for_no_list_of_heads() -> None:
     busy = msgspec.structs.replace(SMALL, nodes=8, duration_s=3, rate_per_s=40)
     strangers = run(busy, 1).figures.p99_ms
     followed = run(msgspec.structs.replace(busy, followed=7), 1).figures.p99_ms
     assert strangers is not None
     assert followed is not None
-    assert followed < strangers / 2
+    assert max(followed, strangers) < 1000 * HEADS_EVERY_S / 2
 
 
 @pytest.mark.parametrize("cells", [1, 2, 7, 19, 40])
