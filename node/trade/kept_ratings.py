@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import logging
 from pathlib import Path
-from typing import Final
+from typing import Annotated, Final
 
 import trio
+from msgspec import Meta
 
 from passby.ledger.audit import lent_in
 from passby.node.clock import Clock
@@ -18,6 +19,7 @@ from passby.node.storage.held_trades import fold_of
 from passby.node.trust.reputation import is_fulfilled, rate, rating_draft
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.trade import Trade, TradeState
+from passby.protocol.types import STARS_MAX
 
 RATINGS_KEPT_MAX: Final = 200
 """More trades than anybody has unpaid at a time; the oldest is forgotten first."""
@@ -25,7 +27,7 @@ RATINGS_AGAIN_S: Final = 60
 """When to try again, if nothing could be signed just now."""
 
 log = logging.getLogger(__name__)
-_Kept = dict[HexText, tuple[int, str | None]]
+_Kept = dict[HexText, tuple[Annotated[int, Meta(ge=1, le=STARS_MAX)], str | None]]
 
 
 class KeptRatings:
