@@ -10,7 +10,9 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
+from random import SystemRandom
 from subprocess import DEVNULL, Popen, TimeoutExpired, run
 from typing import Any, Final, TypeVar
 
@@ -174,14 +176,20 @@ Tell = Callable[[str], None]
 """Is told each step as it happens, in words."""
 
 
+_PORTS: Final = range(20_000, 32_768)
+"""Below those that a system gives to whoever asks for any port: one of these would be gone by the
+time its node starts, or starts again."""
+
+
 def free_ports(count: int) -> list[int]:
     """Return ports of the loopback interface that nobody listens on now."""
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    try:
-        return [each.getsockname()[1] for each in sockets]
-    finally:
-        for each in sockets:
-            each.close()
+    found: list[int] = []
+    for port in SystemRandom().sample(_PORTS, 10 * count + 100):
+        if len(found) == count:
+            break
+        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            found.append(port)
+    return found
 
 
 def wait_for(what: str, look: Callable[[], T | None], within_s: float = WAIT_WITHIN_S) -> T:
