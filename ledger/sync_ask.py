@@ -485,10 +485,11 @@ class Asking:
             self._search_on(end.author, search)
             return
         self._bisections.pop(end.author, None)
-        self._events.append(self._ended(end.author, complete=False))
+        is_outgrown = asked.waits and not asked.stopping
+        self._events.append(self._ended(end.author, complete=False, is_outgrown=is_outgrown))
 
-    def _ended(self, author: bytes, *, complete: bool) -> Ended:
+    def _ended(self, author: bytes, *, complete: bool, is_outgrown: bool = False) -> Ended:
         """Begin the search that waited for this end, if one did."""
         if (seq := self._to_bisect.pop(author, None)) is not None:
             self.bisect(author, seq)
-        return Ended(author, complete)
+        return Ended(author, complete, is_outgrown)

@@ -62,6 +62,8 @@ class Ended(msgspec.Struct, frozen=True):
 
     author: bytes
     complete: bool
+    is_outgrown: bool = False
+    """Whether the peer has ended an AWAIT by itself: more came at once than was left of it."""
 
 
 class Compare(msgspec.Struct, frozen=True):

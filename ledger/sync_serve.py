@@ -238,6 +238,18 @@ class Serving:
         if author in self._wanted:
             self._ready[author] = None
 
+    def end_outgrown(self, author: bytes) -> bool:
+        """End an AWAIT that has waited, if the news go beyond it; tell whether that was so.
+
+        Entries that are written together are to come together: cut in two, a changed offer would
+        be gone until the rest is asked for.
+        """
+        left, head = self._wanted.get(author), self._local.get(author)
+        if not (left and head and left.waits and head.seq > left.to_seq) or author in self._ready:
+            return False
+        self._end(author, left)
+        return True
+
     def give_up(self) -> None:
         """Forget every WANT."""
         self._wanted.clear()

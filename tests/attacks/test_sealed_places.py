@@ -92,7 +92,7 @@ async def test_a_place_that_nobody_asked_for_is_not_taken() -> None:
     async with street(MemoryMaker()) as here:
         ann, ben = await here.settle("ann", "ben")
         lot = await ann.list()
-        await eventually(lambda: ben.has_lot(lot) and ann.participant.chains.head_seq(ben.author))
+        await eventually(lambda: ben.has_lot(lot))
         own = record(ann, lot)
         quote = ann.participant.quotes.quote(
             own, own, 473, 200, ann.clock() + MINUTE_MS, None, to=ben.author, at=(52.0, 4.0)

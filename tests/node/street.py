@@ -218,6 +218,9 @@ class Street:
         found = [await self.open(name, home=home) for name in names]
         for at, household in enumerate(found):
             await household.join(*found[:at])
+        await eventually(
+            lambda: all(a.participant.chains.head_seq(b.author) for a in found for b in found)
+        )
         return found
 
     async def open(

@@ -71,6 +71,26 @@ async def test_a_burst_beyond_what_is_awaited_comes_whole(autojump_clock: object
         await eventually(lambda: dan.participant.chains.head_seq(ann.author) == 42)
 
 
+@pytest.mark.parametrize("before", range(2))
+async def test_a_changed_offer_is_never_gone_in_between(
+    autojump_clock: object, before: int
+) -> None:
+    async with street(MemoryMaker()) as here:
+        ann, *others = await strangers(here)
+        for _ in range(before + 1):
+            lot = await ann.list()
+        await trio.sleep(2)
+        open_ = set()
+        for home in others:
+            node = home.participant
+            node.chains.on_records(lambda _, book=node.market.offers: open_.add(len(book)))
+        for number in range(25):
+            lot = await ann.participant.own_offers.change(lot, {"name": f"Oil {number}"})
+            await trio.sleep(0.8 * HEADS_EVERY_S)
+            assert all(home.has_lot(lot) for home in others)
+        assert open_ == {before + 2}
+
+
 async def test_a_neighbour_who_cannot_await_is_told_by_gossip(
     autojump_clock: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
