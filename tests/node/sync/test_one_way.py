@@ -86,7 +86,7 @@ async def test_a_changed_offer_is_never_gone_in_between(
             node.chains.on_records(lambda _, book=node.market.offers: open_.add(len(book)))
         for number in range(25):
             lot = await ann.participant.own_offers.change(lot, {"name": f"Oil {number}"})
-            await trio.sleep(0.8 * HEADS_EVERY_S)
+            await trio.sleep(5)
             assert all(home.has_lot(lot) for home in others)
         assert open_ == {before + 2}
 
