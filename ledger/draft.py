@@ -82,11 +82,11 @@ def compose(
     at_ms: int,
     salt: Callable[[int], bytes],
 ) -> list[Record]:
-    """Return the records of `composed`."""
-    return [one.record for one in composed(key, view, drafts, at_ms, salt).appended]
+    """Return the records of `compose_batch`."""
+    return [one.record for one in compose_batch(key, view, drafts, at_ms, salt).appended]
 
 
-def composed(
+def compose_batch(
     key: SigningKey,
     view: View,
     drafts: Sequence[Draft],

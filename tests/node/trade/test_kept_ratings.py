@@ -27,13 +27,18 @@ async def agreed(tmp_path: Path) -> AsyncIterator[Agreed]:
         await ben.start()
         await ben.join(ann)
         lot = await ann.list()
-        await eventually(lambda: ben.has_lot(lot))
-        trade = (await ben.participant.desk.propose(lot, 400)).id
-        await ann.sees(trade, TradeState.PROPOSED)
-        await ann.participant.desk.accept(trade)
-        for household in (ann, ben):
-            await household.sees(trade, TradeState.CONFIRMED)
+        trade = await agree(ann, ben, lot, 400)
         yield ann, ben, trade
+
+
+async def agree(ann: Household, ben: Household, lot: bytes, amount: int) -> bytes:
+    await eventually(lambda: ben.has_lot(lot))
+    trade = (await ben.participant.desk.propose(lot, amount)).id
+    await ann.sees(trade, TradeState.PROPOSED)
+    await ann.participant.desk.accept(trade)
+    for household in (ann, ben):
+        await household.sees(trade, TradeState.CONFIRMED)
+    return trade
 
 
 async def hand_over(ann: Household, ben: Household, trade: bytes) -> None:
@@ -75,12 +80,7 @@ async def test_a_lenders_stars_wait_until_the_thing_is_back(autojump_clock: obje
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
         lot = await ann.list(lent_s=86_400, price={"minor": 0, "per_amount": 1, "currency": "EUR"})
-        await eventually(lambda: ben.has_lot(lot))
-        trade = (await ben.participant.desk.propose(lot, 473)).id
-        await ann.sees(trade, TradeState.PROPOSED)
-        await ann.participant.desk.accept(trade)
-        for household in (ann, ben):
-            await household.sees(trade, TradeState.CONFIRMED)
+        trade = await agree(ann, ben, lot, 473)
         await hand_over(ann, ben, trade)
         await ann.participant.kept_ratings.give(trade, 5, None)
         await ben.participant.desk.receive(trade, None)
