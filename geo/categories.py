@@ -11,7 +11,7 @@ from functools import lru_cache
 from typing import Final
 
 from passby.protocol.errors import Code, RemoteError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import CATEGORY_DEPTH_MAX
 
 CATEGORIES_REMEMBERED: Final = 1024
@@ -70,8 +70,8 @@ def parse_category(text: str) -> str:
     path = SEPARATOR.join("-".join(segment.split()) for segment in segments)
     if not is_category(path):
         raise UsageError(
-            say("{text!r} is no category.", text=text),
-            say(
+            _("{text!r} is no category.", text=text),
+            _(
                 "Write up to {category_depth_max} words or phrases with {separator} between, "
                 "as in fluids/brake-fluid.",
                 category_depth_max=CATEGORY_DEPTH_MAX,

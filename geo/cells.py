@@ -18,7 +18,7 @@ import h3.api.basic_int as h3
 
 from passby.geo.limits import PLACES_REMEMBERED, RING_K_MAX
 from passby.protocol.errors import Code, RemoteError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import CELL_RESOLUTION_MAX, CELL_RESOLUTION_MIN, TOPIC_RESOLUTION
 
 WIDE_RESOLUTION: Final = 4
@@ -66,17 +66,17 @@ def cell_at(latitude: float, longitude: float, resolution: int = PUBLISHED_RESOL
     """Return the cell of `resolution` (0 to 15) that holds a point in degrees."""
     if not (math.isfinite(latitude) and -90 <= latitude <= 90):
         raise UsageError(
-            say("{latitude} is no latitude.", latitude=latitude),
+            _("{latitude} is no latitude.", latitude=latitude),
             "Write latitude first, between -90 and 90 degrees, as in 52.375,4.884.",
         )
     if not (math.isfinite(longitude) and -180 <= longitude <= 180):
         raise UsageError(
-            say("{longitude} is no longitude.", longitude=longitude),
+            _("{longitude} is no longitude.", longitude=longitude),
             "Write longitude second, between -180 and 180 degrees, as in 52.375,4.884.",
         )
     if not 0 <= resolution <= CELL_RESOLUTION_MAX:
         raise UsageError(
-            say("{resolution} is no cell resolution.", resolution=resolution),
+            _("{resolution} is no cell resolution.", resolution=resolution),
             "Choose 0 (widest) to 15 (a square metre).",
         )
     return int(h3.latlng_to_cell(latitude, longitude, resolution))
@@ -92,7 +92,7 @@ def parse_place(text: str, resolution: int = PUBLISHED_RESOLUTION) -> int:
         latitude, longitude = (float(part) for part in parts)
     except ValueError:
         raise UsageError(
-            say("{text!r} is no place.", text=text),
+            _("{text!r} is no place.", text=text),
             "Write latitude and longitude in degrees, as in 52.375,4.884, or an H3 cell.",
         ) from None
     return cell_at(latitude, longitude, resolution)
@@ -104,7 +104,7 @@ def parse_cell(text: str) -> int:
     value = int(written[1], 16) if written else -1
     if not is_cell(value):
         raise UsageError(
-            say("{text!r} is no H3 cell.", text=text),
+            _("{text!r} is no H3 cell.", text=text),
             "A cell is 15 hexadecimal digits, as in 881969516bfffff.",
         )
     return value

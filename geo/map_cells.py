@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.geo.book import Book
+from passby.geo.book_columns import Slots
 from passby.geo.cells import disk, index_cell, parent_at, resolution_of
-from passby.geo.columns import Slots
+from passby.geo.order_book import Book
 
 MAP_RINGS: Final = 4
 """61 cells on a map, of which each can still be hit with a finger."""

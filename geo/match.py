@@ -16,20 +16,14 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from passby.geo.book import Book
-from passby.geo.buckets import Marked, gtin_label, slots_of, suiting, units_of
+from passby.geo.book_columns import CONDITION_RANK, WORST, can_compare, taken
+from passby.geo.book_index import Marked, gtin_label, slots_of, suiting, units_of
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m, spread_m
-from passby.geo.columns import (
-    CONDITION_RANK,
-    WORST,
-    can_compare,
-    taken,
-)
-from passby.geo.kindred import labels_for
-from passby.geo.kinds import is_same
+from passby.geo.kind_filter import labels_for
 from passby.geo.limits import ANY_PRICE_MINOR, DEFAULT_RADIUS_M
-from passby.geo.lots import BookLot, Side
-from passby.geo.rank import REFUSED, points
+from passby.geo.order_book import Book
+from passby.geo.product_kinds import is_same
 from passby.geo.score import (
     Features,
     ScoreReason,
@@ -37,6 +31,7 @@ from passby.geo.score import (
     score,
     trust_in_thousandths,
 )
+from passby.geo.score_vectorised import REFUSED, points
 from passby.protocol.payloads import Window
 
 MATCHES_MAX: Final = 1_000

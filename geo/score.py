@@ -12,7 +12,8 @@ from enum import StrEnum
 from typing import Final, NamedTuple, assert_never
 
 from passby.geo.limits import ANY_PRICE_MINOR
-from passby.protocol.language import say, say_number
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
 
 
 class ScorePart(StrEnum):
@@ -129,43 +130,41 @@ def _told(part: ScorePart, features: Features) -> tuple[int, str]:
         case ScorePart.EXPIRY:
             left_s = features.left_s
             if left_s is None:
-                return 0, say("does not spoil")
-            return left_s, say("best before {span} from now", span=_span(left_s))
+                return 0, _("does not spoil")
+            return left_s, _("best before {span} from now", span=_span(left_s))
         case ScorePart.TRUST:
             trust = features.trust
             if trust == 0:
-                return 0, say("nobody you trust has traded with them")
-            return trust, say("trusted {percent} %", percent=trust * 100 // TRUST_SCALE)
+                return 0, _("nobody you trust has traded with them")
+            return trust, _("trusted {percent} %", percent=trust * 100 // TRUST_SCALE)
         case ScorePart.FRESHNESS:
-            return features.age_s, say("listed {span} ago", span=_span(features.age_s))
+            return features.age_s, _("listed {span} ago", span=_span(features.age_s))
         case _:
             assert_never(part)
 
 
 def _told_surplus(features: Features) -> str:
     if features.total_minor == 0:
-        return say("free of charge")
+        return _("free of charge")
     if features.limit_minor >= ANY_PRICE_MINOR:
-        return say("no limit was named")
+        return _("no limit was named")
     percent = 100 * (features.limit_minor - features.total_minor) // features.limit_minor
-    return say(
-        "{percent} % below the limit" if percent else "just within the limit", percent=percent
-    )
+    return _("{percent} % below the limit" if percent else "just within the limit", percent=percent)
 
 
 def _told_distance(distance_m: int) -> str:
     if distance_m == 0:
-        return say("in the same cell")
+        return _("in the same cell")
     if distance_m < 1000:
-        return say("{distance} away", distance=f"{distance_m} m")
-    return say("{distance} away", distance=f"{distance_m // 1000}.{distance_m % 1000 // 100} km")
+        return _("{distance} away", distance=f"{distance_m} m")
+    return _("{distance} away", distance=f"{distance_m // 1000}.{distance_m % 1000 // 100} km")
 
 
 def _span(seconds: int) -> str:
     if seconds >= _DAY_S:
-        return say_number(seconds // _DAY_S, "{number} day", "{number} days")
+        return gettext_plural(seconds // _DAY_S, "{number} day", "{number} days")
     if seconds >= 3600:
-        return say_number(seconds // 3600, "{number} hour", "{number} hours")
+        return gettext_plural(seconds // 3600, "{number} hour", "{number} hours")
     if seconds >= 60:
-        return say_number(seconds // 60, "{number} minute", "{number} minutes")
-    return say("less than a minute")
+        return gettext_plural(seconds // 60, "{number} minute", "{number} minutes")
+    return _("less than a minute")

@@ -21,20 +21,20 @@ from typing import Final, NamedTuple, TypeVar
 
 import msgspec
 
-from passby.ledger.chain import ChainRule, Head
+from passby.ledger.device_status import statement_in
+from passby.ledger.merkle import BLOCK, block_of
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.standing import statement_in
-from passby.ledger.store import NOTHING_PRUNED, PrunedHistory, Stored, id8, until_ms, vouch_in
-from passby.ledger.tree import BLOCK, block_of
+from passby.ledger.store_types import NOTHING_PRUNED, PrunedHistory, Stored, id8, until_ms, vouch_in
+from passby.ledger.verdicts import ChainRule, Head
 from passby.protocol.codec import decode, encode
 from passby.protocol.entry import SALT_BYTES, Entry, Record, carried_hash, entry_id, parse_entry
+from passby.protocol.entry_types import PLACED_TYPES, TRADE_TYPES, EntryType, check_form
 from passby.protocol.errors import DamagedError, RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES, Certificate, certificate_commitment, verify
 from passby.protocol.limits import PAYLOAD_MAX, RUN_MAX
 from passby.protocol.payloads import Genesis, decode_payload
-from passby.protocol.statements import Statement
-from passby.protocol.stock import STOCK_TYPES, LotStock, Reserve, StockBreach, apply
-from passby.protocol.types import PLACED_TYPES, TRADE_TYPES, EntryType, check_form
+from passby.protocol.root_statements import Statement
+from passby.protocol.stock_accounting import STOCK_TYPES, LotStock, Reserve, StockBreach, apply
 
 NOTES_MAX: Final = 200
 """Findings of an audit that are only worth knowing: anybody can cause them."""

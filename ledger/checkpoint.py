@@ -22,7 +22,7 @@ from typing import Final, assert_never
 
 import msgspec
 
-from passby.ledger.tree import is_included
+from passby.ledger.merkle import is_included
 from passby.protocol.codec import encode_uvarint, read_bytes, read_uvarint
 from passby.protocol.entry import HASH_BYTES
 from passby.protocol.errors import Code, RemoteError

@@ -25,8 +25,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Final, assert_never
 
-from passby.ledger.batch import Appended, Batch, Overlay, View
-from passby.ledger.chain import (
+from passby.ledger.device_status import FREE, ChainStanding, is_above, statement_in
+from passby.ledger.fraud_proof import FORK_RULE, Element, proof_in, survives
+from passby.ledger.verdicts import (
     Append,
     Breach,
     ChainRule,
@@ -40,16 +41,21 @@ from passby.ledger.chain import (
     Rejected,
     Verdict,
 )
-from passby.ledger.chain import ProofTopic as EvidenceKind
-from passby.ledger.proof import FORK_RULE, Element, proof_in, survives
-from passby.ledger.standing import FREE, ChainStanding, is_above, statement_in
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.write_batch import Appended, Batch, Overlay, View
 from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import TRADE_TYPES, EntryType, check_form
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import is_point, verify
 from passby.protocol.limits import RUN_MAX
-from passby.protocol.statements import Heal
-from passby.protocol.stock import STOCK_TYPES, StockBreach, StockStep, apply, names_reserve
-from passby.protocol.types import TRADE_TYPES, EntryType, check_form
+from passby.protocol.root_statements import ForkResolution
+from passby.protocol.stock_accounting import (
+    STOCK_TYPES,
+    StockBreach,
+    StockStep,
+    apply,
+    names_reserve,
+)
 
 SIGNATURES_SPREAD_MIN: Final = 16
 """Signatures from which several cores check them sooner than one: a thread wakes within the time
@@ -296,7 +302,7 @@ def accuse(view: View, evidence: Evidence) -> Batch:
     return Batch(evidence=[evidence])
 
 
-def _outlives(view: View, heal: Heal, evidence: Evidence) -> bool:
+def _outlives(view: View, heal: ForkResolution, evidence: Evidence) -> bool:
     """Tell whether evidence shows more than that two branches were begun of which one was kept."""
     if survives(proof_in(evidence), heal.seq, heal.id):
         return True

@@ -15,16 +15,16 @@ from typing import Final
 import msgspec
 
 from passby.ledger.checkpoint import SignedCheckpoint
+from passby.ledger.device_status import stand_ins
+from passby.ledger.merkle import BLOCK, block_of, block_root, root_at
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.standing import stand_ins
-from passby.ledger.tree import BLOCK, block_of, block_root, root_at
 from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import TRADE_TYPES, EntryType, trade_of
 from passby.protocol.errors import DamagedError
 from passby.protocol.keys import verify
 from passby.protocol.limits import CREDIT_MAX
-from passby.protocol.stock import LotStock, carries_stock
+from passby.protocol.stock_accounting import LotStock, carries_stock
 from passby.protocol.trade import OPEN_STATES, TradeState, fold
-from passby.protocol.types import TRADE_TYPES, EntryType, trade_of
 
 # Pruning as a store does it: which of the blocks asked for may go, held against the checkpoint.
 #

@@ -7,19 +7,19 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.ledger.batch import NoteChanges
-from passby.ledger.chain import Evidence, Head
 from passby.ledger.checkpoint import SignedCheckpoint
-from passby.ledger.proof import pack_elements
+from passby.ledger.fraud_proof import pack_elements
+from passby.ledger.merkle import BLOCK
 from passby.ledger.retention import Dropped
 from passby.ledger.schema import CHUNKS, FOLDS, SEQ_BITS, SEQ_MASK, Connection
-from passby.ledger.store import ABANDONED, id8, until_ms
-from passby.ledger.tree import BLOCK
+from passby.ledger.store_types import ABANDONED, id8, until_ms
+from passby.ledger.verdicts import Evidence, Head
 from passby.ledger.witness import CosignedTree
+from passby.ledger.write_batch import NoteChanges
 from passby.protocol.entry import SALT_BYTES, Entry, Record, parse_entry, payload_hash
+from passby.protocol.entry_types import NOTED_TYPES, TRADE_TYPES, EntryType, noted_key, trade_of
 from passby.protocol.errors import RemoteError
-from passby.protocol.stock import LotStock, Reserve
-from passby.protocol.types import NOTED_TYPES, TRADE_TYPES, EntryType, noted_key, trade_of
+from passby.protocol.stock_accounting import LotStock, Reserve
 
 # By name: a member of an enum is looked up for longer than a row takes.
 _OFFER: Final = EntryType.OFFER

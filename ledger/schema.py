@@ -19,8 +19,8 @@ from sqlite_utils import Database, Migrations
 
 from passby.protocol.entry import entry_id
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SIGNATURE_BYTES
-from passby.protocol.language import say
 
 # Ledgers on a disk that nobody can write on, such as a snapshot or a mounted backup.
 
@@ -40,8 +40,8 @@ def reading_options(path: Path) -> str:
     log = _beside(path, "-wal")
     if log.exists() and log.stat().st_size:
         raise LocalError(
-            say("The newest entries of {path} cannot be read on a read-only disk.", path=path),
-            say("Copy {folder} to another disk, and name it with --home.", folder=path.parent),
+            _("The newest entries of {path} cannot be read on a read-only disk.", path=path),
+            _("Copy {folder} to another disk, and name it with --home.", folder=path.parent),
             Exit.IO,
         )
     return "mode=ro&immutable=1"
@@ -398,7 +398,7 @@ def open_reader(path: Path) -> Connection:
             version = pragma_number(connection, "user_version")
             if version == 0:
                 raise ConfigError(
-                    say(
+                    _(
                         "The ledger {path} was never finished, or its log is lost or damaged.",
                         path=path,
                     ),
@@ -406,7 +406,7 @@ def open_reader(path: Path) -> Connection:
                 )
             if version < READABLE_FROM:
                 raise ConfigError(
-                    say("The ledger {path} is of an older passby.", path=path),
+                    _("The ledger {path} is of an older passby.", path=path),
                     "Start the node once to renew it.",
                 )
         except BaseException:
@@ -438,7 +438,7 @@ def open_disposable(path: Path) -> Connection:
 def later_version(path: Path) -> ConfigError:
     """Return the error for a database of a later version."""
     return ConfigError(
-        say("{path} was written by a later passby.", path=path),
+        _("{path} was written by a later passby.", path=path),
         "Install that version again; nothing was changed.",
     )
 
@@ -506,12 +506,12 @@ def _check_version(connection: Connection, path: Path) -> None:
     ours = owner == APPLICATION_ID or (owner == 0 and version == 0)
     if tables and not ours:
         raise ConfigError(
-            say("{path} is a database, but not a passby ledger.", path=path),
+            _("{path} is a database, but not a passby ledger.", path=path),
             "Choose another home folder.",
         )
     if version > VERSION:
         raise ConfigError(
-            say(
+            _(
                 "The ledger {path} was written by a later passby "
                 "(schema {version}, this one knows {known}).",
                 path=path,
@@ -572,7 +572,7 @@ def _fault(path: Path, error: sqlite3.DatabaseError) -> LocalError:
             return damaged(path, str(error))
         case sqlite3.SQLITE_FULL:
             return LocalError(
-                say(
+                _(
                     "No space is left for the ledger {path}; nothing of the last step was written.",
                     path=path,
                 ),
@@ -581,21 +581,19 @@ def _fault(path: Path, error: sqlite3.DatabaseError) -> LocalError:
             )
         case sqlite3.SQLITE_BUSY | sqlite3.SQLITE_LOCKED:
             return LocalError(
-                say("Another process is writing the ledger {path}.", path=path),
+                _("Another process is writing the ledger {path}.", path=path),
                 "Stop the other passby that uses this home folder.",
                 Exit.IO,
             )
         case sqlite3.SQLITE_CANTOPEN | sqlite3.SQLITE_PERM | sqlite3.SQLITE_READONLY:
             return LocalError(
-                say(
-                    "The ledger {path} cannot be opened for this: {error}.", path=path, error=error
-                ),
+                _("The ledger {path} cannot be opened for this: {error}.", path=path, error=error),
                 "Look at whose the file and its folder are, and at their modes.",
                 Exit.IO,
             )
         case sqlite3.SQLITE_IOERR:
             return LocalError(
-                say("The disk failed under the ledger {path}: {error}.", path=path, error=error),
+                _("The disk failed under the ledger {path}: {error}.", path=path, error=error),
                 "Copy the home folder to another disk before anything else.",
                 Exit.IO,
             )

@@ -7,11 +7,20 @@ from typing import TypeVar
 
 import msgspec
 
-from passby.ledger.proof import Proof
+from passby.ledger.fraud_proof import Proof
 from passby.protocol.entry import Record
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PEER_HEADS_MAX, SEQ_MAX, WANTS_PER_FRAME_MAX
-from passby.protocol.messages import Awaits, Copy, Follow, Follows, Frame, NamedHead, Want, Wants
+from passby.protocol.sync_messages import (
+    Awaits,
+    Copy,
+    Follow,
+    Follows,
+    Frame,
+    NamedHead,
+    Want,
+    Wants,
+)
 
 
 class Met(msgspec.Struct, frozen=True):

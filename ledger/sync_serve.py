@@ -13,9 +13,9 @@ from typing import Final
 
 import msgspec
 
-from passby.ledger.chain import Head
 from passby.ledger.limits import OUTGOING_MAX
 from passby.ledger.sync_events import HeadChanges, Heard, NamedHeads, Wanted
+from passby.ledger.verdicts import Head
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import (
     CREDIT_MAX,
@@ -25,7 +25,7 @@ from passby.protocol.limits import (
     SEQ_MAX,
     WANTS_OPEN_MAX,
 )
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     ENTRIES_MAX,
     ID_SHORT,
     RECORD_MAX,

@@ -16,10 +16,10 @@ import msgspec
 from passby.ledger.limits import SPOKEN_CELLS_MAX
 from passby.ledger.rows_sqlite import Table
 from passby.ledger.schema import SEQ_BITS, Connection
-from passby.ledger.store import id8
+from passby.ledger.store_types import id8
 from passby.protocol.entry import Entry, parse_entry
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import RemoteError
-from passby.protocol.types import PLACED_TYPES, EntryType
 
 CELL_MAX = 2**63 - 1
 """No cell is larger, nor a number that SQLite keeps; what else is in its place is no cell."""

@@ -52,8 +52,8 @@ from passby.ledger.checkpoint import (
     read_decimal,
     read_text,
 )
-from passby.ledger.proof import Proof, decode_proof, encode_proof, prove_claims
-from passby.ledger.tree import EMPTY_ROOT, is_consistent
+from passby.ledger.fraud_proof import Proof, decode_proof, encode_proof, prove_claims
+from passby.ledger.merkle import EMPTY_ROOT, is_consistent
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.entry import HASH_BYTES
 from passby.protocol.errors import Code, RemoteError

@@ -11,13 +11,13 @@ from typing import Any, Final
 
 import trio
 
-from passby.geo.corridor import Meeting
-from passby.geo.lots import BookLot, Side
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match
+from passby.geo.route_corridor import Meeting
+from passby.protocol.direct_messages import Message
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import TRADE_TYPES, EntryType
 from passby.protocol.errors import RefusedError
-from passby.protocol.talk import Message
-from passby.protocol.types import TRADE_TYPES, EntryType
 
 EVENTS_WAITING_MAX: Final = 256
 """Events held for one reader of the event stream; a slower one is cut off."""

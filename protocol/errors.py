@@ -10,7 +10,7 @@ from __future__ import annotations
 from enum import IntEnum, StrEnum
 from typing import Any
 
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 
 class Exit(IntEnum):
@@ -47,8 +47,8 @@ class LocalError(PassbyError):
     def __init__(self, message: str, hint: str = "", exit_code: Exit | None = None) -> None:
         super().__init__(message)
         # Said here, since an answer may have it as one of its values, too.
-        self.message = say(message)
-        self.hint = say(hint)
+        self.message = _(message)
+        self.hint = _(hint)
         if exit_code is not None:
             self.exit_code = exit_code
 

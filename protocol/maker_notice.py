@@ -17,6 +17,7 @@ from msgspec import Meta
 
 from passby.protocol.codec import Value, decode, encode
 from passby.protocol.entry import ENTRY_MAX, Record, encode_record, parse_entry, read_record
+from passby.protocol.entry_types import EntryType, check_form, check_record, check_signature
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import (
     KEY_BYTES,
@@ -41,9 +42,8 @@ from passby.protocol.limits import (
     PAYLOAD_MAX,
 )
 from passby.protocol.payloads import Gtin, Hash, Link, Millis, Salt, Text, Title, Word
-from passby.protocol.product import Key, Product
-from passby.protocol.sealed import SEAL_BYTES, BoxKey, seal_bytes
-from passby.protocol.types import EntryType, check_form, check_record, check_signature
+from passby.protocol.product_description import Key, Product
+from passby.protocol.sealed_box import SEAL_BYTES, BoxKey, seal_bytes
 
 # Serial numbers that follow each other: `A0001` to `A9999`.
 #

@@ -24,10 +24,11 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Final, NamedTuple
 
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import EntryType, Receipted, check_shape
 from passby.protocol.errors import RemoteError
+from passby.protocol.handover_secret import secret_hash
 from passby.protocol.limits import TRADE_STEPS_MAX
-from passby.protocol.secret import secret_hash
-from passby.protocol.trade_legs import (
+from passby.protocol.trade_parties import (
     OPEN_STATES,
     TAKER,
     Leg,
@@ -42,7 +43,6 @@ from passby.protocol.trade_legs import (
     uint_fact,
     unshown,
 )
-from passby.protocol.types import EntryType, Receipted, check_shape
 
 __all__ = [
     "OPEN_STATES",

@@ -3,7 +3,7 @@
     pip install huggingface_hub sentencepiece
     python scripts/make_photo_names.py WORK_FOLDER
 
-Run it when things were added to `geo/words/things/`: photos show only those that have a vector.
+Run it when things were added to `geo/lexicon/things/`: photos show only those that have a vector.
 All take a quarter of an hour of one core. What is done stays in WORK_FOLDER, and is not done again.
 """
 
@@ -19,11 +19,11 @@ import numpy as np
 from huggingface_hub import hf_hub_download
 from sentencepiece import SentencePieceProcessor
 
-from passby.geo.words.listed import read_lines
-from passby.geo.words.meaning import called, listed_categories, listed_text
-from passby.node.features.photos.download import HUB
-from passby.node.features.photos.names import STEP, VECTORS
-from passby.node.features.photos.network import Floats, Siglip, tensors, unit
+from passby.geo.lexicon.classify import called, listed_categories, listed_text
+from passby.geo.lexicon.name_index import read_lines
+from passby.node.features.photo_recognition.download import HUB
+from passby.node.features.photo_recognition.image_encoder import Floats, Siglip, tensors, unit
+from passby.node.features.photo_recognition.name_matching import STEP, VECTORS
 
 UNSEEN = ("rides", "services")
 """Categories of which there are no photos."""

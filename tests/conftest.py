@@ -81,10 +81,10 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_collection_finish() -> None:
     """Look for garbage again, but never among what was loaded so far; have nodes start fast."""
-    if "passby.node.lab.demo.street" in sys.modules:
-        from passby.node.lab.demo import street
+    if "passby.node.lab.demo.local_cluster" in sys.modules:
+        from passby.node.lab.demo import local_cluster
 
-        street.Popen = start_node  # type: ignore[assignment, misc]  # as far as it is used there
+        local_cluster.Popen = start_node  # type: ignore[assignment, misc]  # as far as it is used there
     gc.freeze()
     gc.enable()
 

@@ -15,10 +15,10 @@ import trio
 from tests.node.networks import MemoryMaker
 from tests.node.street import street
 
-from passby.node.former import calls, made
-from passby.node.former_names import ANSWERS, CALLS
-from passby.node.lab.simulate.network import MemoryWorld, NetworkFaults
-from passby.node.lab.simulate.people import VirtualHome
+from passby.node.compat import call_adapters, signature_adapters
+from passby.node.import_aliases import ANSWERS, CALLS
+from passby.node.lab.simulate.memory_network import MemoryWorld, NetworkFaults
+from passby.node.lab.simulate.random_trading import VirtualHome
 
 pytestmark = pytest.mark.filterwarnings("ignore::DeprecationWarning")
 LISTED = Path(__file__).parent / "public_names" / "e0914400.calls"
@@ -51,10 +51,10 @@ def test_every_call_of_before_fits_or_has_a_line_in_the_table() -> None:
             continue
         today = f"{found.__module__[7:]}:{found.__name__}{name[len(kind) :]}"
         told = CALLS.get(today, CALLS.get(f"{today}.__init__"))
-        if isclass(found) and issubclass(found, calls.FormerPart):
+        if isclass(found) and issubclass(found, signature_adapters.FormerPart):
             told = ANSWERS.get(name, "+made" if member == "__init__" else None)
             folder, feature = ANSWERS[kind].split(".")
-            found = getattr(import_module(f"passby.node.features.{folder}"), feature)
+            found = getattr(import_module(f"passby.node.features.{folder}.api"), feature)
         if told is not None:
             continue
         now = getattr_static(found, member, None) if member else found
@@ -71,12 +71,12 @@ def test_each_line_of_the_table_gives_all_that_today_needs() -> None:
     for place, line in CALLS.items():
         module, _, name = place.partition(":")
         if line in ("+method", "+value"):
-            assert callable(getattr(made, name.partition(".")[2]))
+            assert callable(getattr(call_adapters, name.partition(".")[2]))
             continue
         now: Any = import_module(f"passby.{module}")
         for part in name.split("."):
             now = getattr(now, part)
-        assert all(hasattr(made, make) for make in re.findall(r"=(\w+)", line)), place
+        assert all(hasattr(call_adapters, make) for make in re.findall(r"=(\w+)", line)), place
         given = {re.split("[=:]", word)[0].split(">")[-1] for word in line.split()}
         today = signature(now).parameters.values()
         needed = {one.name for one in today if one.default is Parameter.empty} - {"self"}
@@ -125,4 +125,4 @@ async def test_a_participant_alone_keeps_things_once_they_are_asked_for() -> Non
         assert node.things is node.things
         assert (list(node.things.every()), await node.makers.concerned.every()) == ([], [])
         with pytest.raises(TypeError, match="part of a running node's Service"):
-            calls.MailboxApi(node, None)
+            signature_adapters.MailboxApi(node, None)

@@ -13,8 +13,8 @@ from tests.ledger.authors import Author
 from tests.node.market.test_own_offers import HERE, Household
 
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.formats.amounts import TypedAmount
-from passby.node.former_names import PARTS
+from passby.node.import_aliases import PARTS
+from passby.node.parsing.amounts import TypedAmount
 from passby.protocol.payloads import Carriage, Offer, Request
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
@@ -65,8 +65,8 @@ def test_a_moved_class_is_the_one_of_today() -> None:
     # The module warns, too, where nobody has imported it yet.
     with pytest.warns(DeprecationWarning, match=" now") as said:
         from passby.node.standing import Standing
-    assert "is passby.node.network.gate.PeerScores now" in str(said[-1].message)
-    from passby.node.network.gate import PeerScores
+    assert "is passby.node.network.connection_gate.PeerScores now" in str(said[-1].message)
+    from passby.node.network.connection_gate import PeerScores
 
     assert Standing is PeerScores
 
@@ -80,15 +80,15 @@ def test_the_former_body_of_a_request_has_the_fields_that_are_asked_for() -> Non
 def test_a_folder_hands_on_the_names_of_the_module_that_stood_there() -> None:
     with pytest.warns(DeprecationWarning, match=" now") as said:
         from passby.node.home import Home
-    assert "is passby.node.home.folder.Home now" in str(said[-1].message)
-    from passby.node.home import folder
+    assert "is passby.node.home.data_directory.Home now" in str(said[-1].message)
+    from passby.node.home import data_directory
 
-    assert Home is folder.Home
+    assert Home is data_directory.Home
 
 
 def test_a_moved_module_says_where_it_is() -> None:
     sys.modules.pop("passby.node.zone", None)
-    with pytest.warns(DeprecationWarning, match="zone is passby.node.formats.times now"):
+    with pytest.warns(DeprecationWarning, match="zone is passby.node.parsing.times now"):
         import_module("passby.node.zone")
 
 

@@ -12,13 +12,14 @@ import socket
 from typing import TYPE_CHECKING, Any, Final
 
 from passby.protocol.errors import ChangedError, ConfigError, Exit, LocalError, NotRunningError
-from passby.protocol.language import say, spoken_tag
+from passby.protocol.i18n import current_language
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from io import BufferedReader
 
-    from passby.node.home.folder import Home
+    from passby.node.home.data_directory import Home
 
 
 import os
@@ -55,7 +56,7 @@ class Unanswered:
 
     def keep(self, said: bytes, key: str) -> None:
         """Remember a request that got no answer, as far as the disk can."""
-        from passby.node.home.files import replace_private
+        from passby.node.home.atomic_files import replace_private
 
         with suppress(OSError):
             replace_private(self._path, f"{_digest(said)} {key}\n".encode())
@@ -182,7 +183,7 @@ class Client:
                 return data
         raise BrokenOffError(
             "The node stopped before it could answer.",
-            say(
+            _(
                 "It may have done this all the same. Start it, and look first: {start}",
                 start=self._how_to_start,
             ),
@@ -225,7 +226,7 @@ class Client:
         data = body if isinstance(body, bytes) else json.dumps(body).encode() if body else b""
         head = (
             f"{method} {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n"
-            f"Accept-Language: {spoken_tag()}\r\n"
+            f"Accept-Language: {current_language()}\r\n"
             + (f"Idempotency-Key: {key}\r\n" if key else "")
             + f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
         )
@@ -235,8 +236,8 @@ class Client:
                 yield from _body(answer)
             except TimeoutError:
                 raise NoAnswerError(
-                    say("The daemon did not answer within {within_s:.0f} s.", within_s=within_s),
-                    say(
+                    _("The daemon did not answer within {within_s:.0f} s.", within_s=within_s),
+                    _(
                         "See its log, {log_path}, or stop it and start it again.",
                         log_path=self._home.log_path,
                     ),
@@ -244,7 +245,7 @@ class Client:
             except (EOFError, OSError, ValueError):
                 raise BrokenOffError(
                     "The daemon's answer broke off in the middle.",
-                    say("Its log may say why: {log_path}", log_path=self._home.log_path),
+                    _("Its log may say why: {log_path}", log_path=self._home.log_path),
                 ) from None
 
     def _connect(self, within_s: float) -> socket.socket:
@@ -256,19 +257,19 @@ class Client:
         except (FileNotFoundError, ConnectionRefusedError):
             link.close()
             raise NotRunningError(
-                say("The node of {path} is not running.", path=self._home.path),
-                say("Start it: {how_to_start}", how_to_start=self._how_to_start),
+                _("The node of {path} is not running.", path=self._home.path),
+                _("Start it: {how_to_start}", how_to_start=self._how_to_start),
             ) from None
         except PermissionError:
             link.close()
             raise ConfigError(
-                say("You may not open {socket_path}.", socket_path=self._home.socket_path),
+                _("You may not open {socket_path}.", socket_path=self._home.socket_path),
                 "Run passby as the user who started the node.",
             ) from None
         except OSError as error:
             link.close()
             raise LocalError(
-                say("The daemon cannot be reached: {why}.", why=error.strerror or error),
+                _("The daemon cannot be reached: {why}.", why=error.strerror or error),
                 "It may be overloaded; try again in a moment.",
             ) from None
         return link
@@ -348,7 +349,7 @@ def refusal(status: int, answer: Any) -> LocalError:
             return LocalError(message, str(error.get("hint") or ""), known)
         case _:
             return LocalError(
-                say("The daemon refused without a reason (HTTP {status}).", status=status),
+                _("The daemon refused without a reason (HTTP {status}).", status=status),
                 "The daemon and this command may be of different versions: restart the daemon.",
             )
 

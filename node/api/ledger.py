@@ -9,27 +9,27 @@ import msgspec
 import trio
 from starlette.responses import Response, StreamingResponse
 
-from passby.geo.lots import Side
-from passby.ledger.draft import Draft
-from passby.ledger.views import CountFault, LotCount, LotCounted, said_in
-from passby.node.api.asked import NodePart
-from passby.node.api.running import RunningPart
+from passby.geo.book_lots import Side
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.lot_views import CountFault, LotCount, LotCounted, said_in
+from passby.node.api.context import RunningApiComponent
+from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
-from passby.node.formats.json_value import Json, plain
+from passby.node.parsing.json_value import Json, plain
 from passby.node.participant import Participant
 from passby.node.storage.chains import Chains
 from passby.node.storage.prune import DAY_MS, checked_keep_ms, plain_freed
 from passby.protocol.codec import decode
 from passby.protocol.entry import Entry, Record, encode_record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RefusedError, RemoteError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PAYLOAD_MAX, STREAM_WRITE_MAX
 from passby.protocol.payloads import Offer, Stated, encode_payload
-from passby.protocol.statements import Heal, Seal, parse_statement
-from passby.protocol.types import EntryType
+from passby.protocol.root_statements import ForkResolution, Revocation, parse_statement
 
 
-class LedgerApi(RunningPart):
+class LedgerApi(RunningApiComponent):
     """Every chain that is held here."""
 
     @route("GET /v1/ledger/heads")
@@ -76,11 +76,11 @@ class LedgerApi(RunningPart):
         try:
             stated = parse_statement(bytes.fromhex(statement))
         except (ValueError, RemoteError) as error:
-            raise UsageError(say("This is no root statement: {error}.", error=error)) from None
-        if isinstance(stated, Seal) and stated.device == self._node.chains.author:
+            raise UsageError(_("This is no root statement: {error}.", error=error)) from None
+        if isinstance(stated, Revocation) and stated.device == self._node.chains.author:
             await self._node.replication.heals.publish(stated)
             return {"entry": None, "seq": None}
-        if isinstance(stated, Heal):
+        if isinstance(stated, ForkResolution):
             await self._node.replication.heals.publish(stated)
         draft = Draft(EntryType.STATEMENT, payload=encode_payload(Stated(stated.raw)))
         (record,) = await self._node.say([draft])
@@ -186,7 +186,7 @@ def find_entry(chains: Chains, text: str) -> Record:
     record = chains.reader.find(text.strip().lower())
     if record is None:
         raise RefusedError(
-            say("No entry with the id {text} is known here.", text=text[:20]),
+            _("No entry with the id {text} is known here.", text=text[:20]),
             "`passby book` lists what is on offer, `passby trade list` your trades.",
         )
     return record
@@ -204,7 +204,7 @@ def type_name(entry: Entry) -> str:
     try:
         return EntryType(entry.body.type).name.lower()
     except ValueError:
-        return say("type {type}", type=entry.body.type)
+        return _("type {type}", type=entry.body.type)
 
 
 def _payload(record: Record) -> Any:
@@ -219,7 +219,7 @@ def _payload(record: Record) -> Any:
 # What is left of a lot as the local API tells it, counted again from signed entries.
 
 
-class RecountApi(NodePart):
+class RecountApi(ApiComponent):
     """Counts lots again."""
 
     @route("GET /v1/lots/{id}/recount")
@@ -228,7 +228,7 @@ class RecountApi(NodePart):
         node = self._node
         offer = find_lot(node, id).entry
         if offer.body.type != EntryType.OFFER:
-            raise UsageError(say("Only of an offer something can be left."))
+            raise UsageError(_("Only of an offer something can be left."))
         counted = await self._count(offer)
         stock = node.chains.reader.lot(offer.id)
         return {

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Meta
 from starlette.responses import Response
 
+from passby.geo.book_lots import BookLot, Side, in_book
 from passby.geo.cells import (
     Coarsened,
     cell_text,
@@ -20,19 +21,18 @@ from passby.geo.cells import (
     reach_of_cell_m,
     resolution_of,
 )
-from passby.geo.lots import BookLot, Side, in_book
 from passby.geo.match import Match
-from passby.geo.places.near import place_near
-from passby.ledger.batch import ImportStep, NoteChanges
-from passby.ledger.draft import Draft
-from passby.ledger.views import open_lot, said_in
-from passby.node.api.asked import NodePart, whole_body
+from passby.geo.places.reverse_geocode import place_near
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.lot_views import open_lot, said_in
+from passby.ledger.write_batch import ImportStep, NoteChanges
+from passby.node.api.context import RunningApiComponent
+from passby.node.api.device_forwarding import signed_by_lister
 from passby.node.api.ledger import find_lot
-from passby.node.api.own_devices import signed_by_lister
-from passby.node.api.resting import resting_offers
-from passby.node.api.running import RunningPart
+from passby.node.api.paused_offers import resting_offers
+from passby.node.api.routing import ApiComponent, whole_body
 from passby.node.feature import route
-from passby.node.formats.json_value import Json
+from passby.node.idle_scheduling import a_piece, in_pieces
 from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
 from passby.node.market.listing import (
     UNSAID,
@@ -45,14 +45,14 @@ from passby.node.market.listing import (
 )
 from passby.node.market.market import best_matches, shared_out
 from passby.node.market.offer_entries import ended, thing_named
+from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
-from passby.node.pictures.confined import PHOTO_MAX
-from passby.node.pictures.pictures import Pictures
-from passby.node.pieces import a_piece, in_pieces
+from passby.node.pictures.exchange import Pictures
+from passby.node.pictures.sandbox import PHOTO_MAX
 from passby.node.trade.swaps import each_swaps, nearest_swaps
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.payloads import Offer, Request, Window
 from passby.protocol.picture import HASH_BYTES, SKETCH_BYTES, PictureSize
@@ -81,7 +81,7 @@ class LotsBody(msgspec.Struct, forbid_unknown_fields=True):
 _Moment = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
-class LotsApi(NodePart):
+class LotsApi(ApiComponent):
     """Open offers and requests, the own ones among them.
 
     Args:
@@ -134,7 +134,7 @@ class LotsApi(NodePart):
             is_dry: only tell which cannot be read.
         """
         if len(lots) > API_LOTS_MAX:
-            raise UsageError(say("At most {api_lots_max} lots at once.", api_lots_max=API_LOTS_MAX))
+            raise UsageError(_("At most {api_lots_max} lots at once.", api_lots_max=API_LOTS_MAX))
         self.check_count(len(lots))
         now_ms = self._node.clock()
         opening: list[tuple[Draft, Json, ListingPrice | None]] = []
@@ -163,7 +163,7 @@ class LotsApi(NodePart):
 
         drafts = [draft for draft, _, _ in opening]
         records = await self._node.say(drafts, note) if drafts else []
-        for record, (_, shown, lowest) in zip(records, opening, strict=True):
+        for record, (__, shown, lowest) in zip(records, opening, strict=True):
             shown.update(id=record.entry.id.hex(), seq=record.entry.seq)
             if lowest is not None:
                 self._node.lowest_prices.keep(record.entry.id, lowest.minor, lowest.per_amount)
@@ -178,8 +178,8 @@ class LotsApi(NodePart):
         most, own = self._offers_max, len(self._node.market.own(*Side))
         if most and more > 0 and own + more > most:
             raise RefusedError(
-                say("You may have {most} things up at a time, and have {own}.", most=most, own=own),
-                say("First take down what nobody needs any more."),
+                _("You may have {most} things up at a time, and have {own}.", most=most, own=own),
+                _("First take down what nobody needs any more."),
             )
 
     def _draft(self, listed: Listing, now_ms: int) -> tuple[Draft, Json]:
@@ -380,7 +380,7 @@ class LotsApi(NodePart):
         return find_lot(self._node, text).entry.id
 
 
-class LotsJson(NodePart):
+class LotsJson(ApiComponent):
     """Turns open offers and requests into plain values.
 
     Args:
@@ -483,7 +483,7 @@ def resting_lot(node: Participant, lot_id: bytes) -> BookLot | None:
 _PICTURE: Final = re.compile(f"[0-9a-f]{{{2 * HASH_BYTES}}}(?:[0-9a-f]{{{2 * SKETCH_BYTES}}})?")
 
 
-class PicturesApi(RunningPart):
+class PicturesApi(RunningApiComponent):
     """Takes photos for own offers, and shows everybody's."""
 
     @route("POST /v1/pictures")

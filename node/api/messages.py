@@ -4,32 +4,38 @@ from __future__ import annotations
 
 import msgspec
 
-from passby.geo.words.meaning import SURE
-from passby.ledger.views import said_in
-from passby.node.api.asked import NodePart
+from passby.geo.lexicon.classify import SURE
+from passby.ledger.lot_views import said_in
+from passby.node.api.context import RunningApiComponent
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S
-from passby.node.api.running import RunningPart
+from passby.node.api.routing import ApiComponent
 from passby.node.api.trade_json import awaits_person, shown_trade
 from passby.node.feature import route
-from passby.node.formats.gtin import epc_code
-from passby.node.formats.json_value import Json, Latitude, Longitude, plain
+from passby.node.idle_scheduling import a_piece, in_pieces
 from passby.node.market.find_lots import share_of
 from passby.node.market.listing import ListingWindow
 from passby.node.messages.message_store import StoredMessage, is_between_devices
-from passby.node.notices.notice_book import Notice, NoticeBook, notice_id, shown
+from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shown
+from passby.node.parsing.gtin import epc_code
+from passby.node.parsing.json_value import Json, Latitude, Longitude, plain
 from passby.node.participant import Participant
-from passby.node.pieces import a_piece, in_pieces
-from passby.node.storage.held_trades import offer_of, parties_of, readers_for, speaks_for, terms_in
+from passby.node.storage.trade_queries import (
+    offer_of,
+    parties_of,
+    readers_for,
+    speaks_for,
+    terms_in,
+)
+from passby.node.trade.conversations import Thread, Threads
 from passby.node.trade.limits import QUOTE_FOR_S
-from passby.node.trade.seen import SeenLots, check_seen, seen_of
-from passby.node.trade.threads import Thread, Threads
+from passby.node.trade.terms_check import SeenLots, check_seen, seen_of
+from passby.protocol.direct_messages import Bid, MessageKind, MessageText, Payment, Quote
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.language import say
-from passby.protocol.letters import folded
+from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Offer, Request, Window, plain_text
-from passby.protocol.talk import Bid, MessageKind, MessageText, Payment, Quote
+from passby.protocol.text_folding import folded
 from passby.protocol.trade import Trade
 
 
@@ -62,7 +68,7 @@ class BidBody(msgspec.Struct, forbid_unknown_fields=True):
     """What the person was shown of the offer, at the price that it asks."""
 
 
-class MessagesApi(NodePart):
+class MessagesApi(ApiComponent):
     """Messages of this node."""
 
     async def say(
@@ -235,7 +241,7 @@ class MessagesApi(NodePart):
         bid = next((bid for bid in node.quotes.bids() if bid.id.hex() == id), None)
         if bid is None:
             raise RefusedError("Nobody has offered you this price.", "`passby quotes` lists them.")
-        words = MessageText(plain_text(text or "") or say("No, thank you."))
+        words = MessageText(plain_text(text or "") or _("No, thank you."))
         said = [
             node.messenger.say(reader, MessageKind.SAY, bid.about, words)
             for reader in sorted(readers_for(node.chains, bid.author))
@@ -288,7 +294,7 @@ class MessagesApi(NodePart):
 # What the local API says about what is new, and about how the person is told.
 
 
-class NewsApi(RunningPart):
+class NewsApi(RunningApiComponent):
     """What happened while the person was away."""
 
     @route("GET /v1/news")
@@ -324,13 +330,13 @@ class NewsApi(RunningPart):
     @route("POST /v1/notify/test")
     async def test(self) -> Json:
         """Tell a notice that says nothing, by every way; return what went wrong with each."""
-        text = say("This is how passby tells you what is new.")
+        text = _("This is how passby tells you what is new.")
         notice = Notice(notice_id("test"), "message", text, self._node.clock())
         outcome = await self._running.teller.tell([notice])
         return {"told": [{"way": way, "fault": fault} for way, fault in outcome.items()]}
 
 
-class ThreadsApi(NodePart):
+class ThreadsApi(ApiComponent):
     """The person's conversations.
 
     Args:
@@ -339,7 +345,7 @@ class ThreadsApi(NodePart):
     """
 
     def __init__(
-        self, participant: Participant, talking: MessagesApi, notices: NoticeBook | None = None
+        self, participant: Participant, talking: MessagesApi, notices: NoticeStore | None = None
     ) -> None:
         super().__init__(participant)
         self._notices = notices
@@ -429,7 +435,7 @@ class ThreadsApi(NodePart):
         found = [one for one in self._every() if thread_id and one.id.startswith(thread_id.lower())]
         if len(found) != 1:
             raise RefusedError(
-                say("No single thread has an id that begins with {text}.", text=thread_id[:20]),
+                _("No single thread has an id that begins with {text}.", text=thread_id[:20]),
                 "`passby messages` lists them.",
             )
         return found[0]

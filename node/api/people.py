@@ -7,23 +7,23 @@ from collections import Counter
 from collections.abc import Sequence
 
 from passby.ledger.reputation import WHOLE
-from passby.node.api.asked import NodePart
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
-from passby.node.formats.json_value import Json
 from passby.node.home.config import PORT
-from passby.node.network.interface import NobodyAnswersError
-from passby.node.network.opened_ports import OpenedPorts, PortState
+from passby.node.network.interface import DialError
+from passby.node.network.port_mapping_state import OpenedPorts, PortState
 from passby.node.network.subnets import ip_in, is_at_home
+from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
 from passby.node.trust.invite_link import Invite
-from passby.node.trust.joining import InviteAnswer
+from passby.node.trust.invite_redemption import InviteAnswer
+from passby.protocol.entry_types import PLACED_TYPES
 from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES, is_point
-from passby.protocol.language import say
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.turns import Mark, MarkKind
-from passby.protocol.types import PLACED_TYPES
+from passby.protocol.trade_turns import Mark, MarkKind
 
 _WHOLE_KEY = re.compile("[0-9a-f]{64}")
 _NOTES: dict[InviteAnswer | None, str] = {
@@ -46,7 +46,7 @@ def _counted(marks: Sequence[Mark]) -> list[Json]:
     ]
 
 
-class PeopleApi(NodePart):
+class PeopleApi(ApiComponent):
     """Who is let in, and by whom."""
 
     def __init__(self, participant: Participant) -> None:
@@ -58,7 +58,7 @@ class PeopleApi(NodePart):
         """Connect to an address or an invite's addresses, and keep the connection."""
         try:
             peer, answer = await self._node.joining.join(address, prove=True)
-        except NobodyAnswersError as error:
+        except DialError as error:
             if not Invite.is_link(address):
                 raise
             await self._node.router_ports.answered()
@@ -68,7 +68,7 @@ class PeopleApi(NodePart):
         return {
             "peer_id": peer,
             "vouched": answer is InviteAnswer.WELCOME,
-            "note": say(_NOTES[answer]),
+            "note": _(_NOTES[answer]),
         }
 
     @route("GET /v1/invite")
@@ -149,7 +149,7 @@ class PeopleApi(NodePart):
         author = self._author_or_lister(text)
         if not self._node.following.remove(author):
             raise RefusedError(
-                say(
+                _(
                     "{name} is not followed.",
                     name=self._node.names.of(author) or author.hex()[:12],
                 ),
@@ -286,15 +286,15 @@ def router_json(node: Participant) -> Json:
     text = router_words(ports)
     told = {address for address, _port in ports.outside()}
     if found is not None and found.reached and found.address not in told:
-        text = say(
+        text = _(
             "others reach your node at {address}, port {port}; nothing has to be opened",
             address=found.address,
             port=found.port,
         )
     elif keeps_out(ports) and any("/p2p-circuit/" in one for one in node.network.addresses()):
-        text = say("{said}; others reach your node through a neighbour’s", said=text)
+        text = _("{said}; others reach your node through a neighbour’s", said=text)
     elif keeps_out(ports):
-        text = say("{said}; `passby doctor` says what helps", said=text)
+        text = _("{said}; `passby doctor` says what helps", said=text)
     return {"state": str(ports.state), "open": outside, "text": text}
 
 
@@ -303,31 +303,31 @@ def router_words(ports: OpenedPorts) -> str:
     opened = ports.opened()
     match ports.state:
         case PortState.OPEN if opened is not None:
-            return say(
+            return _(
                 "your router lets others in at {address}, port {port}: your node asked it by {way}",
                 address=opened.outer,
                 port=opened.outer_port,
                 way=opened.way,
             )
         case PortState.BEHIND if opened is not None:
-            return say(
+            return _(
                 "your router would let others in, but is behind another one itself, at {address}",
                 address=opened.outer,
             )
         case PortState.REFUSED:
-            said = say("your router was asked to let others in, and refuses")
+            said = _("your router was asked to let others in, and refuses")
         case PortState.SILENT:
-            said = say("your router lets nobody in, and cannot be asked to")
+            said = _("your router lets nobody in, and cannot be asked to")
         case PortState.LEFT:
-            said = say("your router is not asked to let others in: you have set it so")
+            said = _("your router is not asked to let others in: you have set it so")
         case PortState.ASKING:
-            return say("your router is being asked to let others in")
+            return _("your router is being asked to let others in")
         case _:
             return ""
     by_v6 = ports.opened(6)
     if by_v6 is None:
         return said
-    return say("{said}; by IPv6 it lets them in at {address}", said=said, address=by_v6.outer)
+    return _("{said}; by IPv6 it lets them in at {address}", said=said, address=by_v6.outer)
 
 
 def keeps_out(ports: OpenedPorts) -> bool:
@@ -338,15 +338,15 @@ def keeps_out(ports: OpenedPorts) -> bool:
 
 def what_helps(node: Participant, port: int) -> str:
     """Return what the person can do so that others reach this node."""
-    relay = say(
+    relay = _(
         "Or take an invite from a neighbour whom others can call: they then reach you through that"
         " neighbour’s node."
     )
     ports = node.router_ports
     if ports.state is PortState.LEFT:
-        return say("Let your node ask the router: `passby config set ports ask`.") + " " + relay
+        return _("Let your node ask the router: `passby config set ports ask`.") + " " + relay
     if ports.state is PortState.BEHIND:
-        first = say(
+        first = _(
             "If the other router is yours, forward TCP port {port} there to this one. If it is the"
             " provider's, ask the provider for an IPv4 address of your own, or for IPv6.",
             port=port,
@@ -354,11 +354,11 @@ def what_helps(node: Participant, port: int) -> str:
         return f"{first} {relay}"
     ips = [ip for text in node.network.addresses() if (ip := ip_in(text)) is not None]
     own = next((ip for ip in ips if ip.version == 4 and not ip.is_loopback), None)
-    first = say(
+    first = _(
         "In the router's settings, allow programs to open ports (UPnP or PCP), or forward TCP port"
         " {port} to {machine}.",
         port=port,
-        machine=own or say("this machine"),
+        machine=own or _("this machine"),
     )
     return f"{first} {relay}"
 
@@ -394,11 +394,11 @@ class OutOfReach:
         if is_called or (is_called is None and not keeps_out(self._node.router_ports)):
             return None
         first = (
-            say("It may be that nobody outside your home can call your node.")
+            _("It may be that nobody outside your home can call your node.")
             if is_called is None
-            else say("Nobody outside your home can call your node yet.")
+            else _("Nobody outside your home can call your node yet.")
         )
-        rest = say(
+        rest = _(
             "If your neighbour’s can be called, they get a link to send back to you. {helps}",
             helps=self._what_helps(),
         )
@@ -409,13 +409,13 @@ class OutOfReach:
 
         Where this node can be called, it has a link by which the inviter comes here.
         """
-        who = invite.name or say("your neighbour")
+        who = invite.name or _("your neighbour")
         if self.can_be_called():
             node = self._node
             back = node.joining.invite(node.location_privacy.topic, node.identity.name)
             return LocalError(
-                say("{who} does not answer. Their computer may be off.", who=who),
-                say(
+                _("{who} does not answer. Their computer may be off.", who=who),
+                _(
                     "If it is on, send this to {who}, and {who} joins you: {link}",
                     who=who,
                     link=back.link(),
@@ -423,11 +423,11 @@ class OutOfReach:
             )
         if any("/p2p-circuit/" in address for address in invite.addresses):
             return LocalError(
-                say("{who} does not answer. Their computer may be off.", who=who),
+                _("{who} does not answer. Their computer may be off.", who=who),
                 "Try again when it is on. If it is, ask for a new invite.",
             )
         return LocalError(
-            say(
+            _(
                 "{who} does not answer. If their node is up, then neither of your homes can be"
                 " called from outside: both routers let nobody in.",
                 who=who,

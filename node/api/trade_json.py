@@ -15,26 +15,26 @@ from typing import Final, NamedTuple
 
 import trio
 
-from passby.geo.places.near import place_near
-from passby.ledger.policy import readable
-from passby.ledger.views import said_in
+from passby.geo.places.reverse_geocode import place_near
+from passby.ledger.lot_views import said_in
+from passby.ledger.witness_policy import readable
 from passby.node.api.ledger import type_name
 from passby.node.api.lots import shown_way, shown_window
-from passby.node.api.trade_words import TradeWords, amount_in, answer_to_less, shown_marks
-from passby.node.formats.json_value import Json
+from passby.node.api.trade_text import TradeWords, amount_in, answer_to_less, shown_marks
+from passby.node.parsing.json_value import Json
 from passby.node.participant import Participant
-from passby.node.storage.held_trades import lent_s, parties_of, priced_in, receipts_for, terms_in
-from passby.node.trade.bad_news import warnings_of
-from passby.node.trade.deals import Debt, debts_in, kept_money, refunds_of, said_paid_ms
+from passby.node.storage.trade_queries import lent_s, parties_of, priced_in, receipts_for, terms_in
+from passby.node.trade.balances import Debt, debts_in, kept_money, refunds_of, said_paid_ms
+from passby.node.trade.failure_notices import warnings_of
 from passby.node.trust.reputation import is_fulfilled
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import LotTerms, Offer
 from passby.protocol.trade import Leg, Trade, TradeState
-from passby.protocol.trade_legs import CallOff, Custody, brought_to, custody_of
-from passby.protocol.turns import Step
-from passby.protocol.types import EntryType
+from passby.protocol.trade_parties import CallOff, Custody, brought_to, custody_of
+from passby.protocol.trade_turns import Step
 
 TRADES_AT_ONCE: Final = 64
 """Trades that are looked at before others get their turn: each takes a tenth of a millisecond."""
@@ -373,7 +373,7 @@ class _TradeJson:
             return None
         why_not, offers = refusal.message, self._node.own_offers
         if any(offers.first(leg.lot) in offers.paused() for leg in self._trade.legs):
-            why_not = say("You have paused this. To say yes, offer it again first.")
+            why_not = _("You have paused this. To say yes, offer it again first.")
         if yes.refusal(self._trade, if_freed=True) is None:
             # It is promised to others, or its taker has something that is not fetched yet.
             words, command = "to put it in line", f"passby accept {trade} --queue"

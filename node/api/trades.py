@@ -15,33 +15,33 @@ import msgspec
 import trio
 from msgspec import UNSET, Meta
 
-from passby.node.api.asked import NodePart
+from passby.node.api.device_forwarding import NodesAgree, taken_elsewhere
 from passby.node.api.ledger import find_entry, find_lot
 from passby.node.api.limits import ANSWER_AWAITED_MAX_S, API_LIST_MAX
 from passby.node.api.messages import MessagesApi
-from passby.node.api.own_devices import NodesAgree, taken_elsewhere
-from passby.node.api.resting import leave_off
-from passby.node.api.seen import seen_in_trade
+from passby.node.api.paused_offers import leave_off
+from passby.node.api.routing import ApiComponent
+from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trade_json import own_debts, shown_trade
-from passby.node.api.trade_words import another_day_words, named_day
+from passby.node.api.trade_text import another_day_words, named_day
 from passby.node.api.witnesses import WitnessesApi
 from passby.node.feature import route
-from passby.node.formats.json_value import Json
-from passby.node.formats.prices import show_money
-from passby.node.formats.times import local_zone
+from passby.node.idle_scheduling import a_piece, in_pieces
 from passby.node.market.market import shared_out
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.prices import show_money
+from passby.node.parsing.times import local_zone
 from passby.node.participant import Participant
-from passby.node.pieces import a_piece, in_pieces
-from passby.node.storage.held_trades import offer_of, parties_of
-from passby.node.trade.deals import refunds_of
+from passby.node.storage.trade_queries import offer_of, parties_of
+from passby.node.trade.accept_lowered_price import LoweredPriceError
+from passby.node.trade.balances import refunds_of
 from passby.node.trade.limits import RESPOND_WITHIN_S
-from passby.node.trade.seen import Seen, SeenLots, TradeCheck, as_seen, check_seen
-from passby.node.trade.yes_for_less import ForLessError
+from passby.node.trade.terms_check import Seen, SeenLots, TradeCheck, as_seen, check_seen
 from passby.node.trust.reputation import ratings_of
+from passby.protocol.direct_messages import Quote
 from passby.protocol.errors import ChangedError, Exit, LocalError, RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX, LOTS_PER_PROPOSE_MAX, TEXT_MAX
-from passby.protocol.talk import Quote
 from passby.protocol.trade import OPEN_STATES, Trade, TradeState
 from passby.protocol.units import SYMBOL, Unit
 
@@ -126,7 +126,7 @@ class _AskedLots(NamedTuple):
     more: tuple[tuple[bytes, int], ...] = ()
 
 
-class TradesApi(NodePart):
+class TradesApi(ApiComponent):
     """Trades of this device.
 
     Args:
@@ -291,13 +291,13 @@ class TradesApi(NodePart):
         if self._node.blocking.has(lister):
             raise RefusedError(
                 "You have blocked whoever offers this: their answer would not reach you.",
-                say("`passby unblock {lister}` lets them in again.", lister=lister.hex()[:12]),
+                _("`passby unblock {lister}` lets them in again.", lister=lister.hex()[:12]),
             )
         if lister in self._node.circle.own - {self._node.chains.author}:
             raise RefusedError(
-                say(
+                _(
                     "This is your own: {device} offers it.",
-                    device=self._node.names.of(lister) or say("another device"),
+                    device=self._node.names.of(lister) or _("another device"),
                 )
             )
         if unit is None:
@@ -306,12 +306,12 @@ class TradesApi(NodePart):
         # A number alone is read as pieces, and of seats nobody says more.
         if listed is not unit and (listed, unit) != (Unit.SEAT, Unit.PIECE):
             raise UsageError(
-                say(
+                _(
                     "This is counted in {unit}, not in {typed}.",
                     unit=SYMBOL[listed],
                     typed=SYMBOL[unit],
                 ),
-                say("Give the amount in {symbol}.", symbol=SYMBOL[listed]),
+                _("Give the amount in {symbol}.", symbol=SYMBOL[listed]),
             )
 
     # --- its steps ---------------------------------------------------------------------
@@ -334,7 +334,7 @@ class TradesApi(NodePart):
             return self.trade(id)
         known = ", ".join((*self._steps, *self._remarks))
         raise UsageError(
-            say("“{step}” is no step of a trade.", step=step), say("Steps: {known}.", known=known)
+            _("“{step}” is no step of a trade.", step=step), _("Steps: {known}.", known=known)
         )
 
     def _as_seen(self, step: str, body: StepBody) -> TradeCheck:
@@ -359,10 +359,10 @@ class TradesApi(NodePart):
         if asked and asked[0] != node.desk.me and node.desk.is_agreed(trade):
             # A second yes is none to the new day: that is said by `later`.
             day = named_day(asked[1], local_zone())
-            raise RefusedError(say("Another day is asked for now: {day}.", day=day))
+            raise RefusedError(_("Another day is asked for now: {day}.", day=day))
         try:
             return await node.desk.accept(trade_id, check)
-        except ForLessError:
+        except LoweredPriceError:
             return await self._agreed_for_less(node.desk.trade(trade_id))
         except ChangedError:
             raise
@@ -374,7 +374,7 @@ class TradesApi(NodePart):
                 raise
             raise RefusedError(
                 "You have changed this offer since it was asked for.",
-                say(
+                _(
                     "Say no, and they can ask for it anew: `passby cancel {trade_id}`",
                     trade_id=trade_id.hex()[:8],
                 ),
@@ -396,7 +396,7 @@ class TradesApi(NodePart):
                 await happened.receive()
             return found
         raise LocalError(
-            say(
+            _(
                 "You have said yes. You have made it cheaper since, and {who} pays the price of now"
                 " as soon as their node is on.",
                 who=node.names.shown(asked.taker),
@@ -432,7 +432,7 @@ class TradesApi(NodePart):
         if until_ms is None:
             raise UsageError(
                 "Nobody has asked for another day.",
-                say("Say which you want: `passby later {id} WHEN`", id=trade.id.hex()[:8]),
+                _("Say which you want: `passby later {id} WHEN`", id=trade.id.hex()[:8]),
             )
         text = another_day_words(
             until_ms,
@@ -452,9 +452,9 @@ class TradesApi(NodePart):
         debts = own_debts(node, node.desk.trade(trade_id))
         owed = [one for one in debts if one.debtor in node.circle.own and not one.is_refund]
         if not owed:
-            raise RefusedError(say("Nothing is left to pay here."))
-        sums = say(" and ").join(show_money(one.minor, one.currency) for one in owed)
-        text = body.text or say("I have paid {money}.", money=sums)
+            raise RefusedError(_("Nothing is left to pay here."))
+        sums = _(" and ").join(show_money(one.minor, one.currency) for one in owed)
+        text = body.text or _("I have paid {money}.", money=sums)
         minor = min(sum(one.minor for one in owed), AMOUNT_MAX)
         await self._talking.say(trade_id, text, paid_minor=minor)
 

@@ -5,24 +5,24 @@ from __future__ import annotations
 from typing import Final
 
 from passby.ledger.checkpoint import author_of
-from passby.ledger.policy import NONE, readable
-from passby.node.api.asked import NodePart
+from passby.ledger.witness_policy import NONE, readable
 from passby.node.api.ledger import find_lot
 from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.routing import ApiComponent
 from passby.node.feature import route
-from passby.node.formats.json_value import Json
+from passby.node.parsing.json_value import Json
 from passby.node.trust.quorum import NoQuorumError, newest_promise
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.types import EntryType
 
 FRESH_WITHIN_S: Final = 120
 """Before paying in advance: how old a cosignature may be, which is how far clocks may differ."""
 
 
-class WitnessesApi(NodePart):
+class WitnessesApi(ApiComponent):
     """The witness in this node, and those that its policy names."""
 
     @route("GET /v1/witnesses")
@@ -114,7 +114,7 @@ class WitnessesApi(NodePart):
         trade = node.desk.trade(trade_id)
         if trade.state is not TradeState.CONFIRMED:
             raise RefusedError(
-                say(
+                _(
                     "This trade is {state}: nothing is to be paid in advance.",
                     state=trade.state.value,
                 ),

@@ -8,15 +8,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from passby.node.api.seen import seen_in_lot
-from passby.node.cli import show
-from passby.node.cli.command import Session, agree, command, run_instead
-from passby.node.cli.lot_lines import is_single, listed_by, loan, named, price_of, taking
+from passby.node.api.terms_snapshot import seen_in_lot
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, agree, command, run_instead
 from passby.node.cli.market import found_otherwise
-from passby.node.cli.questions import anyway_option, question, tell_known
-from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
-from passby.node.cli.trade_steps import ask_for
-from passby.node.cli.typed import (
+from passby.node.cli.options import (
     TypedDeal,
     amount_option,
     deal_in,
@@ -24,17 +20,21 @@ from passby.node.cli.typed import (
     measure_option,
     text_option,
 )
-from passby.node.cli.which import can_be_done, which
-from passby.node.formats.ids import is_id
-from passby.node.formats.in_language import with_weekdays
-from passby.node.formats.moments import Now
-from passby.node.formats.times import local_zone
+from passby.node.cli.quotes import check_price, command_to_take, offer_price, price_line
+from passby.node.cli.render_lots import is_single, listed_by, loan, named, price_of, taking
+from passby.node.cli.resolve import can_be_done, which
+from passby.node.cli.trade_prompts import anyway_option, question, tell_known
+from passby.node.cli.trade_steps import ask_for
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.ids import is_id
+from passby.node.parsing.localised import with_weekdays
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
-    from passby.node.formats.prices import TypedPrice
+    from passby.node.parsing.prices import TypedPrice
 
 
 @command(
@@ -98,13 +98,13 @@ def buy_command(
     line = f"{_line(lot)}."
     if quote is not None:
         body = {"quote": quote["id"], **({"text": text} if text else {})}
-        price = show.money(quote["total_minor"], quote["currency"])
-        line = say("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
+        price = formatting.money(quote["total_minor"], quote["currency"])
+        line = _("{who} lets you have it for {price}.", who=listed_by(lot), price=price)
     if not yes:
         if not session.can_ask:
             asking = _asking(session, lot, much, quote, text) + " --anyway" * anyway
-            raise UsageError(line, say("To ask for it: {asking}", asking=asking))
-        seen = seen_in_lot(lot, lot["remaining"] if much is None else much, show.now_ms())
+            raise UsageError(line, _("To ask for it: {asking}", asking=asking))
+        seen = seen_in_lot(lot, lot["remaining"] if much is None else much, formatting.now_ms())
         click.echo(with_weekdays(line))
         agree(question(seen if quote is None else [quote], when))
         if quote is None:  # what an owner has promised does not change
@@ -118,7 +118,7 @@ def buy_command(
 
 def _days_in(words: tuple[str, ...]) -> str | None:
     """Return the days that somebody names along with a thing; its owner reads them."""
-    from passby.node.reading.nearest_deed import times_in
+    from passby.node.nlu.keyword_intents import times_in
 
     said = " ".join(words).split()
     return next((" ".join(said[start:end]) for start, end in times_in(said)), None)
@@ -126,12 +126,12 @@ def _days_in(words: tuple[str, ...]) -> str | None:
 
 def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> bool:
     """Say what to do to who wants a thing for another time than it is lent; True if for longer."""
-    from passby.node.formats.said_lot import lent_until_ms
-    from passby.node.formats.sentence_times import take_times
+    from passby.node.parsing.sentence_times import take_times
+    from passby.node.parsing.sentence_to_lot import lent_until_ms
 
     if not text or not lot["lent_s"]:
         return False
-    now_ms = show.now_ms()
+    now_ms = formatting.now_ms()
     try:
         times = take_times(text, Now(now_ms, local_zone()))
     except (UsageError, OverflowError, ValueError):  # no day that can be
@@ -147,12 +147,14 @@ def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> boo
         return False
     told = {"loan": loan(lot), "words": text}
     if until_ms < due_ms:
-        session.note(say("It is {loan}, so “{words}” fits: you may bring it back early.", **told))
+        session.note(_("It is {loan}, so “{words}” fits: you may bring it back early.", **told))
     else:
-        end = show.span(times.lent_s) if times.lent_s and not span else show.day(until_ms)
+        end = (
+            formatting.span(times.lent_s) if times.lent_s and not span else formatting.day(until_ms)
+        )
         later = shlex.join(["later", lot["name"] or "", end])
         session.note(
-            say(
+            _(
                 "It is {loan}, and “{words}” is longer: its owner can agree to that only after "
                 "the hand-over. Then ask: {command}",
                 **told,
@@ -161,10 +163,10 @@ def _tell_return(session: Session, lot: dict[str, Any], text: str | None) -> boo
         )
     days, lent = (max(1, round(ms / _DAY_MS)) for ms in (until_ms - from_ms, lot["lent_s"] * 1000))
     if lot["total_minor"] and days != lent and is_single(lot) and not fixed_ms:
-        price = show.money(-(-lot["total_minor"] * days // lent), lot["price"]["currency"])
-        bid = shlex.join(["bid", show.short(lot["id"]), "--price", price, "--text", text])
+        price = formatting.money(-(-lot["total_minor"] * days // lent), lot["price"]["currency"])
+        bid = shlex.join(["bid", formatting.short(lot["id"]), "--price", price, "--text", text])
         told = {"command": session.line(bid)}
-        session.note(say("A loan has one price. To offer one for your days: {command}", **told))
+        session.note(_("A loan has one price. To offer one for your days: {command}", **told))
     return until_ms > due_ms
 
 
@@ -185,11 +187,11 @@ def _take_answer(session: Session, text: str | None, *, anyway: bool) -> None:
     if not found:
         raise UsageError(
             "Something is missing behind the command.",
-            say("Like this: {examples}", examples="passby buy ladder"),
+            _("Like this: {examples}", examples="passby buy ladder"),
         )
     if found[1:]:
         raise UsageError(
-            say("Which price do you take?"),
+            _("Which price do you take?"),
             "\n".join(f"{command_to_take(session, one)}  {price_line(one)}" for one in found),
         )
     tell_known(session, found[0]["lot"], anyway=anyway)
@@ -201,7 +203,7 @@ def _without_length(session: Session, words: tuple[str, ...]) -> tuple[str, ...]
     """Return what somebody wants to borrow, without how long: its owner has said that."""
     if is_id(words[0]):
         return words
-    from passby.node.cli.typed_lot import read_words
+    from passby.node.cli.lot_input import read_words
 
     try:
         return tuple(read_words(session, words, lend=True).name.split())
@@ -224,10 +226,10 @@ def _lot(
     if is_lent and found:
         sold, found = found[0], [one for one in found if one["lent_s"]]
         if not found:
-            asking = f"ask {show.short(sold['id'])} {say('can I borrow it?')}"
+            asking = f"ask {formatting.short(sold['id'])} {_('can I borrow it?')}"
             raise RefusedError(
-                say("That is for sale, and not lent: {what}.", what=_line(sold)),
-                say("To ask its owner: {command}", command=session.line(asking)),
+                _("That is for sale, and not lent: {what}.", what=_line(sold)),
+                _("To ask its owner: {command}", command=session.line(asking)),
             )
         if is_sure and found[1:]:
             found = []
@@ -242,9 +244,9 @@ def _lot(
     if found[1:]:
         more = session.line(f"find {' '.join(words)}")
         session.note(
-            say(
+            _(
                 "{count} found, the best is below. See all: {more}",
-                count=show.count(len(found), "offer"),
+                count=formatting.count(len(found), "offer"),
                 more=more,
             )
         )
@@ -258,9 +260,9 @@ def _share(session: Session, lot: dict[str, Any], much: int | None) -> int | Non
     if most is None or (lot["remaining"] if much is None else much) <= most:
         return much
     session.note(
-        say(
+        _(
             "One person gets at most {amount} of this, so that is what you ask for.",
-            amount=show.amount(most, lot["unit"]),
+            amount=formatting.amount(most, lot["unit"]),
         )
     )
     return int(most)
@@ -290,7 +292,7 @@ def _answered(session: Session, lot: dict[str, Any], much: int | None) -> dict[s
             return quote
     if lot["price"]["minor"] == 0 and lot.get("swap"):
         raise RefusedError(
-            say("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
+            _("“{name}” is no gift: its owner wants something for it.", name=lot["name"]),
             session.line(shlex.join(["swap", "YOURS", "for", lot["name"]])),
         )
     return None
@@ -306,20 +308,20 @@ def _asking(
     """Return the command that asks for it at once, with what its owner is to read."""
     told = f" --text {shlex.quote(text)}" if text else ""
     if quote is not None:
-        line = f"propose {show.short(lot['id'])} --quote {show.short(quote['id'])}"
+        line = f"propose {formatting.short(lot['id'])} --quote {formatting.short(quote['id'])}"
         return session.line(line + told)
-    amount = "" if much is None else f' --amount "{show.amount(much, lot["unit"])}"'
+    amount = "" if much is None else f' --amount "{formatting.amount(much, lot["unit"])}"'
     return taking(session, lot, amount + told, much)
 
 
 def _line(lot: dict[str, Any]) -> str:
-    much = "" if is_single(lot) else f", {show.amount(lot['remaining'], lot['unit'])}"
-    return say(
+    much = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
+    return _(
         "{what}, {price}, from {who}, {distance} away",
         what=named(lot) + much,
         price=price_of(lot),
         who=listed_by(lot),
-        distance=show.distance(lot["distance_m"]),
+        distance=formatting.distance(lot["distance_m"]),
     )
 
 
@@ -340,8 +342,8 @@ def swap_command(
     """Ask for something, and give something of yours for it. Nobody owes money then."""
     at = next((at for at, word in enumerate(words) if word.casefold() in _BETWEEN), 0)
     if not at or at == len(words) - 1:
-        raise UsageError(say("What do you want for it?"), "passby swap my lamps for his plum jam")
-    from passby.node.api.which_words import telling_words
+        raise UsageError(_("What do you want for it?"), "passby swap my lamps for his plum jam")
+    from passby.node.api.resolve_matching import telling_words
 
     mine, theirs = deal_in(session, words[:at]), deal_in(session, words[at + 1 :])
     if not telling_words(" ".join(theirs.words)):
@@ -372,7 +374,7 @@ def _offer_for(session: Session, mine: TypedDeal, theirs: TypedDeal) -> bool:
         return False
     if can_be_done(session, "take", theirs.words):
         words = session.get(f"/v1/lots/{which(session, 'take', theirs.words)}")["name"]
-    much = "1 piece" if theirs.amount is None else show.amount(*theirs.amount[:2])
+    much = "1 piece" if theirs.amount is None else formatting.amount(*theirs.amount[:2])
     run_instead(
         session, offer_command, name=mine.words, swap=(f"{much} of {category}",), text=words
     )

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 
 from passby.node.api.client import BrokenOffError
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.trade_state import keep_facts, late_facts
 from passby.protocol.errors import Exit, LocalError, NotRunningError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     import socket
@@ -61,9 +61,9 @@ def up_command(
         return  # after a failure it would try on, and start the node behind the next `passby down`
     if pid is not None:
         raise LocalError(
-            say("A node already runs on {path}", path=home.path)
-            + (say(", process {pid}.", pid=pid) if pid else "."),
-            say(
+            _("A node already runs on {path}", path=home.path)
+            + (_(", process {pid}.", pid=pid) if pid else "."),
+            _(
                 "See how it is: {look}; stop it: {stop}",
                 look=session.line("status"),
                 stop=session.line("down"),
@@ -80,7 +80,7 @@ def up_command(
 
     # What is loaded stays: looking for garbage in it took a tenth of the start, and more later.
     gc.disable()
-    from passby.node.daemon.small_process import loading_little
+    from passby.node.daemon.memory_tuning import loading_little
 
     with loading_little():
         from passby.node.daemon.main import serve
@@ -97,18 +97,15 @@ def renew_if_due(session: Session) -> None:
     hours = home.config().trip_hours if home.is_trip else 0
     if not hours or time.time() - home.key_paths[0].stat().st_mtime < hours * 3600:
         return
-    from passby.node.home.create import bindings, renew
+    from passby.node.home.initialize import bindings, renew
 
-    if any(bindings(home, show.now_ms())):
+    if any(bindings(home, formatting.now_ms())):
         session.note(
-            say(
-                "  Trades or offers are open, "
-                "so this device keeps its keys until they are finished."
-            )
+            _("  Trades or offers are open, so this device keeps its keys until they are finished.")
         )
         return
-    former = renew(home, show.now_ms())
-    session.note(say("  New keys for a new day. Your old home is {former}.", former=former))
+    former = renew(home, formatting.now_ms())
+    session.note(_("  New keys for a new day. Your old home is {former}.", former=former))
 
 
 def _check_address(address: str) -> None:
@@ -119,7 +116,7 @@ def _check_address(address: str) -> None:
         Invite.parse(address)
     elif not (address.startswith("/") and "/p2p/" in address):
         raise UsageError(
-            say("{address!r} is not an address of a neighbour.", address=address),
+            _("{address!r} is not an address of a neighbour.", address=address),
             "It looks like /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo..., or passby://join/...",
         )
 
@@ -183,8 +180,8 @@ def start_in_background(
 def _up_lines(session: Session, up: dict[str, Any]) -> list[str]:
     name = session.home.config().name
     return [
-        say("{name} is up, process {pid}.", name=clean(name), pid=up["pid"]),
-        *show.facts(
+        _("{name} is up, process {pid}.", name=clean(name), pid=up["pid"]),
+        *formatting.facts(
             [
                 *(("address", clean(address)) for address in up["addresses"]),
                 ("log", up["log"]),
@@ -206,8 +203,8 @@ def _wait_until_it_answers(
                 raise _error_in_log(session, log_start, daemon.returncode) from None
             if time.monotonic() > deadline:
                 raise LocalError(
-                    say("The node (process {pid}) does not answer yet.", pid=daemon.pid),
-                    say(
+                    _("The node (process {pid}) does not answer yet.", pid=daemon.pid),
+                    _(
                         "Wait a little, then: {command}. Its log is {log_path}",
                         command=session.line("status"),
                         log_path=session.home.log_path,
@@ -235,8 +232,8 @@ def _error_in_log(session: Session, log_start: int, code: int) -> LocalError:
                 continue
     last = f": {lines[-1].strip()}" if lines else "."
     return LocalError(
-        say("The node stopped at once (exit code {code}){last}", code=code, last=last),
-        say("Its log may say more: {log_path}", log_path=session.home.log_path),
+        _("The node stopped at once (exit code {code}){last}", code=code, last=last),
+        _("Its log may say more: {log_path}", log_path=session.home.log_path),
     )
 
 
@@ -253,25 +250,23 @@ def down_command(session: Session) -> None:
         if pid is None:
             raise
         raise LocalError(
-            say("The node of {path} runs, but does not answer.", path=home.path),
-            say("Wait a minute.")
-            + (say(" If it still does not answer, end it: kill {pid}", pid=pid) if pid else ""),
+            _("The node of {path} runs, but does not answer.", path=home.path),
+            _("Wait a minute.")
+            + (_(" If it still does not answer, end it: kill {pid}", pid=pid) if pid else ""),
         ) from None
     deadline = time.monotonic() + DOWN_WITHIN_S
     while home.daemon_pid() is not None:
         if time.monotonic() > deadline:
             raise LocalError(
-                say(
+                _(
                     "The node (process {pid}) still runs after {down_within_s:.0f} s.",
                     pid=pid,
                     down_within_s=DOWN_WITHIN_S,
                 ),
-                say(
-                    "Wait, or end it: kill {pid}. Nothing that it has confirmed gets lost.", pid=pid
-                ),
+                _("Wait, or end it: kill {pid}. Nothing that it has confirmed gets lost.", pid=pid),
             )
         time.sleep(LOOK_EVERY_S)
-    session.out({"stopped": True, "pid": pid}, lambda: [say("Your node is stopped.")])
+    session.out({"stopped": True, "pid": pid}, lambda: [_("Your node is stopped.")])
 
 
 @command("status", "passby status")
@@ -283,26 +278,30 @@ def status_command(session: Session) -> None:
 
 def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
     turn = status["your_turn"]
-    trades = show.count(status["trades_open"], "open trade")
+    trades = formatting.count(status["trades_open"], "open trade")
     if turn:
         trades += click.style(
-            say(
-                ", {turn} waiting for you: {command}", turn=turn, command=session.line("trade list")
-            ),
+            _(", {turn} waiting for you: {command}", turn=turn, command=session.line("trade list")),
             fg="yellow",
             bold=True,
         )
-    wishes = show.count(status["wishes"], "wish", "wishes") if status.get("wishes") else ""
+    wishes = formatting.count(status["wishes"], "wish", "wishes") if status.get("wishes") else ""
     if met := status.get("wishes_met"):
         wishes += click.style(
-            say(", {met} on offer now: {command}", met=met, command=session.line("wish list")),
+            _(", {met} on offer now: {command}", met=met, command=session.line("wish list")),
             fg="yellow",
         )
     prices = ", ".join(
         said
         for number, said in (
-            (status["bids"], show.count(status["bids"], "price to answer", "prices to answer")),
-            (status["quotes"], show.count(status["quotes"], "price to take", "prices to take")),
+            (
+                status["bids"],
+                formatting.count(status["bids"], "price to answer", "prices to answer"),
+            ),
+            (
+                status["quotes"],
+                formatting.count(status["quotes"], "price to take", "prices to take"),
+            ),
         )
         if number
     )
@@ -311,33 +310,33 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
     messages = ""
     if unanswered := status["unanswered"]:
         where = ", ".join(
-            session.line(f"trade show {show.short(trade)}") for trade in unanswered[:_TRADES_NAMED]
+            session.line(f"trade show {formatting.short(trade)}")
+            for trade in unanswered[:_TRADES_NAMED]
         )
-        messages = click.style(say("to answer: {where}", where=where), fg="yellow")
+        messages = click.style(_("to answer: {where}", where=where), fg="yellow")
     head = status.get("head") or {}
     lines = [
         click.style(clean(status["name"]), bold=True)
-        + say(
+        + _(
             " is up for {span} (passby {version})",
-            span=show.span(status["uptime_s"]),
+            span=formatting.span(status["uptime_s"]),
             version=clean(status["version"]),
         ),
-        *show.facts(
+        *formatting.facts(
             [
                 (
                     "neighbours",
-                    say("{peers:,} connected", peers=status["peers"])
-                    + _how_to_join(session, status),
+                    _("{peers:,} connected", peers=status["peers"]) + _how_to_join(session, status),
                 ),
                 (
                     "ledger",
-                    show.count(status["entries"], "entry", "entries")
-                    + say(" in {count}", count=show.count(status["chains"], "chain")),
+                    formatting.count(status["entries"], "entry", "entries")
+                    + _(" in {count}", count=formatting.count(status["chains"], "chain")),
                 ),
                 (
                     "on offer",
-                    show.count(status["lots_open"], "offer")
-                    + f", {show.count(status['requests_open'], 'request')}",
+                    formatting.count(status["lots_open"], "offer")
+                    + f", {formatting.count(status['requests_open'], 'request')}",
                 ),
                 ("wishes", wishes),
                 ("prices", prices),
@@ -347,7 +346,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
                 *keep_facts(session, status),
                 (
                     "last entry",
-                    f"#{head['seq']} {show.short(head['id'])}" if head.get("id") else "",
+                    f"#{head['seq']} {formatting.short(head['id'])}" if head.get("id") else "",
                 ),
                 ("backup", clean(session.addressed(status["backup"]["text"]))),
                 ("cell", clean(status["cell"])),
@@ -359,7 +358,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
     if status.get("read_only"):
         lines.append(
             click.style(
-                say(
+                _(
                     "  Your node cannot write now: {read_only}",
                     read_only=clean(status["read_only"]),
                 ),
@@ -369,17 +368,17 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
     if not status["clock"]["ok"]:
         lines.append(
             click.style(
-                say("  clock: {fault}", fault=clean(status["clock"].get("note") or "")), fg="red"
+                _("  clock: {fault}", fault=clean(status["clock"].get("note") or "")), fg="red"
             )
         )
     if failed := status.get("failed_runs"):
         # A node that was killed is noticed at the next start, and that is the time shown.
         lines.append(
-            say(
+            _(
                 "  It stopped by itself {count} in the last "
                 "24 hours, last noticed at {moment}: {why}",
-                count=show.count(len(failed), "time"),
-                moment=show.moment(failed[-1]["ended_ms"]),
+                count=formatting.count(len(failed), "time"),
+                moment=formatting.moment(failed[-1]["ended_ms"]),
                 why=clean(failed[-1]["why"]),
             )
         )
@@ -388,9 +387,7 @@ def _status_lines(session: Session, status: dict[str, Any]) -> list[str]:
 
 
 def _how_to_join(session: Session, status: dict[str, Any]) -> str:
-    return (
-        "" if status["peers"] else say("; bring one in: {command}", command=session.line("invite"))
-    )
+    return "" if status["peers"] else _("; bring one in: {command}", command=session.line("invite"))
 
 
 @command("id", "passby id", "passby id --json")
@@ -399,7 +396,7 @@ def id_command(session: Session) -> None:
     me = session.get("/v1/id")
     session.out(
         me,
-        lambda: show.facts(
+        lambda: formatting.facts(
             [
                 ("name", clean(me["name"])),
                 ("chain", clean(me["author"])),
@@ -449,10 +446,10 @@ def _lines(found: dict[str, Any]) -> list[str]:
     wrong = [
         text
         for name, text in (
-            ("store", say("Nothing can be written: look at the disk.")),
-            ("clock", say("The clock is wrong.")),
-            ("neighbour", say("No neighbour has been seen yet.")),
+            ("store", _("Nothing can be written: look at the disk.")),
+            ("clock", _("The clock is wrong.")),
+            ("neighbour", _("No neighbour has been seen yet.")),
         )
         if not found[name]
     ]
-    return wrong or [say("Your node works.")]
+    return wrong or [_("Your node works.")]

@@ -8,12 +8,13 @@ from typing import Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, command
-from passby.node.cli.typed import about_here, home_cell, measure_option
-from passby.node.home.folder import Home
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, command
+from passby.node.cli.options import about_here, home_cell, measure_option
+from passby.node.home.data_directory import Home
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say, spoken_tag
+from passby.protocol.i18n import current_language
+from passby.protocol.i18n import gettext as _
 
 TRIP_NAME: Final = "traveller"
 """The name of a trip device whose owner gives none."""
@@ -84,7 +85,7 @@ def init_command(
     You get 24 words. Write them down: with them you can go on if this device is lost.
     """
     from passby.node.home.config import first_config
-    from passby.node.home.create import create_home, create_home_for, refuse_taken
+    from passby.node.home.initialize import create_home, create_home_for, refuse_taken
 
     refuse_taken(session.path)
     root = None if person is None else _typed_root(person)
@@ -114,16 +115,18 @@ def init_command(
         "bootstrap": list(bootstrap),
         "currency": currency and currency.upper(),
         "measure": measure,
-        "language": spoken_tag(),
+        "language": current_language(),
     }
     fields |= {key: value for key, value in typed.items() if value}
     config = first_config(fields)
     if root is not None:
-        home = create_home_for(session.path, config, root, now_ms=show.now_ms(), trip=trip)
+        home = create_home_for(session.path, config, root, now_ms=formatting.now_ms(), trip=trip)
         _ask_for_certificate(session, home)
         return
-    home, words = create_home(session.path, config, now_ms=show.now_ms(), trip=trip, later=later)
-    then = say("Next: {command}", command=session.line("up"))
+    home, words = create_home(
+        session.path, config, now_ms=formatting.now_ms(), trip=trip, later=later
+    )
+    then = _("Next: {command}", command=session.line("up"))
     if later:
         _tell_of_words(session, home, then)
     else:
@@ -138,7 +141,7 @@ def show_words(session: Session, home: Home, words: str, then: str, *, yes: bool
         lambda: [*_welcome(session, cell), "", *_on_paper(words), "", then],
     )
     if session.can_ask and not yes:
-        click.pause(say("Press any key when you have written the words on paper ..."))
+        click.pause(_("Press any key when you have written the words on paper ..."))
         click.clear()
         # The words are off the screen, and with them what to do next.
         click.echo(then)
@@ -150,7 +153,7 @@ def _tell_of_words(session: Session, home: Home, then: str) -> None:
         _made(home),
         lambda: [
             *_welcome(session, home.config().cell),
-            say(
+            _(
                 "Your 24 words wait in it. Write them down soon: {command}",
                 command=session.line("device words"),
             ),
@@ -179,7 +182,7 @@ def _typed_root(text: str) -> bytes:
         root = b""
     if not is_point(root):
         raise UsageError(
-            say("{text!r} is no root.", text=text),
+            _("{text!r} is no root.", text=text),
             "Copy all 64 characters that `passby id` shows as root.",
         )
     return root
@@ -191,19 +194,19 @@ def _ask_for_certificate(session: Session, home: Home) -> None:
     session.out(
         answer,
         lambda: [
-            say(
+            _(
                 "Your home is {path}. It still needs a certificate from your other device.",
                 path=session.path,
             ),
-            say("Type there: passby device add {device}", device=device),
-            say("Then here: {command}", command=session.line("device accept CERTIFICATE")),
+            _("Type there: passby device add {device}", device=device),
+            _("Then here: {command}", command=session.line("device accept CERTIFICATE")),
         ],
     )
 
 
 def home_cell_at(session: Session, place: str) -> str:
     """Return the cell of a typed place; on a terminal it asks again until there is one."""
-    from passby.node.home.places import OwnPlaces
+    from passby.node.home.named_places import OwnPlaces
 
     places = OwnPlaces(None, None, about_here())
     while True:
@@ -213,7 +216,7 @@ def home_cell_at(session: Session, place: str) -> str:
             if not session.can_ask:
                 raise
             click.echo(f"{error.message} {error.hint}")
-            place = click.prompt(say("Town, postcode or degrees"))
+            place = click.prompt(_("Town, postcode or degrees"))
             continue
         if found.note:
             session.note(found.note)
@@ -223,15 +226,15 @@ def home_cell_at(session: Session, place: str) -> str:
 def _where(cell: str) -> str:
     """Return where a cell is, so that a person notices longitude typed before latitude."""
     from passby.geo.cells import centre_of, parse_cell
-    from passby.geo.places.near import nearest_place
+    from passby.geo.places.reverse_geocode import nearest_place
 
     latitude, longitude = centre_of(parse_cell(cell))
     town = nearest_place((latitude, longitude))
     if town is not None:
-        return say("in or near {town} ({country})", town=town.name, country=town.country)
-    north = say("north" if latitude >= 0 else "south")
-    east = say("east" if longitude >= 0 else "west")
-    return say(
+        return _("in or near {town} ({country})", town=town.name, country=town.country)
+    north = _("north" if latitude >= 0 else "south")
+    east = _("east" if longitude >= 0 else "west")
+    return _(
         "at {latitude:.1f}° {north_or_south} and {longitude:.1f}° {east_or_west}",
         latitude=abs(latitude),
         north_or_south=north,
@@ -242,8 +245,8 @@ def _where(cell: str) -> str:
 
 def _welcome(session: Session, cell: str) -> list[str]:
     return [
-        say("Your home is {folder}, {where}.", folder=session.path, where=_where(cell)),
-        say("Neighbours learn only its cell, {cell}: an area of 0.7 km².", cell=cell),
+        _("Your home is {folder}, {where}.", folder=session.path, where=_where(cell)),
+        _("Neighbours learn only its cell, {cell}: an area of 0.7 km².", cell=cell),
     ]
 
 
@@ -257,8 +260,8 @@ def word_rows(words: Sequence[str]) -> list[str]:
 
 def _on_paper(words: str) -> list[str]:
     return [
-        say("These 24 words are your key. You see them only now, and they are saved nowhere:"),
-        say("write them down and keep the paper. With them you can go on if this device is lost."),
+        _("These 24 words are your key. You see them only now, and they are saved nowhere:"),
+        _("write them down and keep the paper. With them you can go on if this device is lost."),
         "",
         *word_rows(words.split()),
     ]

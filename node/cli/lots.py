@@ -8,18 +8,18 @@ from typing import Any
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import TYPED, F, Session, agree, clean, command, run_instead
-from passby.node.cli.files import photo_option, taken_photos
-from passby.node.cli.instead import words_end
-from passby.node.cli.lot_lines import match_lines, price_of, said_of, together_lines
+from passby.node.cli import formatting
+from passby.node.cli.aliases import words_end
+from passby.node.cli.file_arguments import photo_option, taken_photos
+from passby.node.cli.framework import TYPED, F, Session, agree, clean, command, run_instead
+from passby.node.cli.lot_input import ANY, check_no_door_words, read_lot
+from passby.node.cli.options import measure_option
+from passby.node.cli.render_lots import match_lines, price_of, said_of, together_lines
+from passby.node.cli.resolve import is_named, which
 from passby.node.cli.trade_state import day
-from passby.node.cli.typed import measure_option
-from passby.node.cli.typed_lot import ANY, check_no_door_words, read_lot
-from passby.node.cli.which import is_named, which
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.language import say
-from passby.protocol.letters import folded
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
 
 SHOWN_AT_ONCE = 3
 """Matches that a new request shows at once; `passby matches` shows all."""
@@ -225,7 +225,7 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
     if ask and not is_named(session, "own", lot) and is_named(session, "owned", lot):
         # It went without an offer: "I sold my bike for 40 euro".
         raise RefusedError(
-            say("That is not on offer. If it is gone, note it:"),
+            _("That is not on offer. If it is gone, note it:"),
             session.line(f"thing sold {shlex.join(lot)}"),
         )
     identity = which(session, "own", lot)
@@ -238,9 +238,9 @@ def close_command(session: Session, *, lot: tuple[str, ...], ask: bool) -> None:
 def close_if_sure(session: Session, lot: str) -> None:
     """Take something off the market for good, once the person has said so."""
     name = clean(session.get(f"/v1/lots/{lot}")["name"] or "?")
-    question = say("Take “{name}” off the market for good?", name=name)
+    question = _("Take “{name}” off the market for good?", name=name)
     if not session.can_ask:
-        raise UsageError(question, session.line(f"close {show.short(lot)}"))
+        raise UsageError(question, session.line(f"close {formatting.short(lot)}"))
     agree(question)
     _close(session, lot)
 
@@ -251,10 +251,10 @@ def _close(session: Session, lot: str) -> None:
 
 
 def _closed(answer: dict[str, Any]) -> str:
-    name = clean(answer.get("name") or show.short(answer["id"]))
+    name = clean(answer.get("name") or formatting.short(answer["id"]))
     if answer.get("side") == "request":
-        return say("You no longer ask for “{name}”.", name=name)
-    return say("“{name}” is no longer on offer.", name=name)
+        return _("You no longer ask for “{name}”.", name=name)
+    return _("“{name}” is no longer on offer.", name=name)
 
 
 def _each_priced(given: dict[str, Any]) -> list[str]:
@@ -263,7 +263,7 @@ def _each_priced(given: dict[str, Any]) -> list[str]:
         given[key] for key in ("amount", "category", "gtin", "carry", "swap", "lowest", "photo")
     ):
         return []
-    from passby.node.formats.said_lot import each_priced
+    from passby.node.parsing.sentence_to_lot import each_priced
 
     return each_priced(" ".join(given["name"]))
 
@@ -325,7 +325,7 @@ def post_lot(
     typed = read_lot(session, side, price, given, otherwise=otherwise, lend=lend)
     lot, every_s, notes = typed.lot, typed.every_s, typed.notes
     if lend:
-        from passby.node.formats.said_lot import LENT_FOR_S
+        from passby.node.parsing.sentence_to_lot import LENT_FOR_S
 
         lot.setdefault("lent_s", LENT_FOR_S)
     if side == "offer" and not given["mine"]:
@@ -356,45 +356,45 @@ def post_lot(
 def _for_sale(session: Session, matches: list[dict[str, Any]]) -> str:
     """Return what somebody can do who wants to borrow what others only sell."""
     offer = matches[0]["offer"]
-    return say(
+    return _(
         "{who} sells one for {price}. To ask whether it can be borrowed: {command}",
-        who=show.who(offer.get("author_name"), offer["author"]),
+        who=formatting.who(offer.get("author_name"), offer["author"]),
         price=price_of(offer),
-        command=session.line(f"ask {show.short(offer['id'])} {say('can I borrow it?')}"),
+        command=session.line(f"ask {formatting.short(offer['id'])} {_('can I borrow it?')}"),
     )
 
 
 def _example(lot: dict[str, Any]) -> str:
     """Return a change that somebody may make: who gives something away names no price."""
     has_price = lot["side"] == "offer" and lot["price"]["minor"]
-    return say("10% cheaper") if has_price else say("one week longer")
+    return _("10% cheaper") if has_price else _("one week longer")
 
 
 def _posted(session: Session, lot: dict[str, Any], result: dict[str, Any]) -> list[str]:
     """Return what was understood, and how to correct it."""
-    identity, unit = show.short(result["id"]), lot["unit"]
+    identity, unit = formatting.short(result["id"]), lot["unit"]
     said = said_of(lot, result.get("repeats_every_s"))
-    line = say("On offer: {what}.", what=said)
+    line = _("On offer: {what}.", what=said)
     if lot["side"] == "request":
-        line = say("You ask for: {what}.", what=said)
+        line = _("You ask for: {what}.", what=said)
     matches = result.get("matches", [])
     return [
         line,
         *result.get("notes", ()),
-        *show.facts(
+        *formatting.facts(
             [
-                ("category", show.category(result.get("category"))),
-                ("at least", show.amount(lot["minimum"], unit) if "minimum" in lot else ""),
-                ("in steps of", show.amount(lot["step"], unit) if "step" in lot else ""),
+                ("category", formatting.category(result.get("category"))),
+                ("at least", formatting.amount(lot["minimum"], unit) if "minimum" in lot else ""),
+                ("in steps of", formatting.amount(lot["step"], unit) if "step" in lot else ""),
                 (
                     "trusted only",
-                    say("until {day}", day=day(lot["trusted_until_ms"]))
+                    _("until {day}", day=day(lot["trusted_until_ms"]))
                     if "trusted_until_ms" in lot
                     else "",
                 ),
                 (
                     "distance",
-                    say("within {distance}", distance=show.distance(lot["radius_m"]))
+                    _("within {distance}", distance=formatting.distance(lot["radius_m"]))
                     if "radius_m" in lot
                     else "",
                 ),
@@ -421,15 +421,15 @@ def ask_if_borrowed(session: Session, name: str, words: Sequence[str]) -> None:
     for leg in _on_loan(session):
         if not _is_same(name, leg["name"] or ""):
             continue
-        owner = show.who(leg["lister_name"], leg["lister"])
-        question = say(
+        owner = formatting.who(leg["lister_name"], leg["lister"])
+        question = _(
             "You have borrowed “{thing}” from {owner}. Do you offer one of your own?",
             thing=clean(leg["name"]),
             owner=owner,
         )
         if not session.can_ask:
             again = session.line(f"offer --mine {' '.join(words)}")
-            raise UsageError(question, say("If so: {command}", command=again))
+            raise UsageError(question, _("If so: {command}", command=again))
         agree(question)
         return
 

@@ -7,9 +7,10 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, beside, clean, command
-from passby.node.cli.lot_lines import (
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command, command_hooks
+from passby.node.cli.options import limit_option, radius_option, typed_gtin
+from passby.node.cli.render_lots import (
     listed_by,
     match_lines,
     named,
@@ -17,14 +18,13 @@ from passby.node.cli.lot_lines import (
     taking,
     together_lines,
 )
-from passby.node.cli.typed import limit_option, radius_option, typed_gtin
-from passby.node.cli.which import can_be_done, which
-from passby.node.formats.ids import is_id
-from passby.node.formats.lot_fields import FIELDS, Kind
-from passby.node.formats.times import local_zone
-from passby.node.reading.command_phrases import plain
+from passby.node.cli.resolve import can_be_done, which
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.parsing.ids import is_id
+from passby.node.parsing.lot_fields import FIELDS, Kind
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 
@@ -129,11 +129,11 @@ def is_offered(session: Session, words: tuple[str, ...]) -> bool:
 
 def _name_in(session: Session, typed: str) -> str:
     """Return what is looked for, without its day: "a ride to the station friday at seven"."""
-    from passby.node.formats.sentence import read_sentence
+    from passby.node.parsing.offer_sentence import read_sentence
 
     try:
         return read_sentence(
-            typed, show.now_ms(), local_zone(), session.home.config().currency
+            typed, formatting.now_ms(), local_zone(), session.home.config().currency
         ).name
     except UsageError:
         return typed
@@ -148,22 +148,22 @@ def _book_lines(
 ) -> list[str]:
     if not lots and is_search:
         everything = session.line("book --wanted" if wanted else "book")
-        return [say("Nothing like that is here. See everything: {command}", command=everything)]
+        return [_("Nothing like that is here. See everything: {command}", command=everything)]
     if not lots:
         first = 'request "..."' if wanted else 'offer "..."'
-        return [say("Nothing here yet. Be the first: {command}", command=session.line(first))]
+        return [_("Nothing here yet. Be the first: {command}", command=session.line(first))]
     # Most lots can be fetched at any time: the column appears with the first that cannot.
     has_times = any(lot["window"] for lot in lots)
     rows = [
         [
-            show.short(lot["id"]),
+            formatting.short(lot["id"]),
             _name_and_fit(lot),
             left(lot),
             price_of(lot),
-            *([show.window(lot["window"]) if lot["window"] else "-"] if has_times else ()),
-            show.until(lot.get("best_before_ms")) or "-",
+            *([formatting.window(lot["window"]) if lot["window"] else "-"] if has_times else ()),
+            formatting.until(lot.get("best_before_ms")) or "-",
             listed_by(lot),
-            show.distance(lot.get("distance_m")),
+            formatting.distance(lot.get("distance_m")),
         ]
         for lot in lots
     ]
@@ -173,11 +173,11 @@ def _book_lines(
         ">wanted" if wanted else ">left",
         "price",
         *(["when"] if has_times else ()),
-        say("best before"),
+        _("best before"),
         "by",
         ">away",
     ]
-    return show.table(head, rows, squeeze=1)
+    return formatting.table(head, rows, squeeze=1)
 
 
 def _asking_around(session: Session, words: tuple[str, ...], *, is_there: bool) -> list[str]:
@@ -185,11 +185,11 @@ def _asking_around(session: Session, words: tuple[str, ...], *, is_there: bool) 
     what = " ".join(words)
     request = session.line(f"request {what}")
     if is_there:
-        return [say("Not what you look for? Ask your neighbours: {command}", command=request)]
+        return [_("Not what you look for? Ask your neighbours: {command}", command=request)]
     wish = session.line(f"wish save {what}")
     return [
-        say("Ask your neighbours for it: {command}", command=request),
-        say("Be told when somebody offers it: {command}", command=wish),
+        _("Ask your neighbours for it: {command}", command=request),
+        _("Be told when somebody offers it: {command}", command=wish),
     ]
 
 
@@ -199,10 +199,10 @@ def _resting_lines(
     """Return what neighbours have paused, where nothing else is there."""
     by_name: dict[str, list[str]] = {}
     for one in resting:
-        who = show.who(one["author_name"], one["author"])
+        who = formatting.who(one["author_name"], one["author"])
         by_name.setdefault(who, []).append(clean(one["name"]))
     lines = [
-        say("{who} has paused this, and offers it again later: {things}.", who=who, things=things)
+        _("{who} has paused this, and offers it again later: {things}.", who=who, things=things)
         for who, names in by_name.items()
         for things in [", ".join(names)]
     ]
@@ -212,14 +212,14 @@ def _resting_lines(
 def _paused_lines(session: Session, paused: list[dict[str, Any]]) -> list[str]:
     """Return the own offers that nobody can ask for now, and how to offer them again."""
     return [
-        say(
+        _(
             "Paused{hour}: {thing}. Offer it again: ",
-            hour=say(" until {hour}", hour=show.hour(until))
+            hour=_(" until {hour}", hour=formatting.hour(until))
             if (until := lot["paused_until_ms"])
             else "",
             thing=clean(lot["name"] or "?"),
         )
-        + session.line(f"resume {show.short(lot['id'])}")
+        + session.line(f"resume {formatting.short(lot['id'])}")
         for lot in paused
     ]
 
@@ -228,17 +228,17 @@ def _wanted_lines(session: Session) -> list[str]:
     """Return where to see what neighbours look for, if they do."""
     if not session.get("/v1/book", side="request", own=0, limit=1)["lots"]:
         return []
-    return [say("What neighbours look for: {command}", command=session.line("book --wanted"))]
+    return [_("What neighbours look for: {command}", command=session.line("book --wanted"))]
 
 
 def _ahead_lines(session: Session, ahead: list[dict[str, Any]]) -> list[str]:
     """Return the own offers that will be paused, from when on, and how to leave them on offer."""
     return [
-        say(
+        _(
             "Will be paused from {hour}: {thing}. Leave it on offer: {command}",
-            hour=show.hour(lot["paused_from_ms"]),
+            hour=formatting.hour(lot["paused_from_ms"]),
             thing=clean(lot["name"] or "?"),
-            command=session.line(f"resume {show.short(lot['id'])}"),
+            command=session.line(f"resume {formatting.short(lot['id'])}"),
         )
         for lot in ahead
     ]
@@ -250,29 +250,29 @@ def _lot_lines(session: Session, lot: dict[str, Any]) -> list[str]:
     who = listed_by(lot)
     title = click.style(clean(lot["name"] or "?"), bold=True)
 
-    identity = show.short(lot["id"])
+    identity = formatting.short(lot["id"])
     has_matches = wanted or lot["own"]
     line = session.line(f"matches {identity}") if has_matches else taking(session, lot)
     pairs = [
         ("id", identity),
-        (say("wanted" if wanted else "left"), left(lot)),
+        (_("wanted" if wanted else "left"), left(lot)),
         ("!", lot.get("warning") or ""),
         ("price", price_of(lot)),
         ("fits your", clean(", ".join(lot["fits_yours"]))),
         *_said(lot),
         ("its history", session.line(f"thing history {identity}") if lot.get("thing") else ""),
-        (say("what fits") if has_matches else say("take it"), line),
+        (_("what fits") if has_matches else _("take it"), line),
     ]
-    side = say("wanted by") if wanted else say("from")
+    side = _("wanted by") if wanted else _("from")
     return [
-        say(
+        _(
             "{title}, {side} {who}, {distance} away",
             title=title,
             side=side,
             who=who,
-            distance=show.distance(lot["distance_m"]),
+            distance=formatting.distance(lot["distance_m"]),
         ),
-        *show.facts(pairs),
+        *formatting.facts(pairs),
     ]
 
 
@@ -285,7 +285,7 @@ def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
         match field.kind:
             case "part" | "share":
                 is_told = field.kind == "share" or value > 1
-                yield field.label, show.amount(value, lot["unit"]) if is_told else ""
+                yield field.label, formatting.amount(value, lot["unit"]) if is_told else ""
             case "names" | "words":
                 yield field.label, clean(("; " if field.kind == "names" else ", ").join(value))
             case kind:
@@ -293,17 +293,17 @@ def _said(lot: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 
 _SHOWN: Final[dict[Kind, Callable[[Any], str]]] = {
-    "length": show.span,
-    "moment": show.until,
-    "place": show.place,
-    "window": show.window,
+    "length": formatting.span,
+    "moment": formatting.until,
+    "place": formatting.place,
+    "window": formatting.window,
 }
 
 
 def _name_and_fit(lot: dict[str, Any]) -> str:
     yours = lot.get("fits_yours")
     return named(lot) + (
-        say(" (fits your {things})", things=clean(", ".join(yours))) if yours else ""
+        _(" (fits your {things})", things=clean(", ".join(yours))) if yours else ""
     )
 
 
@@ -312,9 +312,11 @@ def left(lot: dict[str, Any]) -> str:
     value = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
     reserved = lot.get("reserved") or 0
     aside = (
-        say(" (+{amount} set aside)", amount=show.amount(reserved, lot["unit"])) if reserved else ""
+        _(" (+{amount} set aside)", amount=formatting.amount(reserved, lot["unit"]))
+        if reserved
+        else ""
     )
-    return show.amount(value, lot["unit"]) + aside
+    return formatting.amount(value, lot["unit"]) + aside
 
 
 @command("matches", "passby matches", "passby matches ladder")
@@ -335,9 +337,9 @@ def matches_command(session: Session, *, lot: tuple[str, ...], limit: int) -> No
         found = [line for match in answer["matches"] for line in match_lines(session, match)]
         found += together_lines(session, answer["matches"])
         found += [line for swap in swaps for line in _swap_lines(session, swap)]
-        found += [line for tell in beside("matches") for line in tell(session, answer)]
+        found += [line for tell in command_hooks("matches") for line in tell(session, answer)]
         return found or [
-            say("Nothing fits yet. See all there is: {command}", command=session.line("book")),
+            _("Nothing fits yet. See all there is: {command}", command=session.line("book")),
             *_too_dear(session, one),
         ]
 
@@ -360,11 +362,11 @@ def _too_dear(session: Session, one: str | None) -> list[str]:
                 told = {
                     "what": named(offer),
                     "price": price_of(offer),
-                    "who": show.who(offer.get("author_name"), offer["author"]),
+                    "who": formatting.who(offer.get("author_name"), offer["author"]),
                     "limit": price_of(request),
                 }
-                line = say("{what} from {who} costs {price}; you would pay {limit}.", **told)
-                bid = session.line(f"bid {show.short(offer['id'])} PRICE")
+                line = _("{what} from {who} costs {price}; you would pay {limit}.", **told)
+                bid = session.line(f"bid {formatting.short(offer['id'])} PRICE")
                 found += [line, f"  {bid}"]
     return found
 
@@ -374,16 +376,19 @@ _NEARLY_MAX: Final = 3
 
 def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
     own, other = swap["own"], swap["other"]
-    gives, gets = show.amount(swap["gives"], own["unit"]), show.amount(swap["gets"], other["unit"])
-    who = show.who(other.get("author_name"), other["author"])
+    gives, gets = (
+        formatting.amount(swap["gives"], own["unit"]),
+        formatting.amount(swap["gets"], other["unit"]),
+    )
+    who = formatting.who(other.get("author_name"), other["author"])
     line = (
-        f'propose {show.short(other["id"])} --amount "{gets}"'
-        f' --give "{show.short(own["id"])}={gives}"'
+        f'propose {formatting.short(other["id"])} --amount "{gets}"'
+        f' --give "{formatting.short(own["id"])}={gives}"'
     )
     mine, theirs = clean(own["name"] or "?"), clean(other["name"] or "?")
-    away = show.distance(swap["distance_m"])
+    away = formatting.distance(swap["distance_m"])
     return [
-        say(
+        _(
             "Swap: your {mine}, {gives}, for {theirs}, {gets}, of {who}, {away} away",
             mine=mine,
             gives=gives,
@@ -392,7 +397,7 @@ def _swap_lines(session: Session, swap: dict[str, Any]) -> list[str]:
             who=who,
             away=away,
         ),
-        say("    ask for it: {command}", command=session.line(line)),
+        _("    ask for it: {command}", command=session.line(line)),
     ]
 
 
@@ -410,8 +415,8 @@ def found_otherwise(session: Session, typed: str, asked: dict[str, Any]) -> list
         typed: what is looked for.
         asked: what else the book is asked for.
     """
-    from passby.node.formats.money_words import GIFTS
-    from passby.node.formats.sentence_words import RIDES
+    from passby.node.parsing.money_words import GIFTS
+    from passby.node.parsing.sentence_words import RIDES
 
     words = [plain(word) for word in typed.split()]
     is_free = " ".join(words) in GIFTS
@@ -440,17 +445,17 @@ def carriers_command(session: Session, *, lot: tuple[str, ...]) -> None:
 
 
 def _lines(session: Session, goods: dict[str, Any], rooms: list[dict[str, Any]]) -> list[str]:
-    identity, owner = show.short(goods["id"]), listed_by(goods)
-    asking = session.line(f"ask {identity} {say('can you bring it to me?')}")
+    identity, owner = formatting.short(goods["id"]), listed_by(goods)
+    asking = session.line(f"ask {identity} {_('can you bring it to me?')}")
     return [
-        say("To ask {owner} to bring it: {command}", owner=owner, command=asking),
+        _("To ask {owner} to bring it: {command}", owner=owner, command=asking),
         *(
-            say(
+            _(
                 "{who} has room, {what} for {price}. To have it brought: {command}",
                 who=listed_by(one),
                 what=named(one),
                 price=price_of(one),
-                command=session.line(f"propose {identity} --carrier {show.short(one['id'])}"),
+                command=session.line(f"propose {identity} --carrier {formatting.short(one['id'])}"),
             )
             for one in rooms
         ),

@@ -6,15 +6,15 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.options import price_in
 from passby.node.cli.quotes import offer_price
-from passby.node.cli.typed import price_in
-from passby.node.cli.which import behind, can_be_done, chosen, spoken_of, which, without_joining
-from passby.node.formats.ids import is_id
+from passby.node.cli.resolve import behind, can_be_done, chosen, spoken_of, which, without_joining
+from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
-from passby.protocol.letters import folded
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
 
 _DELIVERY: Final = {
     "waiting": " (on its way)",
@@ -33,7 +33,7 @@ def ask_command(session: Session, *, words: tuple[str, ...]) -> None:
     """
     lot, text = spoken_of(session, "ask", words)
     if not text:
-        raise UsageError(say("What do you want to know?"), "passby ask ladder how wide is it?")
+        raise UsageError(_("What do you want to know?"), "passby ask ladder how wide is it?")
     answer = session.post("/v1/questions", {"lot": lot, "text": text})
     session.out(answer, lambda: _thread_lines(answer))
 
@@ -110,7 +110,7 @@ def addressed(session: Session, words: tuple[str, ...]) -> tuple[tuple[str, ...]
     if said[1:] and is_id(said[0]):
         return (said[0],), " ".join(said[1:])
     threads = session.get("/v1/threads", text=" ")["threads"]  # those without a word yet, too
-    from passby.node.api.which_words import Candidate, mentioned
+    from passby.node.api.resolve_matching import Candidate, mentioned
 
     there = [
         Candidate(one["id"], "thread", one["name"] or "", one["other_name"] or "")
@@ -147,13 +147,13 @@ def thread_named(session: Session, words: tuple[str, ...], said: str = "") -> st
     if not found:
         raise UsageError(
             (
-                say("There is no message from or about “{text}”.", text=text)
+                _("There is no message from or about “{text}”.", text=text)
                 if text
                 else "Nobody has written yet."
             ),
             "`passby messages` lists them; `passby ask THING TEXT` begins.",
         )
-    return chosen_thread(session, say("Whom do you mean?"), found, words, said)
+    return chosen_thread(session, _("Whom do you mean?"), found, words, said)
 
 
 def chosen_thread(
@@ -171,7 +171,7 @@ def chosen_thread(
     # “Bo” is Bo, and not a bowl of Anna's.
     threads = [one for one in threads if folded(one["other_name"] or "") == said] or threads
     if len({one["other"] for one in threads}) == 1:
-        from passby.node.api.which_words import Candidate, mentioned
+        from passby.node.api.resolve_matching import Candidate, mentioned
 
         about = mentioned(text, [Candidate(one["id"], "", one["name"] or "") for one in threads])
         threads = [one for one in threads if one["id"] in {each.id for each in about}] or threads
@@ -181,7 +181,7 @@ def chosen_thread(
         {
             "id": one["id"],
             "name": one["name"] or "?",
-            "who": show.who(one["other_name"], one["other"]),
+            "who": formatting.who(one["other_name"], one["other"]),
             "detail": "",
             "gives": one["own"],
         }
@@ -195,39 +195,42 @@ def chosen_thread(
 def _list_lines(session: Session, threads: list[dict[str, Any]]) -> list[str]:
     if not threads:
         return [
-            say(
+            _(
                 "No messages yet. Ask about something: {command}",
                 command=session.line("ask THING TEXT"),
             )
         ]
     rows = [
         (
-            say("{unread} new", unread=one["unread"]) if one["unread"] else "",
-            show.who(one["other_name"], one["other"]),
+            _("{unread} new", unread=one["unread"]) if one["unread"] else "",
+            formatting.who(one["other_name"], one["other"]),
             clean(one["name"] or "-"),
-            show.moment(one["last"]["at_ms"]),
+            formatting.moment(one["last"]["at_ms"]),
             clean(" ".join(_text(one["last"]).split())),
         )
         for one in threads
     ]
     return [
-        *show.table(("", "who", "about", "when", "last"), rows, squeeze=4),
-        say("Read: {command}", command=session.line("messages WHO")),
+        *formatting.table(("", "who", "about", "when", "last"), rows, squeeze=4),
+        _("Read: {command}", command=session.line("messages WHO")),
     ]
 
 
 def _thread_lines(thread: dict[str, Any]) -> list[str]:
-    other, thing = show.who(thread["other_name"], thread["other"]), clean(thread["name"] or "")
+    other, thing = (
+        formatting.who(thread["other_name"], thread["other"]),
+        clean(thread["name"] or ""),
+    )
     lines = [
-        say("{other}, about {thing}:", other=other, thing=thing) if thing else f"{other}:",
+        _("{other}, about {thing}:", other=other, thing=thing) if thing else f"{other}:",
         *talk_lines(thread["messages"]),
     ]
     if thread["last"] and thread["last"]["state"] == "refused" and not thread["trade"]:
         lines.append(
-            say(
+            _(
                 "  Their node takes no questions; it may be of an earlier version. A "
                 "request may say it, too: passby propose {lot} --text TEXT",
-                lot=show.short(thread["lot"]),
+                lot=formatting.short(thread["lot"]),
             )
         )
     return lines
@@ -237,11 +240,11 @@ def talk_lines(talk: list[dict[str, Any]]) -> list[str]:
     """Return the messages of a trade, a line each."""
     lines = []
     for said in talk:
-        author = show.who(said.get("author_name"), said["author"])
-        state = say(_DELIVERY.get(said["state"], ""))
+        author = formatting.who(said.get("author_name"), said["author"])
+        state = _(_DELIVERY.get(said["state"], ""))
         # Set in, so that no line of it looks like one that somebody else has written.
         text = "\n      | ".join(map(clean, _text(said).splitlines()))
-        lines.append(f"  {show.moment(said['at_ms'])}  {author}{state}: {text}")
+        lines.append(f"  {formatting.moment(said['at_ms'])}  {author}{state}: {text}")
     return lines
 
 
@@ -249,10 +252,10 @@ def payment_lines(payments: list[dict[str, Any]]) -> list[str]:
     """Return how to pay, with the QR code that a bank's app reads."""
     lines = []
     for payment in payments:
-        owed = show.money(payment["total_minor"], payment["currency"])
+        owed = formatting.money(payment["total_minor"], payment["currency"])
         account = f", {payment['iban']}" if payment["iban"] else ""
         lines.append(
-            say(
+            _(
                 "  pay {owed} to {name}{account}",
                 owed=owed,
                 name=clean(payment["name"]),
@@ -271,7 +274,7 @@ def _qr_code(text: str) -> list[str]:
 
     if not sys.stdout.isatty():
         return []
-    from passby.node.formats.gtin import epc_picture
+    from passby.node.parsing.gtin import epc_picture
 
     drawn = io.StringIO()
     epc_picture(text).terminal(drawn, compact=True)
@@ -281,19 +284,17 @@ def _qr_code(text: str) -> list[str]:
 def _text(said: dict[str, Any]) -> str:
     match said["kind"]:
         case "place":
-            return say("come to {text}", text=said["text"])
+            return _("come to {text}", text=said["text"])
         case "payment":
-            return say(
+            return _(
                 "pay to {name} {account}",
                 name=said["name"],
                 account=said.get("iban") or said.get("text") or "",
             ).rstrip()
         case "bid" | "quote":
-            price = show.money(said["total_minor"], said["currency"])
+            price = formatting.money(said["total_minor"], said["currency"])
             is_bid = said["kind"] == "bid"
-            text = (
-                say("offers {price}", price=price) if is_bid else say("asks {price}", price=price)
-            )
+            text = _("offers {price}", price=price) if is_bid else _("asks {price}", price=price)
             return f"{text}: {said['text']}" if said.get("text") else text
         case _:
             return str(said.get("text") or "")

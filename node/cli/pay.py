@@ -6,21 +6,21 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
 from passby.node.cli.messages import payment_lines
+from passby.node.cli.options import price_in
+from passby.node.cli.resolve import can_be_done, which
 from passby.node.cli.trade_state import seen
-from passby.node.cli.typed import price_in
-from passby.node.cli.which import can_be_done, which
-from passby.node.formats.ids import is_id
-from passby.node.reading.command_phrases import plain
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from passby.node.formats.prices import TypedPrice
+    from passby.node.parsing.prices import TypedPrice
 
 
 @command("pay", "passby pay bike", "passby pay anna 40 euro")
@@ -41,16 +41,19 @@ def how_to_pay(session: Session, trade: dict[str, Any]) -> list[str]:
     told = payment_lines(trade.get("payments", []))
     owed = [leg for leg in trade["legs"] if leg["total_minor"] and not (leg["paid"] or leg["own"])]
     for leg in owed:
-        who = show.who(leg["lister_name"], leg["lister"])
-        price, thing = show.money(leg["total_minor"], leg["currency"]), clean(leg["name"] or "?")
-        lines.append(say("You owe {who} {price} for {thing}.", who=who, price=price, thing=thing))
+        who = formatting.who(leg["lister_name"], leg["lister"])
+        price, thing = (
+            formatting.money(leg["total_minor"], leg["currency"]),
+            clean(leg["name"] or "?"),
+        )
+        lines.append(_("You owe {who} {price} for {thing}.", who=who, price=price, thing=thing))
         if not told:
-            ask = session.line(f"say {show.short(trade['id'])} how shall I pay?")
-            lines.append(say("Pay in cash when you meet, or ask: {line}", line=ask))
+            ask = session.line(f"say {formatting.short(trade['id'])} how shall I pay?")
+            lines.append(_("Pay in cash when you meet, or ask: {line}", line=ask))
     lines += told
-    for who in dict.fromkeys(show.who(leg["lister_name"], leg["lister"]) for leg in owed):
-        lines.append(say("Once it has come, {who} confirms it: passby paid", who=who))
-    return lines or [say("Nothing is left to pay here.")]
+    for who in dict.fromkeys(formatting.who(leg["lister_name"], leg["lister"]) for leg in owed):
+        lines.append(_("Once it has come, {who} confirms it: passby paid", who=who))
+    return lines or [_("Nothing is left to pay here.")]
 
 
 def tell_paid(session: Session, trade_id: str, text: str) -> None:
@@ -58,10 +61,10 @@ def tell_paid(session: Session, trade_id: str, text: str) -> None:
     debts = session.get(f"/v1/trades/{trade_id}")["debts"]
     step = "pay" if any(not (one["to_you"] or one["refund"]) for one in debts) else "say"
     after = session.post(f"/v1/trades/{trade_id}/{step}", {"text": text})
-    who = show.who(*seen(after)[1])
+    who = formatting.who(*seen(after)[1])
     lines = [
-        say("Sent to {name}: {text}", name=who, text=text),
-        say("Once the money has come, {who} confirms it: passby paid", who=who),
+        _("Sent to {name}: {text}", name=who, text=text),
+        _("Once the money has come, {who} confirms it: passby paid", who=who),
     ]
     session.out(after, lambda: lines)
 
@@ -115,23 +118,25 @@ def refund_command(session: Session, *, words: tuple[str, ...], reason: str | No
     trade = session.get(f"/v1/trades/{one}")
     paid = [leg for leg in trade["legs"] if leg["own"] and leg["paid_minor"]]
     if not paid:
-        raise UsageError(say("Nobody has paid you anything here."))
+        raise UsageError(_("Nobody has paid you anything here."))
     most = sum(leg["paid_minor"] - leg["refunded_minor"] for leg in paid)
     currency = paid[0]["currency"]
     if not most:
-        raise RefusedError(say("You have given all of it back."))
+        raise RefusedError(_("You have given all of it back."))
     if (price := named.price) is None or price.minor > most or price.currency != currency:
         # What is said cannot be unsaid, so the sum is not guessed.
-        line = session.line(f"refund {show.short(trade['id'])} {show.money(most, currency)}")
-        raise UsageError(say("You got {money} for it.", money=show.money(most, currency)), line)
-    who, thing = show.who(trade["taker_name"], trade["taker"]), clean(paid[0]["name"] or "?")
-    money = show.money(price.minor, currency)
-    text = say("I have given you {money} back for “{thing}”.", money=money, thing=thing)
+        line = session.line(
+            f"refund {formatting.short(trade['id'])} {formatting.money(most, currency)}"
+        )
+        raise UsageError(_("You got {money} for it.", money=formatting.money(most, currency)), line)
+    who, thing = formatting.who(trade["taker_name"], trade["taker"]), clean(paid[0]["name"] or "?")
+    money = formatting.money(price.minor, currency)
+    text = _("I have given you {money} back for “{thing}”.", money=money, thing=thing)
     if reason:
         text = f"{text} ({reason})"
     body = {"text": text, "amount_minor": price.minor}
     after = session.post(f"/v1/trades/{trade['id']}/refund", body)
-    session.out(after, lambda: [say("You told {who}: {text}", who=who, text=text)])
+    session.out(after, lambda: [_("You told {who}: {text}", who=who, text=text)])
 
 
 def _refunded(session: Session, words: Sequence[str]) -> tuple[str, str]:
@@ -145,7 +150,7 @@ def _refunded(session: Session, words: Sequence[str]) -> tuple[str, str]:
     except LocalError as error:
         if error.exit_code != Exit.REFUSED:
             raise
-        from passby.node.api.which_words import Candidate, mentioned
+        from passby.node.api.resolve_matching import Candidate, mentioned
 
         text = " ".join(words)
         paid = session.get("/v1/which", **{"for": "refund"}, words="")["found"]

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from passby.node.api.seen import seen_in_lot
-from passby.node.cli import show
-from passby.node.cli.command import Session, agree, clean, command
-from passby.node.cli.typed import (
+from passby.node.api.terms_snapshot import seen_in_lot
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, agree, clean, command
+from passby.node.cli.options import (
     amount_option,
     deal_in,
     in_unit,
@@ -21,18 +21,18 @@ from passby.node.cli.typed import (
     span_option,
     text_option,
 )
-from passby.node.cli.which import can_be_done, thing_in, which
-from passby.node.formats.ids import is_id
-from passby.node.reading.command_phrases import plain
-from passby.node.reading.reply_words import BIDDEN
+from passby.node.cli.resolve import can_be_done, thing_in, which
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.nlu.reply_words import BIDDEN
+from passby.node.parsing.ids import is_id
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from passby.node.formats.prices import TypedPrice
+    from passby.node.parsing.prices import TypedPrice
 
 _ARRIVES = "If their node is off, it arrives when their node is back."
 
@@ -85,27 +85,27 @@ def quote_command(
         "to": to,
     }
     given = {**body, **_priced(session, price, amount, measure)}
-    price = show.money(given["total_minor"], given.pop("currency"))
+    price = formatting.money(given["total_minor"], given.pop("currency"))
     if amount is None and session.can_ask and (line := _asked_anew(session, about, to)):
         click.echo(line)
-        agree(say("Answer with {price}?", price=price))
+        agree(_("Answer with {price}?", price=price))
     if valid is not None:
-        given["valid_within_s"] = max(1, (moment_option(valid) - show.now_ms()) // 1000)
+        given["valid_within_s"] = max(1, (moment_option(valid) - formatting.now_ms()) // 1000)
     if place is not None:
         given["at"] = list(place_option(session, place).at)
     if window is not None:
         given["window"] = span_option(window)
     answer = session.post("/v1/quotes", {k: v for k, v in given.items() if v is not None})
-    session.out(answer, lambda: [price_line(answer), say(_ARRIVES)])
+    session.out(answer, lambda: [price_line(answer), _(_ARRIVES)])
 
 
 def _asked_anew(session: Session, about: str, to: str | None) -> str:
     """Return what is answered, where it may not be what the person has read; else ""."""
     lot = session.get(f"/v1/lots/{about}")
     if not lot["own"]:
-        told = {"amount": show.amount(lot["amount"], lot["unit"]), "what": clean(lot["name"])}
+        told = {"amount": formatting.amount(lot["amount"], lot["unit"]), "what": clean(lot["name"])}
         is_changed = lot["entry"] != lot["id"]
-        return say("They want {amount} of {what} now.", **told) if is_changed else ""
+        return _("They want {amount} of {what} now.", **told) if is_changed else ""
     bids = [
         bid
         for bid in session.get("/v1/quotes")["bids"]
@@ -143,7 +143,7 @@ def bid_command(
         much = in_unit(deal.amount, session.get(f"/v1/lots/{one}")["unit"])
     total = said["total_minor"]
     if (each := _each(session, price)) is not None:
-        from passby.node.formats.amounts import TypedAmount
+        from passby.node.parsing.amounts import TypedAmount
 
         found = session.get(f"/v1/lots/{one}")
         amounts = TypedAmount(found["remaining"] if much is None else much, Unit(found["unit"]))
@@ -153,7 +153,7 @@ def bid_command(
 
 def _each(session: Session, price: str) -> TypedPrice | None:
     """Return a price that names what it is for: "2 euro a jar"."""
-    from passby.node.formats.prices import parse_price
+    from passby.node.parsing.prices import parse_price
 
     typed = parse_price(price, session.home.config().currency)
     return None if typed.per in {None, "all"} else typed
@@ -165,13 +165,13 @@ def offer_price(
     """Ask somebody whether they would take a price, and say what comes next."""
     if session.can_ask:
         found = session.get(f"/v1/lots/{lot}")
-        (asked,) = seen_in_lot(found, much or found["remaining"], show.now_ms())
+        (asked,) = seen_in_lot(found, much or found["remaining"], formatting.now_ms())
         if total_minor > asked["total_minor"] and currency == asked["currency"]:
             told = {
-                "price": show.money(total_minor, currency),
-                "now": show.money(asked["total_minor"], currency),
+                "price": formatting.money(total_minor, currency),
+                "now": formatting.money(asked["total_minor"], currency),
             }
-            question = say("It costs {now} now. Offer {price} all the same?", **told)
+            question = _("It costs {now} now. Offer {price} all the same?", **told)
             agree(f"{clean(found['name'] or '?')}: {question}")
     body = {
         "lot": lot,
@@ -181,7 +181,7 @@ def offer_price(
         "text": text,
     }
     answer = session.post("/v1/bids", {k: v for k, v in body.items() if v is not None})
-    session.out(answer, lambda: [price_line(answer), say(_ARRIVES)])
+    session.out(answer, lambda: [price_line(answer), _(_ARRIVES)])
 
 
 def take_bid(session: Session, words: Sequence[str]) -> bool:
@@ -201,8 +201,8 @@ def take_bid(session: Session, words: Sequence[str]) -> bool:
         "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
     }
     answer = session.post("/v1/quotes", body)
-    who = show.who(bid["other_name"], bid["other"])
-    more = say("{who} only has to say yes now; your node then agrees by itself.", who=who)
+    who = formatting.who(bid["other_name"], bid["other"])
+    more = _("{who} only has to say yes now; your node then agrees by itself.", who=who)
     session.out(answer, lambda: [price_line(answer), more])
     return True
 
@@ -221,8 +221,8 @@ def check_price(session: Session, said: dict[str, Any]) -> None:
     """Show a price before the yes to it: a newer one may have taken the place of the one known."""
     if session.can_ask:
         click.echo(price_line(said))
-        price = show.money(said["total_minor"], said["currency"])
-        agree(say("Say yes to {price}?", price=price))
+        price = formatting.money(said["total_minor"], said["currency"])
+        agree(_("Say yes to {price}?", price=price))
 
 
 def refuse_bid(
@@ -253,17 +253,19 @@ def refuse_bid(
     text = reason or " ".join(rest).strip(" ,.;:-")
     answer = session.post(f"/v1/bids/{bid['id']}/refuse", {"text": text} if text else {})
     told = {
-        "who": show.who(bid["other_name"], bid["other"]),
-        "price": show.money(bid["total_minor"], bid["currency"]),
+        "who": formatting.who(bid["other_name"], bid["other"]),
+        "price": formatting.money(bid["total_minor"], bid["currency"]),
         "what": clean(bid["name"] or "?"),
         "text": clean(answer["text"]),
     }
-    step = session.line(f"quote {show.short(bid['about'])} --price PRICE --to {bid['other'][:12]}")
+    step = session.line(
+        f"quote {formatting.short(bid['about'])} --price PRICE --to {bid['other'][:12]}"
+    )
     session.out(
         answer,
         lambda: [
-            say("You have said no to {price}. Sent to {who}, about {what}: {text}", **told),
-            say("    name another price: {step}", step=step),
+            _("You have said no to {price}. Sent to {who}, about {what}: {text}", **told),
+            _("    name another price: {step}", step=step),
         ],
     )
     return True
@@ -277,19 +279,19 @@ def quotes_command(session: Session) -> None:
     def lines() -> list[str]:
         bids = [bid for bid in answer["bids"] if not bid["answered"]]
         if not answer["quotes"] and not bids:
-            return [say("Nobody waits for a price, and nobody has offered you one.")]
+            return [_("Nobody waits for a price, and nobody has offered you one.")]
         shown = []
         for quote in answer["quotes"]:
             shown += [
                 price_line(quote),
-                say(
+                _(
                     "    take it: {command_to_take}",
                     command_to_take=command_to_take(session, quote),
                 ),
             ]
         latest: dict[str, str] = {}
         for bid in bids:
-            lot = show.short(bid["about"])
+            lot = formatting.short(bid["about"])
             step = session.line(f"quote {lot} --price PRICE")
             if latest.setdefault(bid["about"], bid["other"]) != bid["other"]:
                 step += f" --to {bid['other'][:12]}"
@@ -297,13 +299,13 @@ def quotes_command(session: Session) -> None:
             fits = (
                 ""
                 if low is None
-                else say(" (reaches your lowest price)" if low else " (below your lowest price)")
+                else _(" (reaches your lowest price)" if low else " (below your lowest price)")
             )
-            refusal = session.line(f"cancel {show.short(bid['id'])}")
+            refusal = session.line(f"cancel {formatting.short(bid['id'])}")
             shown += [
                 price_line(bid) + fits,
-                say("    answer: {step}", step=step),
-                say("    say no: {step}", step=refusal),
+                _("    answer: {step}", step=step),
+                _("    say no: {step}", step=refusal),
             ]
         return shown
 
@@ -312,31 +314,33 @@ def quotes_command(session: Session) -> None:
 
 def command_to_take(session: Session, quote: dict[str, Any]) -> str:
     """Return the line that takes a price."""
-    return session.line(f"propose {show.short(quote['lot'])} --quote {show.short(quote['id'])}")
+    return session.line(
+        f"propose {formatting.short(quote['lot'])} --quote {formatting.short(quote['id'])}"
+    )
 
 
 def price_line(message: dict[str, Any]) -> str:
     """Return who offers or asks how much for what."""
     told = {
-        "who": show.who(message.get("other_name"), message["other"]),
-        "price": show.money(message["total_minor"], message["currency"]),
-        "amount": show.amount(message["amount"], message["unit"]),
+        "who": formatting.who(message.get("other_name"), message["other"]),
+        "price": formatting.money(message["total_minor"], message["currency"]),
+        "amount": formatting.amount(message["amount"], message["unit"]),
         "what": clean(message["name"] or "something"),
     }
     match message["kind"], message["state"]:
         case "bid", "in":
-            line = say("{who} offers {price} for {what}, {amount}", **told)
+            line = _("{who} offers {price} for {what}, {amount}", **told)
         case "bid", _:
-            line = say("You offer {who} {price} for {what}, {amount}", **told)
+            line = _("You offer {who} {price} for {what}, {amount}", **told)
         case _, "in":
-            line = say("{who} asks {price} for {what}, {amount}", **told)
+            line = _("{who} asks {price} for {what}, {amount}", **told)
         case _:
-            line = say("You ask {price} from {who} for {what}, {amount}", **told)
+            line = _("You ask {price} from {who} for {what}, {amount}", **told)
     if "valid_until_ms" in message:
-        line += say(", until {time}", time=show.hour(message["valid_until_ms"]))
+        line += _(", until {time}", time=formatting.hour(message["valid_until_ms"]))
     if message.get("at"):
         latitude, longitude = (part / 1_000_000 for part in message["at"])
-        line += say(", at {latitude:.5f},{longitude:.5f}", latitude=latitude, longitude=longitude)
+        line += _(", at {latitude:.5f},{longitude:.5f}", latitude=latitude, longitude=longitude)
     return f"{line}: {clean(message['text'])}" if message.get("text") else line
 
 
@@ -344,7 +348,7 @@ def _with_price(
     session: Session, words: tuple[str, ...], price: str | None
 ) -> tuple[tuple[str, ...], str]:
     """Return what says which one is meant, and the price behind it."""
-    from passby.node.formats.prices import parse_price
+    from passby.node.parsing.prices import parse_price
 
     if price is not None:
         return words, price
@@ -359,13 +363,13 @@ def _with_price(
             parse_price(text, session.home.config().currency)
             named = words[:at]
             return (named[:-1] if named[-1:] == ("for",) else named), text
-    raise UsageError(say("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
+    raise UsageError(_("At what price?"), "Say it like this: `passby bid sofa 30 euro`")
 
 
 def _priced(
     session: Session, price: str, amount: str | None, measure: str | None
 ) -> dict[str, Any]:
-    from passby.node.formats.prices import parse_price
+    from passby.node.parsing.prices import parse_price
 
     typed = parse_price(price, session.home.config().currency)
     given: dict[str, Any] = {"total_minor": typed.minor, "currency": typed.currency}

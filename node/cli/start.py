@@ -17,12 +17,13 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli.command import Session, clean, command
-from passby.node.cli.program import unexpected
-from passby.node.home.files import is_there
-from passby.node.home.folder import Home, default_path
+from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.root_group import unexpected
+from passby.node.home.atomic_files import is_there
+from passby.node.home.data_directory import Home, default_path
 from passby.protocol.errors import LocalError
-from passby.protocol.language import say, spoken_tag
+from passby.protocol.i18n import current_language
+from passby.protocol.i18n import gettext as _
 
 _PORTS_TRIED: Final = 10
 """Several people may have a node on one machine, and its first port is taken then."""
@@ -89,7 +90,7 @@ def _start(session: Session, name: str | None, place: str, asked: dict[str, obje
                 _shower(session)(link)
             return
         home, port, invite = _ask(session, given, one)
-        session.note(say("Your home is {folder}. The node starts ...", folder=home.path))
+        session.note(_("Your home is {folder}. The node starts ...", folder=home.path))
         start_in_background(session, port)
         port.close()
     if invite:
@@ -107,7 +108,7 @@ def _ask(
     import trio
 
     from passby.node.home.config import PAGE
-    from passby.node.web.begin import ask_in_browser
+    from passby.node.web.setup_wizard import ask_in_browser
 
     address = str(given.get("page", PAGE))
     tell = _shower(session)
@@ -145,19 +146,19 @@ def _start_or_wait(session: Session) -> None:
 
 def _make_home(session: Session, name: str, place: str, given: dict[str, object]) -> None:
     """Make a home without a browser, and show its words."""
-    from passby.node.cli import show
+    from passby.node.cli import formatting
     from passby.node.cli.init import home_cell_at, show_words
     from passby.node.home.config import first_config
-    from passby.node.home.create import create_home
+    from passby.node.home.initialize import create_home
 
     if not place:
         place = session.ask(
             "Where you live (town, quarter or postcode)", session.line(f"start {name} Haarlem")
         )
     cell = home_cell_at(session, place)
-    config = first_config({"name": name, "cell": cell, "language": spoken_tag(), **given})
-    home, words = create_home(session.path, config, now_ms=show.now_ms())
-    show_words(session, home, words, say("The node starts ..."))
+    config = first_config({"name": name, "cell": cell, "language": current_language(), **given})
+    home, words = create_home(session.path, config, now_ms=formatting.now_ms())
+    show_words(session, home, words, _("The node starts ..."))
 
 
 def _open(session: Session) -> None:
@@ -171,10 +172,10 @@ def _tell(session: Session, link: str | None) -> None:
     session.out(
         {"name": status["name"], "link": link},
         lambda: [
-            say("{name} is up.", name=clean(status["name"]))
+            _("{name} is up.", name=clean(status["name"]))
             if link is None
-            else say("{name} is up: {link}", name=clean(status["name"]), link=link),
-            say(
+            else _("{name} is up: {link}", name=clean(status["name"]), link=link),
+            _(
                 "Open the pages again: {again}   Stop your node: {stop}",
                 again=session.line("open"),
                 stop=session.line("down"),
@@ -192,8 +193,8 @@ def _shower(session: Session) -> Callable[[str], None]:
             session.out(
                 {"link": link},
                 lambda: [
-                    say("Three questions make your home: {link}", link=link),
-                    say("Without a browser, type: {command}", command=command),
+                    _("Three questions make your home: {link}", link=link),
+                    _("Without a browser, type: {command}", command=command),
                 ],
             )
             sys.stdout.flush()
@@ -223,8 +224,8 @@ def _free_addresses() -> list[str]:
             probe.bind(("", port))
             return list(everywhere(port))
     raise LocalError(
-        say("The ports from {port} on are all taken.", port=PORT),
-        say("Choose another: {option}", option="--listen /ip4/0.0.0.0/tcp/N"),
+        _("The ports from {port} on are all taken.", port=PORT),
+        _("Choose another: {option}", option="--listen /ip4/0.0.0.0/tcp/N"),
     )
 
 
@@ -250,20 +251,20 @@ def show_page(link: str, home: Path | None = None) -> None:
     notice tells so.
 
     Args:
-        link: which no argument of a program may hold; see `home/passes.py`.
+        link: which no argument of a program may hold; see `home/browser_sessions.py`.
         home: the folder whose pages these are; the usual one if none is given.
     """
     if has_browser():
         # The thread does not hear which language is spoken here.
         fault = LocalError(
-            say("No browser has opened, and passby shows itself in one."),
-            say("Install one, as Firefox, and start passby again."),
+            _("No browser has opened, and passby shows itself in one."),
+            _("Install one, as Firefox, and start passby again."),
         )
         Thread(target=_open_page, args=[link, home or default_path(), fault]).start()
 
 
 def _open_page(link: str, home: Path, fault: LocalError) -> None:
-    from passby.node.home.passes import write_opening_page
+    from passby.node.home.browser_sessions import write_opening_page
 
     try:
         address = write_opening_page(home, link).absolute().as_uri()
@@ -298,10 +299,10 @@ def tell_desktop_of(error: LocalError) -> None:
         return
     import trio
 
-    from passby.node.notices.teller import has_desktop, tell_desktop
+    from passby.node.notifications.notifier import has_desktop, tell_desktop
 
     if has_desktop():
-        trio.run(tell_desktop, {"text": f"{say(error.message)} {say(error.hint)}"})
+        trio.run(tell_desktop, {"text": f"{_(error.message)} {_(error.hint)}"})
 
 
 # One start at a time: who starts passby again waits for the first, or is led to its questions.

@@ -6,10 +6,10 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean
-from passby.node.formats.word_tables import lines_of, tables
-from passby.protocol.language import say
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.protocol.i18n import gettext as _
 
 _TABLES: Final = tables(__file__)
 
@@ -30,14 +30,14 @@ def state_words(trade: dict[str, Any]) -> str:
     """Return where a trade stands."""
     state = trade["state"]
     if state == "SETTLED" and _is_lent_out(trade):
-        return say("not back yet")
+        return _("not back yet")
     if state == "SETTLED" and any(leg["paid_minor"] for leg in trade["legs"]):
-        return say("paid")
+        return _("paid")
     if state == "NO_SHOW" and is_put_off(trade):
-        return say("put off")
+        return _("put off")
     if state == "CANCELLED" and not any(leg["reserved"] for leg in trade["legs"]):
-        return say(STATES["WITHDRAWN"])
-    return say(STATES[state]) if state in STATES else clean(state)
+        return _(STATES["WITHDRAWN"])
+    return _(STATES[state]) if state in STATES else clean(state)
 
 
 # --- called off ------------------------------------------------------------------------------
@@ -46,9 +46,9 @@ def state_words(trade: dict[str, Any]) -> str:
 def called_off(trade: dict[str, Any]) -> list[str]:
     """Return who stepped back after the yes, and how long before the hand-over was due."""
     return [
-        say(
+        _(
             "by {name}, {how_early}",
-            name=show.who(mark["name"], mark["party"]),
+            name=formatting.who(mark["name"], mark["party"]),
             how_early=how_early(mark),
         )
         for mark in trade["called_off"]
@@ -57,9 +57,9 @@ def called_off(trade: dict[str, Any]) -> list[str]:
 
 def how_early(mark: dict[str, Any]) -> str:
     """Return how long before its last moment a hand-over was called off."""
-    return say(
+    return _(
         "{span} before it was due" if mark["before_ms"] >= 0 else "{span} after it was due",
-        span=show.span(abs(mark["before_ms"]) / 1000),
+        span=formatting.span(abs(mark["before_ms"]) / 1000),
     )
 
 
@@ -68,7 +68,7 @@ def how_early(mark: dict[str, Any]) -> str:
 
 def is_put_off(trade: dict[str, Any]) -> bool:
     """Return whether the hand-over waits for a later day that all have agreed to."""
-    return (trade["put_off_until_ms"] or 0) > show.now_ms()
+    return (trade["put_off_until_ms"] or 0) > formatting.now_ms()
 
 
 def _is_lent_out(trade: dict[str, Any]) -> bool:
@@ -98,31 +98,31 @@ def day_to_agree(trade: dict[str, Any]) -> int | None:
 
 def day(until_ms: int) -> str:
     """Return a day, or the hour of one: "2026-12-24", "2026-12-24 18:00"."""
-    from passby.node.formats.times import local_zone, show_until
+    from passby.node.parsing.times import local_zone, show_until
 
     return show_until(until_ms, local_zone())
 
 
 def agreeing(trade: dict[str, Any], until_ms: int) -> str:
     """Return what agrees to the day that is asked for, and to no other."""
-    return f"later {show.short(trade['id'])} {day(until_ms)}"
+    return f"later {formatting.short(trade['id'])} {day(until_ms)}"
 
 
 def other_day_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
     """Return until when the hand-over is put off, who asks for that, and what to type for it."""
     if not trade["can_ask_later"] or trade["state"] in _NOT_AGREED:
         return []
-    identity = show.short(trade["id"])
+    identity = formatting.short(trade["id"])
     facts, asked = [], trade["day_asked"]
     if is_put_off(trade):
-        facts.append(("new day", say("{day}, as all agreed", day=day(trade["put_off_until_ms"]))))
+        facts.append(("new day", _("{day}, as all agreed", day=day(trade["put_off_until_ms"]))))
     if asked and asked["said"]:
-        facts.append(("another day", say("you have asked for {day}", day=day(asked["until_ms"]))))
+        facts.append(("another day", _("you have asked for {day}", day=day(asked["until_ms"]))))
     elif asked:
-        who, until = show.who(asked["name"], asked["party"]), day(asked["until_ms"])
+        who, until = formatting.who(asked["name"], asked["party"]), day(asked["until_ms"])
         line = click.style(session.line(agreeing(trade, asked["until_ms"])), fg="yellow")
         facts += [
-            ("another day", say("{who} asks for {until}", who=who, until=until)),
+            ("another day", _("{who} asks for {until}", who=who, until=until)),
             ("to agree", line),
         ]
     elif trade["state"] != "IN_CUSTODY":
@@ -165,7 +165,7 @@ def mark_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]
 
 
 def _purpose(mark: dict[str, Any]) -> str:
-    return say(
+    return _(
         "to remind"
         if mark["kind"] == "late"
         else "to agree"
@@ -178,7 +178,7 @@ def lateness(trade: dict[str, Any]) -> str:
     """Return for how long a loan is late, "3 days late"; empty if none is out past its time."""
     late = _late(trade)
     return (
-        say("{span} late", span=show.span((show.now_ms() - late["since_ms"]) / 1000))
+        _("{span} late", span=formatting.span((formatting.now_ms() - late["since_ms"]) / 1000))
         if late
         else ""
     )
@@ -192,7 +192,7 @@ def reminder(session: Session, trade: dict[str, Any]) -> str:
     for mark in trade.get("marks", []):
         is_to_offer = mark["kind"] == "nobody_came" and trade["role"] == "lister"
         if mark["command"] and (mark["kind"] == "late" or is_to_offer):
-            return click.style(say("you: {line}", line=step_line(session, mark)), fg="yellow")
+            return click.style(_("you: {line}", line=step_line(session, mark)), fg="yellow")
     return ""
 
 
@@ -215,10 +215,10 @@ def counted_marks(answer: dict[str, Any]) -> list[str]:
     """Return how often something did not go as agreed in somebody's trades."""
     lines = []
     for mark in answer.get("marks", []):
-        one, several, right = map(say, _COUNTED[mark["kind"]])
+        one, several, right = map(_, _COUNTED[mark["kind"]])
         put_right = f" ({mark['put_right']} {right})" if mark["put_right"] else ""
         lines.append(f"  {mark['count']} {one if mark['count'] == 1 else several}{put_right}")
-    return [say("Not as agreed, which is no fault and lowers no trust:"), *lines] if lines else []
+    return [_("Not as agreed, which is no fault and lowers no trust:"), *lines] if lines else []
 
 
 def step_line(session: Session, mark: dict[str, Any]) -> str:
@@ -233,5 +233,5 @@ def keep_facts(session: Session, told: dict[str, Any]) -> list[tuple[str, str]]:
     line = session.line(clean(found["command"]).removeprefix("passby "))
     name = clean(found["name"])
     if found["thing"]:
-        return [("its history", say("{name}: {command}", name=name, command=line))]
-    return [("to keep", say("a history of “{name}”: {command}", name=name, command=line))]
+        return [("its history", _("{name}: {command}", name=name, command=line))]
+    return [("to keep", _("a history of “{name}”: {command}", name=name, command=line))]

@@ -7,10 +7,22 @@ from typing import Any, TextIO
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, agree, command
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, agree, command
+from passby.node.cli.lot_input import until_clear
+from passby.node.cli.options import (
+    amount_option,
+    in_unit,
+    measure_option,
+    moment_option,
+    price_in,
+    text_option,
+)
 from passby.node.cli.pay import how_to_pay, paid_trade, tell_paid
-from passby.node.cli.questions import (
+from passby.node.cli.quotes import refuse_bid, take_bid, take_quote
+from passby.node.cli.render_trades import whose_turn
+from passby.node.cli.resolve import can_be_done, thing_in, which
+from passby.node.cli.trade_prompts import (
     anyway_option,
     ask_another_day,
     asked_at_door,
@@ -31,23 +43,11 @@ from passby.node.cli.questions import (
     yes_to_day,
     yes_to_trade,
 )
-from passby.node.cli.quotes import refuse_bid, take_bid, take_quote
-from passby.node.cli.trade_lines import whose_turn
 from passby.node.cli.trade_state import day, day_to_agree
 from passby.node.cli.trades import tell
-from passby.node.cli.typed import (
-    amount_option,
-    in_unit,
-    measure_option,
-    moment_option,
-    price_in,
-    text_option,
-)
-from passby.node.cli.typed_lot import until_clear
-from passby.node.cli.which import can_be_done, thing_in, which
-from passby.node.formats.ids import is_id
+from passby.node.parsing.ids import is_id
 from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 CODE_FILE_MAX = 256
 """Characters read from a file that holds a code of four words."""
@@ -161,7 +161,7 @@ def propose_command(
     if backup:
         body["backup"] = True
     if wait is not None:
-        body["respond_within_s"] = max(1, round((moment_option(wait) - show.now_ms()) / 1000))
+        body["respond_within_s"] = max(1, round((moment_option(wait) - formatting.now_ms()) / 1000))
     tell_known(session, one, *(part["lot"] for part in body.get("more", ())), anyway=anyway)
     ask_for(session, {key: value for key, value in body.items() if value is not None})
 
@@ -183,17 +183,17 @@ def _note_who_is_away(session: Session, trade: dict[str, Any]) -> None:
     """Say whose node is not connected, since they may not answer in time."""
     here = {peer["author"] for peer in session.get("/v1/peers")["peers"]}
     away = {
-        show.who(leg["lister_name"], leg["lister"])
+        formatting.who(leg["lister_name"], leg["lister"])
         for leg in trade["legs"]
         if leg["lister"] not in here and not leg["own"]
     }
     if away:
         session.note(
-            say(
+            _(
                 "  Not connected here: {names}. They have until {moment} to answer. With "
                 '--wait "3 days" they get longer.',
                 names=", ".join(sorted(away)),
-                moment=show.moment(trade["respond_by_ms"]),
+                moment=formatting.moment(trade["respond_by_ms"]),
             )
         )
 
@@ -244,7 +244,7 @@ def accept_command(
     seen = yes_to_trade(session, one, is_named=not is_id("".join(trade)))
     after = _take_step(session, one, "queue" if queue else "accept", seen)
     if not after["id"].startswith(one):
-        session.note(say("  You have made it cheaper since they asked, and they pay that."))
+        session.note(_("  You have made it cheaper since they asked, and they pay that."))
     if text:
         session.post(f"/v1/trades/{after['id']}/say", {"text": text})
 
@@ -376,24 +376,24 @@ def receive_command(
         paid = paid or named.text or None
         body: dict[str, Any] = {}
         if paid is not None:
-            from passby.node.formats.prices import parse_price
+            from passby.node.parsing.prices import parse_price
 
             leg = open_leg(session.get(f"/v1/trades/{one}"))
             typed = parse_price(paid, leg["currency"])
             if typed.currency != leg["currency"]:
                 raise RefusedError(
-                    say(
+                    _(
                         "The trade is in {currency}, not in {typed}.",
                         currency=leg["currency"],
                         typed=typed.currency,
                     ),
-                    say("Say what you got in {currency}.", currency=leg["currency"]),
+                    _("Say what you got in {currency}.", currency=leg["currency"]),
                 )
             body["amount_minor"] = typed.minor
             if session.can_ask and (rest := (leg["total_minor"] or 0) - typed.minor) > 0:
-                question = say(
+                question = _(
                     "That settles it: the other {price} are then no longer owed. Go on?",
-                    price=show.money(rest, leg["currency"]),
+                    price=formatting.money(rest, leg["currency"]),
                 )
                 agree(question)
         _take_step(session, one, "paid", body)
@@ -442,9 +442,9 @@ def later_command(session: Session, *, words: tuple[str, ...], text: str | None)
         if why and not text:
             told = {"day": day(body["until_ms"]), "why": why}
             body["text"] = (
-                say("Yes, by {day}. {why}", **told)
+                _("Yes, by {day}. {why}", **told)
                 if is_yes
-                else say("Can we make it {day} instead? {why}", **told)
+                else _("Can we make it {day} instead? {why}", **told)
             )
     _take_step(session, thing.id, "later", body)
 
@@ -502,7 +502,7 @@ def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]
     """Return what says which trade, and the words of a hand-over behind it."""
     if words and is_id(words[0]):
         return words[:1], words[1:]
-    from passby.protocol.secret import is_code
+    from passby.protocol.handover_secret import is_code
 
     at = len(words) - HANDOVER_WORDS
     is_said = is_code(words[at:], wrong_max=HANDOVER_WORDS // 2) if at >= 0 else False
@@ -511,8 +511,8 @@ def _with_code(words: tuple[str, ...]) -> tuple[tuple[str, ...], tuple[str, ...]
 
 def _check_no_weekday(word: str) -> None:
     """Refuse a weekday with a slip in it, without which "tusday at 6" would be today."""
-    from passby.node.formats.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
-    from passby.node.reading.said import is_slip
+    from passby.node.nlu.tokenizer import is_slip
+    from passby.node.parsing.calendar_words import SHORT_WEEKDAYS, WEEKDAYS
 
     low = word.casefold().strip(",.;:")
     if low not in WEEKDAYS and any(is_slip(low, day) for day in WEEKDAYS.keys() - SHORT_WEEKDAYS):

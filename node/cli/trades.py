@@ -7,15 +7,15 @@ from typing import Any
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import CommandGroup, Session, clean, command
-from passby.node.cli.trade_lines import kept_lines, rating_lines, trade_lines, trade_row
+from passby.node.cli import formatting
+from passby.node.cli.framework import CommandGroup, Session, clean, command
+from passby.node.cli.options import amount_option, in_unit, measure_option
+from passby.node.cli.render_trades import kept_lines, rating_lines, trade_lines, trade_row
+from passby.node.cli.resolve import spoken_of, which, which_person
 from passby.node.cli.trade_state import called_off, counted_marks, how_early, state_words
-from passby.node.cli.typed import amount_option, in_unit, measure_option
-from passby.node.cli.which import spoken_of, which, which_person
-from passby.node.feature import parts
+from passby.node.manifest import manifests
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 trade_command = CommandGroup("trade", help="See your trades: what was agreed, and what is next.")
 trade_command.examples = ("passby trade list", "passby trade show 5c77aa01")
@@ -30,15 +30,17 @@ def trade_list(session: Session, *, finished: bool) -> None:
     def lines() -> list[str]:
         if not answer["trades"]:
             if finished:
-                return [say("You have no trades yet.")]
+                return [_("You have no trades yet.")]
             return [
-                say(
+                _(
                     "You have no open trades. See all: {command}",
                     command=session.line("trade list --all"),
                 )
             ]
         head = ["id", "state", "what", ">how much", ">pays", "with", "next"]
-        return show.table(head, [trade_row(session, one) for one in answer["trades"]], squeeze=2)
+        return formatting.table(
+            head, [trade_row(session, one) for one in answer["trades"]], squeeze=2
+        )
 
     session.out(answer, lines)
 
@@ -68,13 +70,13 @@ def trade_check(session: Session, *, trade: tuple[str, ...]) -> None:
         after,
         lambda: [
             *trade_lines(session, after),
-            say("Enough witnesses have just signed that this still stands."),
+            _("Enough witnesses have just signed that this still stands."),
         ],
     )
 
 
-for _part in parts("trade_commands"):
-    for _command in _part.COMMANDS:
+for _manifest in manifests():
+    for _command in _manifest.trade_subcommands() if _manifest.trade_subcommands else ():
         trade_command.add_command(_command)
 
 
@@ -120,20 +122,20 @@ def dispute_command(
     else:
         identity = which(session, "dispute", trade)
     if not text:
-        raise UsageError(say("What is wrong with it?"), "passby dispute chest a leg is broken")
+        raise UsageError(_("What is wrong with it?"), "passby dispute chest a leg is broken")
     found = session.get(f"/v1/trades/{identity}")
     legs = [leg for leg in found["legs"] if leg["to"] == 0]
     if found["role"] != "taker" or not legs:
         raise UsageError(
             "Only the person who gets the goods can say how much came.",
-            say("Write to them: {command}", command=session.line(f"say {identity} TEXT")),
+            _("Write to them: {command}", command=session.line(f"say {identity} TEXT")),
         )
     leg = legs[0]
     if is_said and amount is None and not leg["handed_over"]:
         after = session.post(f"/v1/trades/{identity}/say", {"text": text})
-        who = show.who(leg["lister_name"], leg["lister"])
-        told = say("You told {who}: {text}", who=who, text=clean(text))
-        more = say("Tell {who} your four words only if you keep it.", who=who)
+        who = formatting.who(leg["lister_name"], leg["lister"])
+        told = _("You told {who}: {text}", who=who, text=clean(text))
+        more = _("Tell {who} your four words only if you keep it.", who=who)
         session.out(after, lambda: [told, more])
         return
     if amount is None and (is_said or (leg["received"] and not leg["disputed"])):
@@ -143,7 +145,7 @@ def dispute_command(
     if leg["carries"]:
         raise UsageError(
             "These goods were brought by somebody else, so --amount works differently.",
-            say(
+            _(
                 "Say how much came: {command}",
                 command=session.line(f"receive {identity} --amount AMOUNT"),
             ),
@@ -154,7 +156,7 @@ def dispute_command(
     if got == leg["handed_amount"]:
         raise UsageError(
             "That is as much as was handed over, so nothing is in dispute.",
-            say("Say that it came: {command}", command=session.line(f"receive {identity}")),
+            _("Say that it came: {command}", command=session.line(f"receive {identity}")),
         )
     session.post(f"/v1/trades/{identity}/receive", {"amount": got})
     after = session.post(f"/v1/trades/{identity}/say", {"text": text})
@@ -165,36 +167,38 @@ def _ways_to_agree(
     session: Session, trade: dict[str, Any], leg: dict[str, Any], text: str
 ) -> list[str]:
     """Return what two can agree on where something is wrong with the goods, and what each types."""
-    who, identity = show.who(leg["lister_name"], leg["lister"]), show.short(trade["id"])
+    who, identity = formatting.who(leg["lister_name"], leg["lister"]), formatting.short(trade["id"])
     back = session.line(f"return {identity}")
-    lines = [say("You told {who}: {text}", who=who, text=clean(text)), say("You two can agree:")]
-    lines.append(say("  to give it back: {line}", line=back))
+    lines = [_("You told {who}: {text}", who=who, text=clean(text)), _("You two can agree:")]
+    lines.append(_("  to give it back: {line}", line=back))
     if not leg["total_minor"]:
         return lines
     if leg["paid"]:
-        return [*lines, say("  on less money: {who} gives you some of it back", who=who)]
+        return [*lines, _("  on less money: {who} gives you some of it back", who=who)]
     less = f"passby paid {identity} 5 euro"
-    return [*lines, say("  on less money: {who} then types, say, {line}", who=who, line=less)]
+    return [*lines, _("  on less money: {who} then types, say, {line}", who=who, line=less)]
 
 
 def evidence_lines(trade: dict[str, Any]) -> list[str]:
     """Return what each side has signed and written, in two columns."""
     sides: dict[str, list[str]] = {}
     for entry in trade.get("entries", []):
-        line = f"{show.moment(entry['at_ms'])} {clean(entry['words'])} [{entry['id'][:8]}]"
+        line = f"{formatting.moment(entry['at_ms'])} {clean(entry['words'])} [{entry['id'][:8]}]"
         text = f": {clean(entry['text'])}" if entry.get("text") else ""
         sides.setdefault(entry["author"], []).append(line + text)
     for message in trade.get("talk", []):
         if message["kind"] == "say":
-            text = say("writes: {text} [{id}]", text=clean(message["text"]), id=message["id"][:8])
+            text = _("writes: {text} [{id}]", text=clean(message["text"]), id=message["id"][:8])
             sides.setdefault(message["author"], []).append(
-                f"{show.moment(message['at_ms'])} {text}"
+                f"{formatting.moment(message['at_ms'])} {text}"
             )
     names = _names(trade)
     keys = sorted(sides, key=lambda key: (key != trade["taker"], key))
     lines = [
-        say(
-            "Trade {id}: {state_words}.", id=show.short(trade["id"]), state_words=state_words(trade)
+        _(
+            "Trade {id}: {state_words}.",
+            id=formatting.short(trade["id"]),
+            state_words=state_words(trade),
         )
     ]
     lines += [_amounts(leg) for leg in trade["legs"]]
@@ -205,17 +209,17 @@ def evidence_lines(trade: dict[str, Any]) -> list[str]:
             cells = [column[row] if row < len(column) else "" for column in columns]
             lines.append("   ".join(f"{cell:<{COLUMN}}" for cell in cells).rstrip())
     lines += [
-        say(
+        _(
             "  broken rule: {rule}, by {accused}",
             rule=clean(fault["rule"]),
-            accused=show.short(fault["accused"]),
+            accused=formatting.short(fault["accused"]),
         )
         for fault in trade["faults"]
     ]
-    lines += [say("  called off {mark}", mark=mark) for mark in called_off(trade)]
+    lines += [_("  called off {mark}", mark=mark) for mark in called_off(trade)]
     if not trade["faults"]:
         lines.append(
-            say(
+            _(
                 "No rule was broken, as far as these entries can prove. You have to "
                 "talk to each other."
             )
@@ -226,15 +230,15 @@ def evidence_lines(trade: dict[str, Any]) -> list[str]:
 def _amounts(leg: dict[str, Any]) -> str:
     agreed = _amount(leg["amount"], leg["unit"])
     steps = ("handed over", "handed_amount"), ("received", "received_amount")
-    came = [f"{say(words)} {_amount(leg[key], leg['goods_unit'])}" for words, key in steps]
-    amounts = ", ".join([say("agreed {agreed}", agreed=agreed), *came])
-    return f"  {clean(leg['name'] or say('something'))}: {amounts}" + (
-        say(" (disputed)") if leg["disputed"] else ""
+    came = [f"{_(words)} {_amount(leg[key], leg['goods_unit'])}" for words, key in steps]
+    amounts = ", ".join([_("agreed {agreed}", agreed=agreed), *came])
+    return f"  {clean(leg['name'] or _('something'))}: {amounts}" + (
+        _(" (disputed)") if leg["disputed"] else ""
     )
 
 
 def _column(name: str | None, key: str, lines: list[str]) -> list[str]:
-    rows = [show.who(name, key)]
+    rows = [formatting.who(name, key)]
     for line in lines:
         rows += textwrap.wrap(line, COLUMN, subsequent_indent="  ")
     return rows
@@ -246,7 +250,7 @@ def _names(trade: dict[str, Any]) -> dict[str, str | None]:
 
 
 def _amount(value: int | None, unit: str | None) -> str:
-    return say("not said") if value is None else show.amount(value, unit)
+    return _("not said") if value is None else formatting.amount(value, unit)
 
 
 # rate and reputation: how a trade went, and how far somebody can be trusted.
@@ -284,49 +288,51 @@ def reputation_command(session: Session, *, author: tuple[str, ...]) -> None:
 
 
 def _reputation_lines(answer: dict[str, Any]) -> list[str]:
-    who = show.who(answer["name"], answer["author"])
-    notes = [say("You have blocked {who}.", who=who)] if answer["blocked"] else []
+    who = formatting.who(answer["name"], answer["author"])
+    notes = [_("You have blocked {who}.", who=who)] if answer["blocked"] else []
     if answer["frozen"]:
         notes.append(
-            say(
+            _(
                 "{who} has broken a rule, which is proven: there are two versions of their chain.",
                 who=who,
             )
         )
     if not answer["partners"]:
-        none = say("Your node knows no finished trade of {who}.", who=who)
+        none = _("Your node knows no finished trade of {who}.", who=who)
         return [*notes, none, *_called_off(answer), *counted_marks(answer)]
     steps = answer["steps"]
-    through = ", ".join(show.who(one["name"], one["author"]) for one in answer["through"])
+    through = ", ".join(formatting.who(one["name"], one["author"]) for one in answer["through"])
     distance = (
-        say("nobody you know has traded with them")
+        _("nobody you know has traded with them")
         if steps is None
-        else say("you have traded with them, or know them")
+        else _("you have traded with them, or know them")
         if steps == 1
-        else say("{steps} steps away, through {through}", steps=steps, through=through)
+        else _("{steps} steps away, through {through}", steps=steps, through=through)
     )
     rows = [
         [
-            say("you") if partner["you"] else show.who(partner["name"], partner["author"]),
+            _("you") if partner["you"] else formatting.who(partner["name"], partner["author"]),
             str(partner["trades"]),
-            show.moment(partner["first_ms"]),
-            show.moment(partner["last_ms"]),
+            formatting.moment(partner["first_ms"]),
+            formatting.moment(partner["last_ms"]),
             "-" if partner["you"] else f"{partner['trust']:.0%}",
         ]
         for partner in answer["partners"]
     ]
-    trades = show.count(answer["trades"], "finished trade")
-    people = show.count(answer["counterparties"], "person", "people")
+    trades = formatting.count(answer["trades"], "finished trade")
+    people = formatting.count(answer["counterparties"], "person", "people")
     return [
         *notes,
-        say(
+        _(
             "You trust {who} {trust:.0%}: {distance}.",
             who=who,
             trust=answer["trust"],
             distance=distance,
         ),
-        say("{trades} with {people}:", trades=trades, people=people),
-        *show.table(["with", ">trades", "first", "last", say(">you trust them")], rows, squeeze=0),
+        _("{trades} with {people}:", trades=trades, people=people),
+        *formatting.table(
+            ["with", ">trades", "first", "last", _(">you trust them")], rows, squeeze=0
+        ),
         *_stars_lines(answer),
         *_given_lines(answer),
         *_called_off(answer),
@@ -337,15 +343,15 @@ def _reputation_lines(answer: dict[str, Any]) -> list[str]:
 def _given_lines(answer: dict[str, Any]) -> list[str]:
     """Return what somebody has given, by its kind, and how that was rated."""
     given = [
-        say(
+        _(
             "{category} in {count}",
-            category=show.category(one["category"]),
-            count=show.count(one["trades"], "trade"),
+            category=formatting.category(one["category"]),
+            count=formatting.count(one["trades"], "trade"),
         )
-        + ("" if one["stars"] is None else say(" ({stars:.1f} of 5)", stars=one["stars"]))
+        + ("" if one["stars"] is None else _(" ({stars:.1f} of 5)", stars=one["stars"]))
         for one in answer["given"]
     ]
-    return [say("They have given {given}.", given=", ".join(given))] if given else []
+    return [_("They have given {given}.", given=", ".join(given))] if given else []
 
 
 def _called_off(answer: dict[str, Any]) -> list[str]:
@@ -354,15 +360,15 @@ def _called_off(answer: dict[str, Any]) -> list[str]:
     if not marks:
         return []
     lines = [
-        say(
+        _(
             "  trade {trade}, {how_early}",
-            trade=show.short(mark["trade"]),
+            trade=formatting.short(mark["trade"]),
             how_early=how_early(mark),
         )
         for mark in marks[::-1]
     ]
     return [
-        say("Called off {count}:", count=show.count(len(marks), "agreed trade")),
+        _("Called off {count}:", count=formatting.count(len(marks), "agreed trade")),
         *lines[:_CALLED_OFF_SHOWN],
     ]
 
@@ -373,21 +379,21 @@ def _stars_lines(answer: dict[str, Any]) -> list[str]:
     counted = [rated for rated in ratings if rated["trust"]]
     others = len(ratings) - len(counted)
     more = (
-        say("; {count} by others, not counted", count=show.count(others, "rating"))
+        _("; {count} by others, not counted", count=formatting.count(others, "rating"))
         if others
         else ""
     )
     if answer["stars"] is None:
-        return [say("Nobody you trust has rated them{more}.", more=more)] if ratings else []
-    lines = [say("People you trust give {stars:.1f} of 5{more}:", stars=answer["stars"], more=more)]
+        return [_("Nobody you trust has rated them{more}.", more=more)] if ratings else []
+    lines = [_("People you trust give {stars:.1f} of 5{more}:", stars=answer["stars"], more=more)]
     for rated in counted:
-        by = say("you") if rated["you"] else show.who(rated["name"], rated["author"])
+        by = _("you") if rated["you"] else formatting.who(rated["name"], rated["author"])
         lines.append(
-            say(
+            _(
                 "  {stars} of 5 by {by}, trade {trade}",
                 stars=rated["stars"],
                 by=by,
-                trade=show.short(rated["trade"]),
+                trade=formatting.short(rated["trade"]),
             )
         )
     return lines

@@ -17,9 +17,9 @@ from msgspec import Meta
 
 from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.protocol.errors import ConfigError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.price import is_iban
-from passby.protocol.saved_text import in_utf_8
+from passby.protocol.text_encoding import in_utf_8
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -125,7 +125,7 @@ AT_ONCE: Final = frozenset(
 
 def _allowed(key: str) -> str:
     """Return in words what a key may be."""
-    return next(say(allowed) for name, _, allowed in _SETTINGS if name == key)
+    return next(_(allowed) for name, __, allowed in _SETTINGS if name == key)
 
 
 def load(path: Path, *, strict: bool = False) -> Config:
@@ -144,7 +144,7 @@ def read_settings(path: Path) -> str:
         data = in_utf_8(path.read_bytes())
     except OSError as error:
         raise ConfigError(
-            say("{path} cannot be read: {error}.", path=path, error=error),
+            _("{path} cannot be read: {error}.", path=path, error=error),
             "Repair it, or put back a copy.",
         ) from error
     try:
@@ -152,7 +152,7 @@ def read_settings(path: Path) -> str:
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         raise ConfigError(
-            say("{path} is not UTF-8 in line {line}.", path=path, line=line),
+            _("{path} is not UTF-8 in line {line}.", path=path, line=line),
             "Save it as UTF-8; an editor offers that beside the name of the file.",
         ) from None
 
@@ -167,14 +167,14 @@ def parse(text: str, where: str = "config.toml", *, strict: bool = True) -> Conf
         found = tomllib.loads(text)
     except (ValueError, RecursionError) as error:  # too many digits, brackets in brackets
         raise ConfigError(
-            say("{where} is not TOML: {error}.", where=where, error=error),
-            say("Correct that line in {where}.", where=where),
+            _("{where} is not TOML: {error}.", where=where, error=error),
+            _("Correct that line in {where}.", where=where),
         ) from None
     for key in sorted(found.keys() - KEYS.keys()):
-        said = say("{where}: there is no key {key!r}.", where=where, key=key)
+        said = _("{where}: there is no key {key!r}.", where=where, key=key)
         if strict:
             raise ConfigError(said, nearest(key))
-        pass_over(say("{said} It is ignored.", said=said), _meant(key))
+        pass_over(_("{said} It is ignored.", said=said), _meant(key))
         del found[key]
     return _convert(found, where)
 
@@ -195,23 +195,23 @@ def _convert(found: dict[str, Any], where: str) -> Config:
         key = match.group(1) if match else ""
         if key in KEYS and key not in found:
             raise ConfigError(
-                say("{where}: {key} is missing.", where=where, key=key),
-                say("Add {key}: {allowed}.", key=key, allowed=_allowed(key)),
+                _("{where}: {key} is missing.", where=where, key=key),
+                _("Add {key}: {allowed}.", key=key, allowed=_allowed(key)),
             ) from None
         raise ConfigError(
-            say("{where}: {value} does not fit", where=where, value=key or say("a value"))
+            _("{where}: {value} does not fit", where=where, value=key or _("a value"))
             + (f" ({found[key]!r})." if key in found else f": {error}."),
-            (say("`{key}` is {allowed}.", key=key, allowed=_allowed(key)) if key in KEYS else ""),
+            (_("`{key}` is {allowed}.", key=key, allowed=_allowed(key)) if key in KEYS else ""),
         ) from None
     name = unicodedata.normalize("NFC", config.name)
     if not name.strip():
         raise ConfigError(
-            say("{where}: the name is empty.", where=where),
-            say("`name` is {name}.", name=_allowed("name")),
+            _("{where}: the name is empty.", where=where),
+            _("`name` is {name}.", name=_allowed("name")),
         )
     if not _is_home_cell(config.cell):
         raise ConfigError(
-            say(
+            _(
                 "{where}: cell {cell!r} is no H3 cell of resolution 8.",
                 where=where,
                 cell=config.cell,
@@ -220,8 +220,8 @@ def _convert(found: dict[str, Any], where: str) -> Config:
         )
     if config.pay_to is not None and not is_iban("".join(config.pay_to.split())):
         raise ConfigError(
-            say("{where}: the check digits of pay_to do not fit.", where=where),
-            say("Compare it with your bank card, and correct that line in {where}.", where=where),
+            _("{where}: the check digits of pay_to do not fit.", where=where),
+            _("Compare it with your bank card, and correct that line in {where}.", where=where),
         )
     return msgspec.structs.replace(config, name=name)
 
@@ -244,7 +244,7 @@ def _is_home_cell(text: str) -> bool:
 
 def nearest(key: str) -> str:
     """Return a hint with the known key closest to `key`, or with all keys."""
-    return _meant(key) or say("Known keys: {keys}.", keys=", ".join(KEYS))
+    return _meant(key) or _("Known keys: {keys}.", keys=", ".join(KEYS))
 
 
 def _meant(key: str) -> str:
@@ -252,7 +252,7 @@ def _meant(key: str) -> str:
     import difflib
 
     close = difflib.get_close_matches(key, KEYS, n=1, cutoff=0.5)
-    return say("Did you mean {key!r}?", key=close[0]) if close else ""
+    return _("Did you mean {key!r}?", key=close[0]) if close else ""
 
 
 def render(config: Config) -> str:
@@ -287,12 +287,12 @@ def with_value(text: str, key: str, typed: str) -> str:
         ConfigError: there is a mistake in `text` itself.
     """
     if key not in KEYS:
-        raise UsageError(say("There is no key {key!r}.", key=key), nearest(key))
+        raise UsageError(_("There is no key {key!r}.", key=key), nearest(key))
     if any("\ud800" <= letter <= "\udfff" for letter in typed):
         # These bytes are no text, and cannot be written in TOML.
         raise UsageError(
-            say("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            say("It is {allowed}.", allowed=_allowed(key)),
+            _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
+            _("It is {allowed}.", allowed=_allowed(key)),
         )
     config = parse(text, strict=False)
     # Banks print an IBAN in groups, and some with spaces at which no line breaks.
@@ -301,15 +301,15 @@ def with_value(text: str, key: str, typed: str) -> str:
         for address in value:
             if "/p2p/" not in address and not address.startswith("passby://"):
                 raise UsageError(
-                    say("{address!r} does not say which peer it leads to.", address=address),
+                    _("{address!r} does not say which peer it leads to.", address=address),
                     "It must end in /p2p/12D3Koo...; `passby id` on that machine shows it.",
                 )
     try:
         changed = _convert({**_plain(config), key: value}, "config.toml")
     except ConfigError:
         raise UsageError(
-            say("`{key}` cannot be {typed!r}.", key=key, typed=typed),
-            say("It is {allowed}.", allowed=_allowed(key)),
+            _("`{key}` cannot be {typed!r}.", key=key, typed=typed),
+            _("It is {allowed}.", allowed=_allowed(key)),
         ) from None
     line = f"# {key} =" if value is None else f"{key} = {_toml(value)}"
     pattern = re.compile(rf"^[ \t]*(?:#[ \t]*)?{key}[ \t]*=.*$", re.MULTILINE)

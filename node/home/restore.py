@@ -20,10 +20,10 @@ from typing import Final
 
 import msgspec
 
+from passby.node.home.atomic_files import sync_folder, unwritable
 from passby.node.home.backup import FORMER_BOXES_MAX, Backup
-from passby.node.home.damaged_file import rename_numbered
-from passby.node.home.files import sync_folder, unwritable
-from passby.node.home.folder import Home
+from passby.node.home.corrupt_files import rename_numbered
+from passby.node.home.data_directory import Home
 from passby.protocol.keys import Certificate, SigningKey
 
 _WORK: Final = "restoring"

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command
-from passby.node.cli.files import EXISTING_FILE, FOLDER
-from passby.node.cli.show import count
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import EXISTING_FILE, FOLDER
+from passby.node.cli.formatting import count
+from passby.node.cli.framework import Session, clean, command
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from passby.node.lab.simulate.recall import RecallRun
     from passby.node.lab.simulate.scenario import Scenario
-    from passby.node.lab.simulate.town import SeedRun
+    from passby.node.lab.simulate.scenario_runner import SeedRun
 
 
 @command("demo", "passby demo", "passby demo --exit --json", "passby demo --data mine.jsonld")
@@ -124,37 +124,37 @@ def bench_command(
 ) -> None:
     """Measure how fast passby is on this computer."""
     from passby.node.lab.bench import (
-        answers,
-        guests,
-        histories,
+        api_latency,
+        footprint,
+        guest_hosting,
+        item_histories,
         learn,
         ledger,
         market,
-        meaning,
         mesh,
         mesh_churn,
-        pages,
-        photos,
-        readings,
-        small_machine,
+        name_classification,
+        photo_recognition,
+        sensor_readings,
         soak,
         sync,
+        web_latency,
     )
 
     runs: dict[str, Callable[[Callable[[str], None]], dict[str, Any]]] = {
-        "answers": answers.run,
-        "guests": partial(guests.run, count=guest_count),
+        "answers": api_latency.run,
+        "guests": partial(guest_hosting.run, count=guest_count),
         "ledger": ledger.run,
         "learn": partial(learn.run, data=data),
         "sync": sync.run,
         "market": partial(market.run, data=data),
-        "pages": pages.run,
-        "photos": partial(photos.run, data=data, home=session.path),
-        "sensors": readings.run,
-        "things": histories.run,
-        "small": small_machine.run,
+        "pages": web_latency.run,
+        "photos": partial(photo_recognition.run, data=data, home=session.path),
+        "sensors": sensor_readings.run,
+        "things": item_histories.run,
+        "small": footprint.run,
         "soak": soak.run,
-        "words": partial(meaning.run, things=things),
+        "words": partial(name_classification.run, things=things),
         "mesh": partial(mesh_churn.run, nodes=nodes)
         if churn
         else partial(mesh.run, nodes=nodes, processes=processes)
@@ -235,9 +235,9 @@ def simulate_command(
         return _people(session, nodes, range(seed, seed + seeds))
     import msgspec
 
+    from passby.node.lab.simulate.parameter_sweep import NODES
     from passby.node.lab.simulate.scenario import find_scenario, with_given
-    from passby.node.lab.simulate.sweep import NODES
-    from passby.node.lab.simulate.town import run as play
+    from passby.node.lab.simulate.scenario_runner import run as play
 
     chosen = with_given(
         find_scenario(scenario), nodes=nodes, cells=cells, duration_s=duration, rate_per_s=rate
@@ -277,7 +277,7 @@ def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
     """Have a market day; return 1 if a buyer was not warned, or an honest seller was marked."""
     import msgspec
 
-    from passby.node.lab.simulate.market_day import HOMES, HOMES_LEAST, market_day
+    from passby.node.lab.simulate.counterfeit_market import HOMES, HOMES_LEAST, market_day
 
     failed = 0
     for seed in seeds:
@@ -289,7 +289,7 @@ def _market(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
 
 def _people(session: Session, nodes: int | None, seeds: Iterable[int]) -> int:
     """Have people trade at random; return 1 if two of them see something else of one trade."""
-    from passby.node.lab.simulate.people import PEOPLE, live, shortened
+    from passby.node.lab.simulate.random_trading import PEOPLE, live, shortened
 
     people = PEOPLE if nodes is None else nodes
     failed = 0
@@ -325,11 +325,11 @@ def _recall_lines(found: RecallRun) -> list[str]:
         ("", f"and holds {', '.join(found.found) or 'no key, cell or address of an owner'}"),
     ]
     heading = f"{found.nodes} homes with {found.things:,} things, seed {found.seed}:"
-    return [f"{heading} {'holds' if found.holds else 'FAILS'}", *show.facts(rows)]
+    return [f"{heading} {'holds' if found.holds else 'FAILS'}", *formatting.facts(rows)]
 
 
 def _draw(session: Session, scenario: Scenario, seed: int, most_nodes: int, folder: Path) -> int:
-    from passby.node.lab.simulate.sweep import draw, sweep
+    from passby.node.lab.simulate.parameter_sweep import draw, sweep
 
     points = sweep(scenario, seed, most_nodes, session.note)
     files = draw(points, folder)

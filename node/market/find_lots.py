@@ -14,25 +14,25 @@ from typing import Final, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.geo.book import Book
-from passby.geo.buckets import EVERYTHING
+from passby.geo.book_columns import Slots
+from passby.geo.book_index import EVERYTHING
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import distance_m, resolution_of, spread_m, unit_vector
-from passby.geo.columns import Slots
-from passby.geo.kindred import in_category, labels_for
-from passby.geo.kinds import AskedCategory, name_of, triples
+from passby.geo.kind_filter import in_category, labels_for
 from passby.geo.limits import DEFAULT_RADIUS_M
-from passby.geo.lots import BookLot, Side
 from passby.geo.map_cells import map_cell, slots_in
 from passby.geo.match import Match
+from passby.geo.order_book import Book
+from passby.geo.product_kinds import AskedCategory, name_of, triples
 from passby.geo.score import DISTANCE_HALF_M
-from passby.ledger.views import said_in
-from passby.node.market.meanings import OTHER, Meanings
-from passby.node.market.word_search import WordSearch
+from passby.ledger.lot_views import said_in
+from passby.node.market.fulltext import WordSearch
+from passby.node.market.name_classifier import OTHER, NameClassifier
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
-from passby.protocol.letters import folded
 from passby.protocol.payloads import Offer, Request, Swapped
 from passby.protocol.price import Price
+from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
 
 SHOWN_SCAN_MAX: Final = 20_000
@@ -171,7 +171,7 @@ _ALIKE: Final = 0.6
 
 
 def lots_by_meaning(
-    meanings: Meanings,
+    meanings: NameClassifier,
     book: Book,
     text: str,
     query: LotQuery,
@@ -218,7 +218,7 @@ def lots_by_meaning(
     return sorted(alike, key=rank)[: query.limit]
 
 
-def _asker(meanings: Meanings, book: Book, text: str, seen: Viewpoint) -> BookLot:
+def _asker(meanings: NameClassifier, book: Book, text: str, seen: Viewpoint) -> BookLot:
     """Return a lot of the other side that is called `text`."""
     price = Price(0, 1, "EUR")
     said = Request(

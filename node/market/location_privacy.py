@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from passby.geo.cells import LEVELS, Coarsened, coarsen, parent_at, told_topic, topics_around
 from passby.node.market.market import Market
-from passby.node.trust.circle import Circle
+from passby.node.trust.web_of_trust import WebOfTrust
 
 
 class LocationPrivacy:
@@ -29,7 +29,7 @@ class LocationPrivacy:
     """
 
     def __init__(
-        self, market: Market, circle: Circle, author: bytes, crowd: int, *, wide: bool
+        self, market: Market, circle: WebOfTrust, author: bytes, crowd: int, *, wide: bool
     ) -> None:
         self._market = market
         self._circle = circle

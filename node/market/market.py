@@ -22,13 +22,13 @@ from typing import Final
 
 import trio
 
-from passby.geo.assign import steps_around, suggest
-from passby.geo.book import Book, PutResult
-from passby.geo.lots import BookLot, Side, gtin14, in_book
+from passby.geo.allocation import steps_around, suggest
+from passby.geo.book_lots import BookLot, Side, gtin14, in_book
 from passby.geo.map_cells import MapCell, counted
 from passby.geo.match import NO_TRUST, Match, Trust, matches_in_steps
-from passby.ledger.frames import Places
-from passby.ledger.views import (
+from passby.geo.order_book import Book, PutResult
+from passby.ledger.frame_ingest import Places
+from passby.ledger.lot_views import (
     OpenLot,
     OpenRequest,
     Skipped,
@@ -39,7 +39,6 @@ from passby.ledger.views import (
 )
 from passby.node.callbacks import Callbacks
 from passby.node.clock import Clock
-from passby.node.market.backlog import Backlog, BacklogSlice, ChangedLots, LotPlace
 from passby.node.market.find_lots import (
     FoundLot,
     LotQuery,
@@ -49,17 +48,18 @@ from passby.node.market.find_lots import (
     lots_near,
     to_be_had,
 )
+from passby.node.market.fulltext import WordSearch
+from passby.node.market.indexing_backlog import Backlog, BacklogSlice, ChangedLots, LotPlace
 from passby.node.market.limits import EXPIRE_EVERY_S
-from passby.node.market.meanings import Meanings, Naming
-from passby.node.market.word_search import WordSearch
+from passby.node.market.name_classifier import NameClassifier, Naming
 from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
 from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, RemoteError
 from passby.protocol.payloads import Offer, Request
-from passby.protocol.stock import STOCK_TYPES, LotStock
-from passby.protocol.types import EntryType
+from passby.protocol.stock_accounting import STOCK_TYPES, LotStock
 
 STALE_MAX: Final = 65_536
 """Lots that the books have still to look at after bulk, 150 bytes each; beyond, sync waits."""
@@ -87,7 +87,7 @@ class Market:
         clock: Clock,
         home: int,
         words_path: Path | None = None,
-        meanings: Meanings | None = None,
+        meanings: NameClassifier | None = None,
     ) -> None:
         self._chains = chains
         self._clock = clock
@@ -103,7 +103,7 @@ class Market:
         self.own_devices: Callable[[], frozenset[bytes]] = lambda: frozenset({chains.author})
         """The devices of this person, who needs no offer of its own."""
         self._words = WordSearch(words_path, chains)
-        self.meanings = Meanings() if meanings is None else meanings
+        self.meanings = NameClassifier() if meanings is None else meanings
         self._naming = Naming(
             self.meanings, chains, is_alone=words_path is None, tell=self._tell_of
         )

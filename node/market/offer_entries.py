@@ -11,23 +11,23 @@ from typing import Final, Literal, NamedTuple, Protocol
 import msgspec
 
 from passby.geo.cells import is_cell
-from passby.ledger.draft import Change, Close, Draft
-from passby.ledger.views import cell_until, said_in
+from passby.ledger.entry_drafts import Change, Close, Draft
+from passby.ledger.lot_views import cell_until, said_in
 from passby.node.clock import Clock
-from passby.node.formats.json_value import HexText, Json
-from passby.node.formats.lot_fields import MOMENTS
 from passby.node.market.listing import AtMs, lot_json
 from passby.node.market.location_privacy import LocationPrivacy
 from passby.node.market.market import Market
+from passby.node.parsing.json_value import HexText, Json
+from passby.node.parsing.lot_fields import MOMENTS
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
 from passby.node.storage.writer_tasks import Noter
 from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
-from passby.protocol.loans import is_due_with_window
+from passby.protocol.loan_due_dates import is_due_with_window
 from passby.protocol.payloads import Adjust, Offer, Request, decode_payload, encode_payload
-from passby.protocol.stock import LotStock
-from passby.protocol.types import PLACED_TYPES, EntryType
+from passby.protocol.stock_accounting import LotStock
 
 # One offer, many entries: a lot that was changed is known by its first id, and stands as the last.
 #

@@ -24,12 +24,11 @@ import msgspec
 import trio
 
 from passby.geo.cells import cell_text, parent_at, resolution_of
-from passby.ledger.draft import Change, Draft
-from passby.ledger.views import said_in
+from passby.ledger.entry_drafts import Change, Draft
+from passby.ledger.lot_views import said_in
 from passby.node.callbacks import Callbacks
-from passby.node.formats.json_value import Json
-from passby.node.home.files import PrivateFile
-from passby.node.home.head_guard import RestoredError
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.rollback_guard import RestoredError
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import (
@@ -47,13 +46,14 @@ from passby.node.market.offer_entries import (
     replacing,
     taken_off,
 )
-from passby.node.storage.held_trades import asked_for
+from passby.node.parsing.json_value import Json
+from passby.node.storage.trade_queries import asked_for
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError
-from passby.protocol.language import say
-from passby.protocol.stock import LotStock
+from passby.protocol.i18n import gettext as _
+from passby.protocol.stock_accounting import LotStock
 from passby.protocol.trade import Trade
-from passby.protocol.types import PLACED_TYPES, EntryType
 from passby.protocol.units import Unit
 
 PAUSE_CHECK_S: Final = 60
@@ -197,7 +197,7 @@ class OwnOffers:
         first, kept = self.first(record.entry.id), self._file.read().paused
         if first.hex() not in kept and len(kept) >= PAUSED_MAX:
             raise RefusedError(
-                say("{paused_max} offers are paused already.", paused_max=PAUSED_MAX),
+                _("{paused_max} offers are paused already.", paused_max=PAUSED_MAX),
                 "Resume or close some.",
             )
         now_until_ms = kept.get(first.hex(), -1)

@@ -17,22 +17,20 @@ from typing import Final, NamedTuple
 import msgspec
 import trio
 
-from passby.node.formats.json_value import HexText
-from passby.node.home.files import PrivateFile
-from passby.node.home.folder import SEED_BYTES
-from passby.node.messages.backup_keeper import BACKUP_PROTOCOL
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.data_directory import SEED_BYTES
+from passby.node.messages.backup_host import BACKUP_PROTOCOL
 from passby.node.messages.delivery import NamedMailboxes
 from passby.node.messages.message_store import BACKUP_CARRY_S
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_identity import PeerIdentities
-from passby.node.network.request import connect_first, read_framed
+from passby.node.network.rpc import connect_first, read_framed
+from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
-from passby.node.trust.circle import Circle
 from passby.node.trust.invite_link import Invite
-from passby.protocol.codec import encode_uvarint, read_uvarint
-from passby.protocol.errors import Code, LocalError, RefusedError, RemoteError, UsageError
-from passby.protocol.kept_backup import (
+from passby.node.trust.web_of_trust import WebOfTrust
+from passby.protocol.backup_messages import (
     KEEP_MAX,
     NONCE_BYTES,
     FetchBackup,
@@ -41,8 +39,10 @@ from passby.protocol.kept_backup import (
     fetching_backup,
     parse_fetched,
 )
+from passby.protocol.codec import encode_uvarint, read_uvarint
+from passby.protocol.errors import Code, LocalError, RefusedError, RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import Certificate, SigningKey
-from passby.protocol.language import say
 from passby.protocol.limits import KEPT_BACKUP_MAX
 
 BACKUP_EVERY_S: Final = 24 * 3600
@@ -101,7 +101,7 @@ class DailyBackup:
         network: Network,
         chains: Chains,
         who: PeerIdentities,
-        circle: Circle,
+        circle: WebOfTrust,
         mailbox: NamedMailboxes,
         certificate: Certificate | None,
         key: SigningKey,
@@ -358,12 +358,12 @@ async def _fetch(addresses: tuple[str, ...], root: SigningKey, device: str) -> F
             found = await fetch_backup(network, peer, root, device)
         except RemoteError as error:
             raise LocalError(
-                say("That node gives no backup: {detail}.", detail=error.detail),
+                _("That node gives no backup: {detail}.", detail=error.detail),
                 "Try again in a moment; its passby may also be too old to keep any.",
             ) from None
     if found is None:
         raise RefusedError(
-            say(
+            _(
                 "No backup is kept there for that device."
                 if device
                 else "No backup is kept there for these words."

@@ -36,14 +36,11 @@ from passby.node.messages.message_store import (
     MessageState,
     MessageStore,
 )
-from passby.node.messages.sealing import Sealing
+from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId
-from passby.node.network.request import ask
+from passby.node.network.rpc import ask
 from passby.protocol.codec import encode_uvarint
-from passby.protocol.errors import RemoteError
-from passby.protocol.payloads import Posted
-from passby.protocol.sealed import KEY_ID_BYTES
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     RECEIPT_BYTES,
     MailStatus,
     Message,
@@ -51,6 +48,9 @@ from passby.protocol.talk import (
     parse_status,
     seal_message,
 )
+from passby.protocol.errors import RemoteError
+from passby.protocol.payloads import Posted
+from passby.protocol.sealed_box import KEY_ID_BYTES
 
 TALK_RECIPIENTS_AT_ONCE: Final = 8
 """Readers that are looked for at the same time among the neighbours."""
@@ -106,7 +106,7 @@ class Delivery:
         self,
         kept: MessageStore,
         network: Network,
-        sealing: Sealing,
+        sealing: TradeEncryption,
         draw: Callable[[int], bytes],
         clock: Clock,
         retry_s: float,

@@ -24,12 +24,12 @@ from typing import Final
 
 from passby.node.messages.message_store import TALK_FOR_S, MessageStore
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import parties_of, speaks_for
+from passby.node.storage.trade_queries import parties_of, speaks_for
+from passby.protocol.direct_messages import Message, MessageKind, Quote, Status
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.limits import FUTURE_MAX_S
-from passby.protocol.talk import Message, MessageKind, Quote, Status
-from passby.protocol.types import PLACED_TYPES, EntryType
 
 TALK_STRANGERS_MAX: Final = 200
 """Of them by authors nobody vouches for and with whom nothing is agreed: an evening's quotes. Who

@@ -17,9 +17,9 @@ from typing import Final, Literal
 import msgspec
 import trio
 
-from passby.node.home.files import PrivateLog, in_thread, lines_of, unwritable
+from passby.node.home.atomic_files import PrivateLog, in_thread, lines_of, unwritable
+from passby.protocol.direct_messages import Message, MessageKind, MessageText, Quote, parse
 from passby.protocol.errors import LocalError, RemoteError
-from passby.protocol.talk import Message, MessageKind, MessageText, Quote, parse
 
 TALK_HELD_MAX: Final = 2000
 """Messages kept, both ways; beyond, the oldest go. A year of a busy household."""

@@ -28,17 +28,12 @@ from passby.node.messages.message_store import (
     StoredMessage,
     is_between_devices,
 )
-from passby.node.messages.sealing import Sealing
+from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.request import Buckets, read_framed
+from passby.node.network.rpc import Buckets, read_framed
 from passby.node.storage.chains import Chains
-from passby.protocol.errors import RefusedError, RemoteError, UsageError
-from passby.protocol.keys import SigningKey
-from passby.protocol.language import say
-from passby.protocol.limits import TALK_MAX
-from passby.protocol.sealed import SEAL_BYTES, BoxKey
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     RECEIPT_BYTES,
     Message,
     MessageBody,
@@ -48,6 +43,11 @@ from passby.protocol.talk import (
     encode_status,
     open_message,
 )
+from passby.protocol.errors import RefusedError, RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.keys import SigningKey
+from passby.protocol.limits import TALK_MAX
+from passby.protocol.sealed_box import SEAL_BYTES, BoxKey
 
 TALK_RETRY_S: Final = 20
 """The longest pause between two tries to deliver what waits; whoever comes is tried at once."""
@@ -79,7 +79,7 @@ class Messenger:
         path: Path | None,
         network: Network,
         chains: Chains,
-        sealing: Sealing,
+        sealing: TradeEncryption,
         key: SigningKey,
         box: BoxKey,
         clock: Clock,
@@ -203,7 +203,7 @@ class Messenger:
         found = [message for message in every if message.id.hex().startswith(text)]
         if len(found) != 1:
             raise RefusedError(
-                say(
+                _(
                     "More than one message begins with {text}."
                     if found
                     else "No message begins with {text}.",
@@ -226,7 +226,7 @@ class Messenger:
         """
         if self._sealing.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(
-                say(
+                _(
                     "{to} has published no key, so no message can be sealed for it.",
                     to=to.hex()[:12],
                 )
@@ -245,7 +245,7 @@ class Messenger:
                 message = compose(self._key, to, later_ms, receipt, kind, about, body)
         except RemoteError as error:
             raise UsageError(
-                say("This cannot be sent: {detail}.", detail=error.detail), "Shorten it."
+                _("This cannot be sent: {detail}.", detail=error.detail), "Shorten it."
             ) from None
         self._kept.keep(message, "waiting")
         self.look()

@@ -8,8 +8,8 @@ malformed message ends the process. `host` keeps the contract, with `stream`, `d
 from __future__ import annotations
 
 # First, since they change what the others import.
-import passby.node.net_libp2p.loading  # noqa: F401  # the order matters
-from passby.node.net_libp2p import library  # noqa: F401  # the same
+import passby.node.net_libp2p.partial_import  # noqa: F401  # the order matters
+from passby.node.net_libp2p import patches  # noqa: F401  # the same
 from passby.node.net_libp2p.host import Libp2pNetwork
 
 __all__ = ["Libp2pNetwork"]

@@ -16,9 +16,9 @@ from multiaddr import Multiaddr
 from passby.node.net_libp2p import limits
 from passby.node.network.interface import PortTakenError
 from passby.node.network.subnets import passing_addresses
+from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import LocalError, UsageError
-from passby.protocol.language import say
-from passby.protocol.whereabouts import SeenAddress
+from passby.protocol.i18n import gettext as _
 
 PEER_ID_MIN: Final = 32
 """Characters of the shortest peer id that is read: below all that libp2p makes."""
@@ -33,11 +33,11 @@ def listen_address(text: str) -> Multiaddr:
         names = [protocol.name for protocol in address.protocols()]
     except Exception as error:
         raise UsageError(
-            say("{text!r} is not a network address.", text=text), "for example /ip4/0.0.0.0/tcp/0"
+            _("{text!r} is not a network address.", text=text), "for example /ip4/0.0.0.0/tcp/0"
         ) from error
     if names not in (["ip4", "tcp"], ["ip6", "tcp"]):
         raise UsageError(
-            say("{text!r} is not an address to listen on.", text=text),
+            _("{text!r} is not an address to listen on.", text=text),
             "for example /ip4/0.0.0.0/tcp/4411",
         )
     return address
@@ -54,12 +54,12 @@ def peer_address(text: str) -> tuple[ID, Multiaddr]:
             raise ValueError("something behind the id")
     except Exception as error:
         raise UsageError(
-            say("{address!r} is not an address of a neighbour.", address=text),
+            _("{address!r} is not an address of a neighbour.", address=text),
             "It looks like /ip4/192.0.2.7/tcp/4411/p2p/12D3Koo..., or passby://join/...",
         ) from error
     if len(names) != 2 or names[0] not in _HOST_NAMES or names[1] != "tcp":
         raise UsageError(
-            say("{text!r} cannot be reached over TCP.", text=text),
+            _("{text!r} cannot be reached over TCP.", text=text),
             "ask the neighbour for another address",
         )
     return peer, target
@@ -91,11 +91,11 @@ def check_free(address: Multiaddr) -> None:
                 raise taken(address) from error
             if error.errno in (errno.EACCES, errno.EPERM):
                 raise LocalError(
-                    say("You may not use port {port} on this machine.", port=port),
+                    _("You may not use port {port} on this machine.", port=port),
                     "choose one above 1023",
                 ) from error
             raise LocalError(
-                say(
+                _(
                     "Cannot listen on {host} port {port}: {why}.",
                     host=host,
                     port=port,
@@ -157,7 +157,7 @@ def read_peer(text: str) -> str:
         return str(ID.from_base58(text))
     except Exception as error:
         raise UsageError(
-            say("{text!r} is not a peer id.", text=text), "it looks like 12D3Koo..."
+            _("{text!r} is not a peer id.", text=text), "it looks like 12D3Koo..."
         ) from error
 
 

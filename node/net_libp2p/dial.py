@@ -11,12 +11,12 @@ from libp2p.peer.id import ID
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.addresses import peer_address
 from passby.node.net_libp2p.circuit import CIRCUIT, split_circuit
-from passby.node.net_libp2p.guards import GuardedSwarm
+from passby.node.net_libp2p.hardening import GuardedSwarm
 from passby.node.net_libp2p.relay import Relay
-from passby.node.network.interface import NobodyAnswersError, PeerId
+from passby.node.network.interface import DialError, PeerId
 from passby.node.network.subnets import Address, ip_in
 from passby.protocol.errors import LocalError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 _log = logging.getLogger("passby.net")
 
@@ -57,12 +57,12 @@ class Dialler:
             why = causes(error)
             _log.debug("dialling %s: %s", target, why)
             if "does not correspond" in why or "mismatch" in why:
-                raise NobodyAnswersError(
-                    say("Somebody else answers at {target}, not {peer}.", target=target, peer=peer),
+                raise DialError(
+                    _("Somebody else answers at {target}, not {peer}.", target=target, peer=peer),
                     "ask the neighbour for a new invite",
                 ) from error
-            raise NobodyAnswersError(
-                say("Nobody who speaks passby answers at {target}.", target=target),
+            raise DialError(
+                _("Nobody who speaks passby answers at {target}.", target=target),
                 "check that the neighbour is up and reachable from here",
             ) from error
         finally:
@@ -78,8 +78,8 @@ class Dialler:
             raise
         except Exception as error:
             _log.debug("dialling %s through %s: %s", peer, relay, causes(error))
-            raise NobodyAnswersError(
-                say("{peer} does not answer through the relay {relay}.", peer=peer, relay=relay),
+            raise DialError(
+                _("{peer} does not answer through the relay {relay}.", peer=peer, relay=relay),
                 "check that the neighbour is up, and its relay",
             ) from error
         finally:
@@ -93,12 +93,12 @@ class Dialler:
                 await self._swarm.greet(target, peer)
             except Exception as error:
                 raise LocalError(
-                    say("{peer} does not answer at {target}.", peer=peer, target=target),
+                    _("{peer} does not answer at {target}.", peer=peer, target=target),
                     "check that it can be reached",
                 ) from error
             return
         raise LocalError(
-            say("Nobody answers at {target}.", target=target), "check that it can be reached"
+            _("Nobody answers at {target}.", target=target), "check that it can be reached"
         )
 
 

@@ -24,8 +24,8 @@ from libp2p.pubsub.validators import signature_validator
 from libp2p.utils.varint import read_varint_prefixed_bytes_limited
 
 from passby.node.net_libp2p import limits
-from passby.node.net_libp2p.guards import GuardedHost, reset_quietly
-from passby.node.net_libp2p.library import verify_record_once
+from passby.node.net_libp2p.hardening import GuardedHost, reset_quietly
+from passby.node.net_libp2p.patches import verify_record_once
 from passby.node.network.interface import GossipVerdict
 from passby.node.network.limits import (
     GOSSIP_PEERS_METERED_MAX,
@@ -33,7 +33,7 @@ from passby.node.network.limits import (
     SCORE_FLOOD,
     SCORE_REJECT,
 )
-from passby.node.network.request import Buckets
+from passby.node.network.rpc import Buckets
 from passby.protocol.limits import GOSSIP_PEER_BURST, GOSSIP_PEER_RATE_PER_S, GOSSIP_PUBLISH_PER_S
 
 GOSSIP_RPC_BURST: Final = 800

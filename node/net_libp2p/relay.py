@@ -39,11 +39,11 @@ from multiaddr import Multiaddr
 
 from passby.node.net_libp2p import limits
 from passby.node.net_libp2p.circuit import CIRCUIT, Circuit, RelayStream, as_connection
-from passby.node.network.interface import NobodyAnswersError, PeerId, RelayUse, Stream
+from passby.node.network.interface import DialError, PeerId, RelayUse, Stream
 from passby.node.network.limits import ASK_WITHIN_S, REDIAL_FIRST_S, REDIAL_MAX_S, STREAM_READ_MAX
-from passby.node.network.request import Buckets
+from passby.node.network.rpc import Buckets
 from passby.protocol.errors import Code, LocalError, RemoteError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 RELAY_CIRCUIT_BYTES: Final = 2**30
 """Bytes of one circuit in each direction, as circuit relay v2 counts them ("Reservation"): a
@@ -371,7 +371,7 @@ class Relay:
                 with trio.CancelScope(shield=True):
                     await stream.reset()
             raise LocalError(
-                say("{relay} relays nothing: {error}.", relay=relay, error=error),
+                _("{relay} relays nothing: {error}.", relay=relay, error=error),
                 "ask the neighbour for a new invite",
             ) from error
         except trio.Cancelled:
@@ -384,8 +384,8 @@ class Relay:
             with trio.CancelScope(shield=True):
                 await stream.reset()
             why = "it does not answer" if answer is None else _WHY.get(answer.status, "it refuses")
-            raise NobodyAnswersError(
-                say(
+            raise DialError(
+                _(
                     "{target} cannot be reached through the relay {relay}: {why}.",
                     target=target,
                     relay=relay,

@@ -10,8 +10,8 @@ import trio
 from libp2p.peer.id import ID
 from multiaddr import Multiaddr
 
-from passby.node.net_libp2p.guards import GuardedSwarm, is_relayed, reset_quietly
-from passby.node.net_libp2p.library import QuickLock
+from passby.node.net_libp2p.hardening import GuardedSwarm, is_relayed, reset_quietly
+from passby.node.net_libp2p.patches import QuickLock
 from passby.node.network import limits
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import STREAM_WRITE_MAX

@@ -9,10 +9,10 @@ from typing import Annotated, Final, Literal, TypeAlias
 import msgspec
 
 from passby.node.callbacks import Callbacks
-from passby.node.home.files import PrivateFile
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.network.subnets import Address, Subnet, read_subnet
 from passby.protocol.errors import RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 BLOCKED_MAX: Final = 512
 """Blocks that a person makes; each connection is held against all of them."""
@@ -90,7 +90,7 @@ class Blocklist:
             return False
         if len(held) >= BLOCKED_MAX:
             raise RefusedError(
-                say("You have blocked {blocked_max} already.", blocked_max=BLOCKED_MAX),
+                _("You have blocked {blocked_max} already.", blocked_max=BLOCKED_MAX),
                 "Unblock one first: `passby unblock WHO`.",
             )
         self._write((*held, block))

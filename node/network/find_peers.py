@@ -21,7 +21,7 @@ from passby.node.network.known_peers import KnownPeer, KnownPeers, place_of
 from passby.node.network.limits import ANCHORS, NEIGHBOURS_WANTED
 from passby.node.network.peer_exchange import PeerExchange
 from passby.node.network.reachability import Reachability
-from passby.node.network.request import connect_first
+from passby.node.network.rpc import connect_first
 from passby.node.network.subnets import ip_in
 from passby.protocol.errors import LocalError, RemoteError
 

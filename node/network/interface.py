@@ -19,7 +19,7 @@ from typing import NamedTuple, Protocol, TypeAlias
 import trio
 
 from passby.node.network import limits
-from passby.node.network.gate import Gate
+from passby.node.network.connection_gate import Gate
 from passby.node.network.subnets import Address, ip_in
 from passby.protocol.errors import LocalError, RemoteError
 
@@ -257,7 +257,7 @@ def ip_of(network: Network, peer: PeerId) -> Address | None:
     return next((ip for end in ends if (ip := ip_in(end)) is not None), None)
 
 
-class NobodyAnswersError(LocalError):
+class DialError(LocalError):
     """Whoever was dialled does not answer there: nobody does, or somebody else."""
 
 

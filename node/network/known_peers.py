@@ -20,14 +20,14 @@ from typing import Annotated, Final
 
 import msgspec
 
+from passby.node.home.atomic_files import PrivateFile, in_thread
 from passby.node.home.config import DialAddress
-from passby.node.home.files import PrivateFile, in_thread
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.node.network.limits import ANCHORS
 from passby.node.network.subnets import ip_in, place_at
+from passby.protocol.discovery_messages import PeerRecord
 from passby.protocol.errors import LocalError, RemoteError
 from passby.protocol.limits import EXCHANGE_OWN_MAX, MULTIADDR_MAX, PEER_RECORD_MAX
-from passby.protocol.whereabouts import PeerRecord
 
 KNOWN_MAX: Final = 1024
 """Peers known of, a few hundred bytes each; hearsay makes room for what was reached."""

@@ -24,21 +24,10 @@ from passby.node.clock import Clock
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.known_peers import KnownPeers, PastNeighbours
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.request import Buckets, ask, read_framed
+from passby.node.network.rpc import Buckets, ask, read_framed
 from passby.node.network.subnets import Address, ip_in, is_at_home, read_ip, subnet_of
 from passby.protocol.codec import encode_uvarint
-from passby.protocol.errors import Code, RemoteError
-from passby.protocol.keys import SigningKey
-from passby.protocol.limits import (
-    EXCHANGE_MAX,
-    EXCHANGE_OWN_MAX,
-    EXCHANGE_TOLD_MAX,
-    NEWS_MAX,
-    NEWS_MISSED_MAX,
-    NEWS_RECORDS_MAX,
-    TOPIC_RESOLUTION,
-)
-from passby.protocol.whereabouts import (
+from passby.protocol.discovery_messages import (
     AddressNews,
     PeerRecord,
     PeersAsked,
@@ -51,6 +40,17 @@ from passby.protocol.whereabouts import (
     parse_peers_told,
     peer_in,
     relay_in,
+)
+from passby.protocol.errors import Code, RemoteError
+from passby.protocol.keys import SigningKey
+from passby.protocol.limits import (
+    EXCHANGE_MAX,
+    EXCHANGE_OWN_MAX,
+    EXCHANGE_TOLD_MAX,
+    NEWS_MAX,
+    NEWS_MISSED_MAX,
+    NEWS_RECORDS_MAX,
+    TOPIC_RESOLUTION,
 )
 
 NEWS_AT_ONCE: Final = 8

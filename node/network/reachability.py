@@ -19,17 +19,17 @@ import trio
 
 from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.limits import ASK_WITHIN_S, REACH_BURST
-from passby.node.network.request import Buckets, ask, read_framed
+from passby.node.network.rpc import Buckets, ask, read_framed
 from passby.node.network.subnets import Address, ip_in, is_at_home, read_ip
 from passby.protocol.codec import encode_uvarint
-from passby.protocol.errors import LocalError, RemoteError
-from passby.protocol.whereabouts import (
+from passby.protocol.discovery_messages import (
     ReachStatus,
     encode_reach_asked,
     encode_reach_told,
     parse_reach_asked,
     parse_reach_told,
 )
+from passby.protocol.errors import LocalError, RemoteError
 
 REACH_EVERY_S: Final = 3600
 """How often a node has it looked at by itself whether it can be reached."""

@@ -22,7 +22,7 @@ from typing import Final
 import trio
 
 from passby.node.clock import Clock
-from passby.node.home.files import files_in, in_thread, replace_private, unwritable
+from passby.node.home.atomic_files import files_in, in_thread, replace_private, unwritable
 from passby.protocol.errors import RefusedError, RemoteError
 from passby.protocol.picture import PictureSize, jpeg_in
 

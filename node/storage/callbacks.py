@@ -21,7 +21,7 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, TypeVar
 
-from passby.ledger.frames import Places
+from passby.ledger.frame_ingest import Places
 from passby.node.callbacks import Callbacks
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.limits import RUN_MAX

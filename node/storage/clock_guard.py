@@ -20,7 +20,7 @@ import trio
 
 from passby.node.clock import Clock
 from passby.protocol.errors import RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 CLOCK_SKEW_MAX_S: Final = 60
 """A node whose clock is further from its peers' median does not append without a yes."""
@@ -98,7 +98,7 @@ class ClockGuard:
         doubt = self.doubt(head_ms)
         if doubt is not None:
             raise RefusedError(
-                say("Nothing is signed now: {doubt}.", doubt=doubt),
+                _("Nothing is signed now: {doubt}.", doubt=doubt),
                 "Set the clock; or, if it is right, say so with `passby doctor --accept-clock`.",
             )
 

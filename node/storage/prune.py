@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 import trio
 
-from passby.ledger.policy import Policy, satisfied, sifted
+from passby.ledger.merkle import BLOCK
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.retention import Retention
-from passby.ledger.store import Freed
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.tree import BLOCK
+from passby.ledger.store_types import Freed
+from passby.ledger.witness_policy import Policy, satisfied, sifted
 from passby.protocol.errors import DamagedError, LocalError, RefusedError, RemoteError, UsageError
 from passby.protocol.limits import AT_MS_MAX
 from passby.protocol.trade import OPEN_STATES, fold

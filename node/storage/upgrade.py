@@ -25,17 +25,17 @@ from typing import Final, Protocol
 
 import trio
 
-from passby.ledger import lives_sqlite, own_database, schema, series_sqlite
-from passby.ledger.own_database import put_into_one_file, rows_held, version_of
+from passby.ledger import item_events_sqlite, schema, sensor_series_sqlite, side_databases
+from passby.ledger.corruption_recovery import Salvaged, salvage
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.salvage import Salvaged, salvage
+from passby.ledger.side_databases import put_into_one_file, rows_held, version_of
 from passby.ledger.store_sqlite import SqliteStore
+from passby.node.home.atomic_files import sync_folder, write_private
 from passby.node.home.backup import runs_of, split_runs, take_in
-from passby.node.home.damaged_file import set_aside
-from passby.node.home.files import sync_folder, write_private
+from passby.node.home.corrupt_files import set_aside
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import DamagedError, Exit, LocalError, RefusedError, RemoteError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 UPGRADE_ROOM: Final = 3
 """Free room that an upgrade wants, in sizes of what it changes: the copy, the log of its change,
@@ -57,9 +57,9 @@ class _Closable(Protocol):
 _LEDGER: Final = "passby.db"
 _FORMS: Final[dict[str, tuple[int, Callable[[Path], _Closable]]]] = {
     _LEDGER: (schema.VERSION, SqliteStore),
-    "things.db": (lives_sqlite.VERSION, lives_sqlite.LifeStore),
-    "makers.db": (own_database.VERSION, own_database.ValueStore),
-    "series.db": (series_sqlite.VERSION, series_sqlite.SeriesStore),
+    "things.db": (item_events_sqlite.VERSION, item_events_sqlite.LifeStore),
+    "makers.db": (side_databases.VERSION, side_databases.ValueStore),
+    "series.db": (sensor_series_sqlite.VERSION, sensor_series_sqlite.SeriesStore),
 }
 """Each database of a home: the version that this passby writes, and what opens and so renews it."""
 
@@ -153,12 +153,12 @@ class Upgrade:
                 copy.chmod(0o600)
                 held = rows_held(copy)
                 if held != rows_held(source / name):
-                    raise DamagedError(say("The copy of {name} is not whole.", name=name))
+                    raise DamagedError(_("The copy of {name} is not whole.", name=name))
                 still_here()
                 change(name, copy)
                 put_into_one_file(copy)
                 if rows_held(copy) != held:
-                    raise DamagedError(say("Rows of {name} were lost.", name=name))
+                    raise DamagedError(_("Rows of {name} were lost.", name=name))
                 _sync(copy)
             for name in names:
                 if (self._home / name).exists():
@@ -184,7 +184,7 @@ class Upgrade:
             shutil.rmtree(self._work)
         except OSError as error:
             raise LocalError(
-                say("An upgrade cannot be finished: {why}.", why=error.strerror),
+                _("An upgrade cannot be finished: {why}.", why=error.strerror),
                 "See that the home folder belongs to you and its disk has room, and start again.",
                 Exit.IO,
             ) from error
@@ -216,7 +216,7 @@ class Upgrade:
         free = shutil.disk_usage(self._home).free
         if free < wanted:
             raise LocalError(
-                say(
+                _(
                     "it takes {wanted} MB of free disk, and there are {free}.",
                     wanted=-(-wanted // 1_000_000),
                     free=free // 1_000_000,
@@ -294,7 +294,7 @@ def _sync(path: Path) -> None:
 
 def _failed(why: str) -> LocalError:
     return LocalError(
-        say("Your home could not be brought to the form of this version: {why}", why=why),
+        _("Your home could not be brought to the form of this version: {why}", why=why),
         "It is as it was: the version before still runs on it.",
         Exit.IO,
     )
@@ -359,7 +359,7 @@ def mend(path: Path) -> Mended:
             os.close(folder)
     except OSError as error:
         raise LocalError(
-            say("The damaged ledger cannot be set aside: {why}.", why=error.strerror),
+            _("The damaged ledger cannot be set aside: {why}.", why=error.strerror),
             "See that the home folder belongs to you, and try again.",
             Exit.IO,
         ) from error

@@ -12,7 +12,7 @@ more. An own entry is appended in this order, and a crash at each point is safe:
     1. compose on the head that the transaction will follow
     2. commit, synced to disk           a crash before: the entry never was
     3. head guard, synced soon after    a crash before: the guard is a step behind, which
-                                        `HeadGuard.check` allows; nobody was told of the entry,
+                                        `RollbackGuard.check` allows; nobody was told of the entry,
                                         and after the restart sync tells of it
     4. return, so that it is published  a crash before: as after 3
 """
@@ -23,15 +23,15 @@ import logging
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 
-from passby.ledger.batch import Batch, Overlay
-from passby.ledger.chain import Head
-from passby.ledger.frames import Digest, Places
-from passby.ledger.salvage import sound_to
+from passby.ledger.corruption_recovery import sound_to
+from passby.ledger.frame_ingest import Digest, Places
 from passby.ledger.store_sqlite import SqliteStore
+from passby.ledger.verdicts import Head
+from passby.ledger.write_batch import Batch, Overlay
 from passby.node.storage.limits import BULK_MIN
 from passby.node.storage.writer_tasks import AnyWriterTask, Call, Intake, Judged
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 # Whether this device may append to its own chain: the head guard asked at the right moments.
 #
@@ -140,7 +140,7 @@ class OwnAppends:
         held = self._store.head(self._own)
         if held != head:
             raise RefusedError(
-                say(
+                _(
                     "Your own chain ends at entry {held} here, not {head}.",
                     held=_seq(held),
                     head=_seq(head),

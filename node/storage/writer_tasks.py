@@ -21,11 +21,11 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Final, Generic, TypeAlias, TypeVar
 
-from passby.ledger.batch import Batch, NoteChanges, Overlay, View
-from passby.ledger.chain import Append, Breach, Evidence, Fork, Outcome
-from passby.ledger.frames import Digest, Frames, Places, places_in
+from passby.ledger.frame_ingest import Digest, Frames, Places, places_in
 from passby.ledger.ingest import SignatureCheck, accuse, admit
 from passby.ledger.store_sqlite import SqliteStore
+from passby.ledger.verdicts import Append, Breach, Evidence, Fork, Outcome
+from passby.ledger.write_batch import Batch, NoteChanges, Overlay, View
 from passby.node.storage.limits import BULK_MIN
 from passby.protocol.entry import Record
 

@@ -20,13 +20,13 @@ from typing import Any, Final, TypeVar
 
 import trio
 
-from passby.ledger.chain import Evidence, Head, Outcome
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.home.head_guard import NAME as GUARD_NAME
-from passby.node.home.head_guard import HeadGuard, machine_id
-from passby.node.storage.bulk_process import BulkProcess
+from passby.ledger.verdicts import Evidence, Head, Outcome
+from passby.node.home.rollback_guard import NAME as GUARD_NAME
+from passby.node.home.rollback_guard import RollbackGuard, machine_id
+from passby.node.storage.bulk_ingest_process import BulkProcess
 from passby.node.storage.limits import WRITE_GROUP_RECORDS_MAX
 from passby.node.storage.writer import NoAppendGuard, Writer
 from passby.node.storage.writer_tasks import (
@@ -143,7 +143,7 @@ class SqliteStorage(Storage):
     ) -> None:
         self._path = path
         self._own = own
-        self._guard = HeadGuard(guard_path, machine, system, syncs=False)
+        self._guard = RollbackGuard(guard_path, machine, system, syncs=False)
         self._guard_due_s = -math.inf
         self._token = trio.lowlevel.current_trio_token()
         self._places = trio.Semaphore(WRITES_WAITING_MAX)

@@ -21,16 +21,16 @@ import msgspec
 import trio
 
 from passby.ledger.limits import UNVOUCHED_ENTRIES
-from passby.ledger.store import Footprint
+from passby.ledger.store_types import Footprint
 from passby.node.callbacks import Callbacks
-from passby.node.network.request import Bucket
+from passby.node.network.rpc import Bucket
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import LOAD_SLICE
-from passby.node.trust.circle import Circle
+from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
 from passby.protocol.errors import LocalError
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.messages import RECORD_MAX
+from passby.protocol.sync_messages import RECORD_MAX
 
 UNVOUCHED_BYTES: Final = 64 * 1024
 """Bytes kept at first of an author nobody here vouches for: UNVOUCHED_ENTRIES entries of 1 KiB."""
@@ -172,7 +172,7 @@ log = logging.getLogger(__name__)
 class Quotas:
     """The crowd of unvouched authors, by topic cell."""
 
-    def __init__(self, chains: Chains, circle: Circle, cells: Iterable[int]) -> None:
+    def __init__(self, chains: Chains, circle: WebOfTrust, cells: Iterable[int]) -> None:
         self._chains = chains
         self._circle = circle
         self._crowd = Crowd(cells)

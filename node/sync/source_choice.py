@@ -37,9 +37,9 @@ from passby.node.callbacks import Callbacks
 from passby.node.network.interface import PeerId
 from passby.node.storage.chains import Chains
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import TRADE_TYPES
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.messages import ID_SHORT
-from passby.protocol.types import TRADE_TYPES
+from passby.protocol.sync_messages import ID_SHORT
 
 EAGER_MOVES_EVERY_S: Final = 1.0
 """How often a node follows a chain elsewhere to have it earlier. Streets that are full name

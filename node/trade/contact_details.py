@@ -11,9 +11,9 @@ import logging
 
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import owed_minor
+from passby.node.storage.trade_queries import owed_minor
+from passby.protocol.direct_messages import MessageBody, MessageKind, MessageText, Payment
 from passby.protocol.errors import LocalError
-from passby.protocol.talk import MessageBody, MessageKind, MessageText, Payment
 from passby.protocol.trade import TAKER, Trade, TradeState
 
 _AGREED = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})

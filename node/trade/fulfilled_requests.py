@@ -10,21 +10,21 @@ from typing import Final
 import msgspec
 import trio
 
-from passby.geo.columns import can_compare
-from passby.geo.lots import BookLot, Side
+from passby.geo.book_columns import can_compare
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit, same_product
-from passby.ledger.views import said_in
+from passby.ledger.lot_views import said_in
 from passby.node.clock import Clock
-from passby.node.formats.json_value import HexText
-from passby.node.home.files import PrivateFile
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.listing import close
 from passby.node.market.market import Market
+from passby.node.parsing.json_value import HexText
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import fold_of
+from passby.node.storage.trade_queries import fold_of
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.trade_legs import uint_fact
+from passby.protocol.trade_parties import uint_fact
 from passby.protocol.units import Unit
 
 FULFILLED_MAX: Final = 1000

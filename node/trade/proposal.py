@@ -12,15 +12,16 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
-from passby.ledger.draft import Draft
-from passby.ledger.views import cell_until
-from passby.node.formats.times import local_zone, show_moment
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.lot_views import cell_until
 from passby.node.market.find_lots import share_of
+from passby.node.parsing.times import local_zone, show_moment
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import offer_of
-from passby.node.trade.acceptance import check_amount, handover_until, is_kept_from, latest_ms
+from passby.node.storage.trade_queries import offer_of
+from passby.node.trade.proposal_checks import check_amount, handover_until, is_kept_from, latest_ms
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, LOTS_PER_PROPOSE_MAX
 from passby.protocol.payloads import (
     Offer,
@@ -31,9 +32,8 @@ from passby.protocol.payloads import (
     terms_hash,
     terms_of,
 )
-from passby.protocol.sealed import Sealed
-from passby.protocol.trade_legs import TAKER
-from passby.protocol.types import EntryType
+from passby.protocol.sealed_box import Sealed
+from passby.protocol.trade_parties import TAKER
 from passby.protocol.units import SYMBOL, Unit
 
 ProposedLots = Sequence[tuple[bytes, int | None]]
@@ -169,7 +169,7 @@ def _check_shape(goods: ProposedLots, carriers: Carriers, given: ProposedLots) -
         raise UsageError("One thing is named twice.", "Name it once, with the whole amount.")
     if len(lots) > LOTS_PER_PROPOSE_MAX:
         raise UsageError(
-            say(
+            _(
                 "At most {things} things go into one trade, and at most "
                 "{carriers} carriers take part in it.",
                 things=LOTS_PER_PROPOSE_MAX,
@@ -230,7 +230,7 @@ def _to_be_had(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> _
     if is_kept_from(chains, chains.author, lister, offer, now_ms):
         raise RefusedError(
             "This is first for people whom its owner trusts.",
-            say(
+            _(
                 "It is for all from {show_moment} on.",
                 show_moment=show_moment(offer.trusted_until_ms or 0, local_zone()),
             ),
@@ -253,7 +253,7 @@ def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int |
     """Return how much of a carrier's room to take: what is asked for, or what the goods need."""
     if carriage.carriage is None:
         raise RefusedError(
-            say("“{name}” is goods, and no room on somebody's way.", name=carriage.name),
+            _("“{name}” is goods, and no room on somebody's way.", name=carriage.name),
             "`passby book --category carriage` lists who carries.",
         )
     if len({offer.unit for offer in goods}) > 1:
@@ -271,12 +271,12 @@ def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int |
         return carriage.minimum
     symbol = SYMBOL[carriage.unit]
     raise UsageError(
-        say(
+        _(
             "The goods are counted in {unit}, the room in {room_unit}.",
             unit=SYMBOL[unit],
             room_unit=symbol,
         ),
-        say("Say with --room how many {symbol} they take.", symbol=symbol),
+        _("Say with --room how many {symbol} they take.", symbol=symbol),
     )
 
 
@@ -296,9 +296,7 @@ def _untils_ms(
         untils_ms[at] = min(own_ms, untils_ms[to[at] - 1])
         if offer.window is not None and offer.window.from_ms > untils_ms[at]:
             raise RefusedError(
-                say(
-                    "“{name}” can be fetched only after its carrier is on the way.", name=offer.name
-                ),
+                _("“{name}” can be fetched only after its carrier is on the way.", name=offer.name),
                 "Look for one who goes later: `passby book --category carriage`.",
             )
     if min(untils_ms) <= now_ms:

@@ -23,24 +23,24 @@ import msgspec
 from msgspec import Meta
 
 from passby.geo.cells import cell_at
-from passby.ledger.views import said_in
+from passby.ledger.lot_views import said_in
 from passby.node.clock import Clock
-from passby.node.home.files import PrivateFile
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.market.find_lots import is_swapped_only, share_of
 from passby.node.market.listing import WholeAmount
 from passby.node.messages.messenger import Messenger
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import asked_for, fold_of, offer_of, terms_in
-from passby.node.trade.acceptance import check_amount, is_kept_from, kept_before
+from passby.node.storage.trade_queries import asked_for, fold_of, offer_of, terms_in
 from passby.node.trade.limits import ASKED_TOLD_MAX, PROPOSE_SKEW_MAX_S, QUOTE_FOR_S
+from passby.node.trade.proposal_checks import check_amount, is_kept_from, kept_before
+from passby.protocol.direct_messages import MICRODEGREES, Bid, Message, MessageKind, Quote
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.payloads import Request, Window, plain_text
-from passby.protocol.talk import MICRODEGREES, Bid, Message, MessageKind, Quote
 from passby.protocol.trade import Leg, Trade
-from passby.protocol.types import EntryType
 
 log = logging.getLogger(__name__)
 
@@ -158,7 +158,7 @@ class Quotes:
         check_amount(offer, taken, stock.remaining)
         if currency not in (None, offer.price.currency):
             raise UsageError(
-                say(
+                _(
                     "This offer is in {currency}, not in {typed}.",
                     currency=offer.price.currency,
                     typed=currency,
@@ -196,7 +196,7 @@ class Quotes:
                 amount = trade.legs[0].amount
                 total = offer.price.total_minor(amount, now_ms)
                 until_ms = now_ms + QUOTE_FOR_S * 1000
-                words = say("This offer has changed since you asked for it.")
+                words = _("This offer has changed since you asked for it.")
                 self.quote(record, lot, amount, total, until_ms, words, to=trade.taker)
             except LocalError as error:
                 log.info("%s hears of no change: %s", trade.taker.hex()[:8], error)
@@ -435,7 +435,7 @@ class LowestPrices:
         kept = [low for low in self._file.read() if low.lot != lot and self._is_open(low.lot)]
         if len(kept) >= HAGGLED_MAX:
             raise RefusedError(
-                say("{haggled_max} offers have a lowest price already.", haggled_max=HAGGLED_MAX)
+                _("{haggled_max} offers have a lowest price already.", haggled_max=HAGGLED_MAX)
             )
         self._file.write((*kept, LowestPrice(lot, minor, per_amount)))
 

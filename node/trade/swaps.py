@@ -11,13 +11,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.categories import takes_in
 from passby.geo.limits import DEFAULT_RADIUS_M
-from passby.geo.lots import BookLot, Side
 from passby.node.market.find_lots import costs_nothing
 from passby.node.market.market import Market
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import offer_of, terms_in
+from passby.node.storage.trade_queries import offer_of, terms_in
 from passby.protocol.errors import RefusedError
 from passby.protocol.payloads import Offer, Swapped
 from passby.protocol.trade import TAKER, Leg, Trade

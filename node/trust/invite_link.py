@@ -11,9 +11,9 @@ from typing import Final, Self
 from passby.node.trust.limits import INVITE_ADDRESSES_MAX
 from passby.protocol.codec import Value, decode, encode
 from passby.protocol.errors import RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import KEY_BYTES
-from passby.protocol.language import say
-from passby.protocol.statements import Seal, parse_statement
+from passby.protocol.root_statements import Revocation, parse_statement
 
 INVITE_MAX: Final = 2048
 """Bytes of one invite before base64: those addresses, a name and the token."""
@@ -92,12 +92,12 @@ SEAL_SCHEME: Final = "passby://seal/"
 _LINK: Final = re.compile(re.escape(SEAL_SCHEME) + r"([\w-]{1,1000})", re.ASCII)
 
 
-def seal_link(seal: Seal) -> str:
+def seal_link(seal: Revocation) -> str:
     """Return a seal as a link."""
     return SEAL_SCHEME + base64.urlsafe_b64encode(seal.raw).decode().rstrip("=")
 
 
-def shown_seal(text: str) -> Seal:
+def shown_seal(text: str) -> Revocation:
     """Return the seal whose link stands in a text."""
     if (found := _LINK.search(text)) is not None:
         try:
@@ -105,9 +105,9 @@ def shown_seal(text: str) -> Seal:
             statement = parse_statement(raw)
         except (binascii.Error, ValueError, RemoteError):
             statement = None
-        if isinstance(statement, Seal):
+        if isinstance(statement, Revocation):
             return statement
     raise UsageError(
-        say("This blocks no device."),
-        say("Copy the whole link, from {scheme} to its end.", scheme=SEAL_SCHEME),
+        _("This blocks no device."),
+        _("Copy the whole link, from {scheme} to its end.", scheme=SEAL_SCHEME),
     )

@@ -17,12 +17,12 @@ import msgspec
 import trio
 
 from passby.ledger.checkpoint import SignedCheckpoint, cosigned_at
-from passby.ledger.policy import sifted
 from passby.ledger.witness import Conflict, Cosigned, Refuse
+from passby.ledger.witness_policy import sifted
 from passby.node.network.interface import Network, PeerId
 from passby.node.storage.chains import Chains
-from passby.node.trust.circle import Circle
 from passby.node.trust.quorum import Quorum
+from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.errors import PassbyError
 
 NEIGHBOURS_ASKED_MAX: Final = 4
@@ -76,7 +76,7 @@ class NeighbourWitnesses:
         self,
         network: Network,
         chains: Chains,
-        circle: Circle,
+        circle: WebOfTrust,
         quorum: Quorum,
         author_of_peer: Callable[[PeerId], bytes | None],
     ) -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from passby.ledger.limits import POLICY_MAX
-from passby.ledger.policy import NO_POLICY, Policy, parse_policy
+from passby.ledger.witness_policy import NO_POLICY, Policy, parse_policy
 from passby.protocol.errors import ConfigError
-from passby.protocol.language import say
-from passby.protocol.saved_text import in_utf_8
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_encoding import in_utf_8
 
 
 class PolicyFile:
@@ -62,6 +62,6 @@ def read_policy(path: Path) -> bytes:
 
 def _unreadable(path: Path, error: OSError) -> ConfigError:
     return ConfigError(
-        say("{path} cannot be read: {why}.", path=path, why=error.strerror),
+        _("{path} cannot be read: {why}.", path=path, why=error.strerror),
         "See that it belongs to you.",
     )

@@ -21,18 +21,18 @@ import msgspec
 import trio
 
 from passby.ledger.checkpoint import RootClaim, SignedCheckpoint, VerifierKey, chain_key, merged
-from passby.ledger.policy import NONE, Policy, readable, satisfied, sifted
-from passby.ledger.proof import prove_claims
+from passby.ledger.fraud_proof import prove_claims
 from passby.ledger.witness import AskNewest, Conflict, Cosigned, Refuse
+from passby.ledger.witness_policy import NONE, Policy, readable, satisfied, sifted
 from passby.node.callbacks import Callbacks
 from passby.node.network.interface import Network, PeerId
 from passby.node.storage.chains import Chains
 from passby.node.trust.limits import QUORUM_RETRY_FIRST_S, QUORUM_RETRY_MAX_S
 from passby.node.trust.witness import Checkpoints, OwnWitness, WitnessPeers
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Exit, LocalError, PassbyError
 from passby.protocol.trade import Leg, Trade
-from passby.protocol.types import EntryType
 
 QUORUM_WANTED_S: Final = 60
 """How long cosignatures are gathered after somebody last wanted them. A trade that waits wants them

@@ -14,8 +14,9 @@ from typing import Final, NamedTuple
 
 import trio
 
-from passby.ledger.draft import Draft
-from passby.ledger.frames import Places
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.frame_ingest import Places
+from passby.ledger.lot_views import said_in
 from passby.ledger.reputation import (
     WHOLE,
     Dealings,
@@ -29,21 +30,20 @@ from passby.ledger.reputation import (
     view,
     with_devices,
 )
-from passby.ledger.views import said_in
 from passby.node.clock import Clock
 from passby.node.storage.callbacks import Forgotten
 from passby.node.storage.chains import Chains
-from passby.node.storage.held_trades import fold_of, marks_in
 from passby.node.storage.limits import BULK_PAUSE_S
-from passby.node.trust.circle import Circle
+from passby.node.storage.trade_queries import fold_of, marks_in
+from passby.node.trust.web_of_trust import WebOfTrust
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import STARS_MAX, TRADE_TYPES, EntryType, trade_of
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, Offer, decode_payload, encode_payload, plain_text
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.trade_legs import CallOff
-from passby.protocol.turns import Mark, MarkKind
-from passby.protocol.types import STARS_MAX, TRADE_TYPES, EntryType, trade_of
+from passby.protocol.trade_parties import CallOff
+from passby.protocol.trade_turns import Mark, MarkKind
 
 REPUTATION_AGAIN_MS: Final = 1000
 """The least time between two computations of reputations, however often they are asked for."""
@@ -111,7 +111,7 @@ async def rate(chains: Chains, trade: Trade, stars: int, text: str | None) -> No
     if not is_fulfilled(trade):
         raise RefusedError(
             "A trade can be rated once it is finished.",
-            say("`passby trade show {id}` tells whose turn it is.", id=trade.id.hex()[:8]),
+            _("`passby trade show {id}` tells whose turn it is.", id=trade.id.hex()[:8]),
         )
     await chains.say(lambda _at_ms: [draft])
 
@@ -123,7 +123,7 @@ def rating_draft(chains: Chains, trade: Trade, stars: int, text: str | None) -> 
     if chains.reader.noted(EntryType.RATING, trade.id, chains.author):
         raise RefusedError("You have rated this trade already; the first word counts.")
     if not 1 <= stars <= STARS_MAX:
-        raise UsageError(say("A rating has 1 to {stars_max} stars.", stars_max=STARS_MAX))
+        raise UsageError(_("A rating has 1 to {stars_max} stars.", stars_max=STARS_MAX))
     payload = encode_payload(Note(plain_text(text))) if text else None
     return Draft(EntryType.RATING, (trade.id,), (stars,), payload)
 
@@ -144,7 +144,7 @@ class Reputations:
         circle: whose devices are the own ones.
     """
 
-    def __init__(self, chains: Chains, circle: Circle, clock: Clock) -> None:
+    def __init__(self, chains: Chains, circle: WebOfTrust, clock: Clock) -> None:
         self._chains = chains
         self._circle = circle
         self._clock = clock
@@ -172,7 +172,7 @@ class Reputations:
         self._look_later(self._chains.reader.trades(0))
         while True:
             while self._pending:
-                for _ in range(min(REPUTATION_SLICE, len(self._pending))):
+                for __ in range(min(REPUTATION_SLICE, len(self._pending))):
                     self._look_at(self._pending.popitem()[0])
                 await trio.sleep(BULK_PAUSE_S)
             await self._wakeup.wait()

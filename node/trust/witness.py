@@ -28,8 +28,8 @@ from passby.ledger.checkpoint import (
     parse_checkpoint,
     sign_checkpoint,
 )
-from passby.ledger.proof import proof_in
-from passby.ledger.tree import BLOCK, block_of, consistency_proof, root_at
+from passby.ledger.fraud_proof import proof_in
+from passby.ledger.merkle import BLOCK, block_of, consistency_proof, root_at
 from passby.ledger.witness import (
     AddCheckpoint,
     AskKey,
@@ -57,7 +57,7 @@ from passby.ledger.witness import (
 )
 from passby.node.network.interface import Network, PeerId, Stream
 from passby.node.network.limits import ASK_WITHIN_S
-from passby.node.network.request import Buckets, ask, read_framed
+from passby.node.network.rpc import Buckets, ask, read_framed
 from passby.node.storage.chains import Chains
 from passby.node.trust.limits import QUORUM_RETRY_FIRST_S, QUORUM_RETRY_MAX_S, WITNESS_CHAINS_MAX
 from passby.protocol.errors import LocalError, RemoteError

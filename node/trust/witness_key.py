@@ -19,11 +19,11 @@ import hashlib
 import logging
 from collections.abc import Iterable
 
-from passby.ledger.chain import Head
+from passby.ledger.verdicts import Head
 from passby.ledger.witness import CosignedTree
-from passby.node.home.damaged_file import read_or_begin
-from passby.node.home.folder import Home
-from passby.node.home.head_guard import HeadGuard, RestoredError, machine_id
+from passby.node.home.corrupt_files import read_or_begin
+from passby.node.home.data_directory import Home
+from passby.node.home.rollback_guard import RestoredError, RollbackGuard, machine_id
 from passby.protocol.keys import SigningKey
 
 log = logging.getLogger(__name__)
@@ -39,7 +39,7 @@ def witness_seed(home: Home) -> bytes:
     seed = read_or_begin(home.witness_key_path, lambda: home.witness_seed)
     if seed is not None:
         return seed
-    guard = HeadGuard(home.witness_guard_path, machine_id())
+    guard = RollbackGuard(home.witness_guard_path, machine_id())
     try:
         return _take_new(home, guard, 0)
     finally:
@@ -60,7 +60,7 @@ class WitnessGuard:
         self.seed = witness_seed(home)
         """The seed of the key in use."""
         self._sum = sum(held.size for held in cosigned)
-        self._guard = HeadGuard(home.witness_guard_path, machine_id())
+        self._guard = RollbackGuard(home.witness_guard_path, machine_id())
         self._public = SigningKey(self.seed).public
         try:
             self._guard.check(self._head, lambda _sum: self._public)
@@ -91,7 +91,7 @@ class WitnessGuard:
         self._guard.close()
 
 
-def _take_new(home: Home, guard: HeadGuard, total: int) -> bytes:
+def _take_new(home: Home, guard: RollbackGuard, total: int) -> bytes:
     # A crash between the two is safe: the guard then names another key, and the next start
     # takes one more.
     seed = home.renew_witness_seed()

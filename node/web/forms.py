@@ -15,11 +15,11 @@ from typing import Any, Final
 import msgspec
 from markupsafe import escape
 
-from passby.node.api.seen import seen_in_lot, seen_in_trade
-from passby.node.formats.json_value import Json
+from passby.node.api.terms_snapshot import seen_in_lot, seen_in_trade
 from passby.node.market.listing import ListingPrice, ListingWindow
+from passby.node.parsing.json_value import Json
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 _FORM: Final = re.compile(r"<form\b.*?</form>", re.DOTALL)
 _BUTTON: Final = re.compile(r"<button\b.*?</button>", re.DOTALL)
@@ -230,4 +230,4 @@ def _field(form: Mapping[str, str], kind: Any) -> Any:
     try:
         return msgspec.json.decode(form["seen"], type=kind)
     except (msgspec.DecodeError, RecursionError):
-        raise UsageError(say("This page is out of date: open it again.")) from None
+        raise UsageError(_("This page is out of date: open it again.")) from None

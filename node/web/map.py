@@ -24,11 +24,12 @@ from passby.geo.cells import (
     resolution_of,
 )
 from passby.geo.map_cells import map_around, map_cell
-from passby.geo.places.near import known_around
-from passby.node.home.places import LANDMARKS_MAX
-from passby.node.web.visit import Visit
+from passby.geo.places.reverse_geocode import known_around
+from passby.node.home.named_places import LANDMARKS_MAX
+from passby.node.web.request_context import RequestContext
 from passby.protocol.errors import LocalError
-from passby.protocol.language import say, say_number
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
 
 _EDGE: Final = 46
 """Length of a cell's edge in the drawing, which is 420 wide."""
@@ -107,11 +108,11 @@ class MapView(NamedTuple):
 
 
 def _things(number: int) -> str:
-    return say_number(number, "{number} thing", "{number} things")
+    return gettext_plural(number, "{number} thing", "{number} things")
 
 
 async def map_view(
-    visit: Visit,
+    visit: RequestContext,
     cell: str | None = None,
     lots: Sequence[dict[str, Any]] | None = None,
     counted_as: Callable[[int], str] = _things,
@@ -149,9 +150,9 @@ async def map_view(
 
 
 _NOTES: Final = {
-    8: lambda: say("Each patch is ten minutes’ walk across."),
-    7: lambda: say("Each patch is half an hour’s walk across."),
-    6: lambda: say("Each patch is half an hour by bicycle across."),
+    8: lambda: _("Each patch is ten minutes’ walk across."),
+    7: lambda: _("Each patch is half an hour’s walk across."),
+    6: lambda: _("Each patch is half an hour by bicycle across."),
 }
 
 
@@ -186,7 +187,7 @@ def _names(places: Iterable[dict[str, Any]], resolution: int) -> dict[int, str]:
     """Return the own places by cell, of several in one the first: home, then as they were added."""
     found: dict[int, str] = {}
     for number, place in enumerate(places):
-        name = place["name"] if number else say("you")
+        name = place["name"] if number else _("you")
         at = cell_at(place["latitude"], place["longitude"], resolution)
         found.setdefault(at, _in_lines(name))
     return found
@@ -213,11 +214,11 @@ def _patch(
     is_rough = found["rough"] == count
     things, name = counted_as(count), own.get(cell) or drawn.names.get(cell, "")
     label = (
-        say("{things} around you", things=things)
+        _("{things} around you", things=things)
         if cell == drawn.home
-        else say("{things} near {place}", things=things, place=" ".join(name.split()))
+        else _("{things} near {place}", things=things, place=" ".join(name.split()))
         if name
-        else say("{things}, roughly", things=things)
+        else _("{things}, roughly", things=things)
         if is_rough
         else things
     )
@@ -238,7 +239,7 @@ def _patch(
     )
 
 
-async def every_patch(visit: Visit, chosen: str | None) -> MapView:
+async def every_patch(visit: RequestContext, chosen: str | None) -> MapView:
     """Return the map around home on which any cell can be chosen, whatever lies there."""
     resolution = _resolution(visit.query.get("res", ""), chosen)
     places = (await visit.node.places.places())["places"]
@@ -252,8 +253,8 @@ async def every_patch(visit: Visit, chosen: str | None) -> MapView:
     return MapView(free, "", (), _NOTES[resolution](), None, None, 0)
 
 
-def _this(_: int) -> str:
-    return say("A patch")
+def _this(__: int) -> str:
+    return _("A patch")
 
 
 class _Paper:

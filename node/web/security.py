@@ -20,8 +20,8 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.requests import Request
 from starlette.responses import Response
 
-from passby.node.home.page_certificate import PageCertificate
-from passby.node.home.passes import Pass
+from passby.node.home.browser_sessions import BrowserSession
+from passby.node.home.tls_certificate import PageCertificate
 
 HEADERS: Final = {
     "Content-Security-Policy": (
@@ -139,7 +139,7 @@ def keep_pass(response: Response, author: bytes, value: str, *, is_secure: bool 
     )
 
 
-def proof(held: Pass, host: str, asked: str) -> str:
+def proof(held: BrowserSession, host: str, asked: str) -> str:
     """Return what only this node answers to a page of its own that asks, without its cookies.
 
     Once the node is down, any program may listen at its port, and an open page would show it its

@@ -10,11 +10,11 @@ from collections.abc import Mapping
 from datetime import tzinfo
 from typing import Any, Final, Literal, NamedTuple
 
-from passby.node.formats.word_tables import lines_of, tables
-from passby.node.web import words
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.web import formatting
 from passby.node.web.forms import shown_trade
-from passby.node.web.thing_details import picture_of
-from passby.protocol.language import say
+from passby.node.web.lot_view import picture_of
+from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 # A thing that somebody brings: one picture for who gives it, who brings it and who gets it.
@@ -81,7 +81,7 @@ def parties_of(trade: dict[str, Any]) -> list[Party]:
     """Return through whose hands the goods go, from the giver to the taker."""
     listers = [Party(leg["lister"] or "", leg["lister_name"]) for leg in hops_of(trade)]
     found = [*listers, Party(trade["taker"], trade["taker_name"])]
-    return [one._replace(name=one.name or say("a neighbour")) for one in found]
+    return [one._replace(name=one.name or _("a neighbour")) for one in found]
 
 
 def holder_at(trade: dict[str, Any]) -> int:
@@ -125,20 +125,20 @@ def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
         before = hops[number - 1]
         if number <= at:
             came = came_ms.get(before["lister"])
-            return words.ago(came, now_ms, zone) if came else ""
-        return words.due(before["handover_until_ms"], now_ms, zone)
+            return formatting.ago(came, now_ms, zone) if came else ""
+        return formatting.due(before["handover_until_ms"], now_ms, zone)
 
     def where(number: int) -> str:
         if number == last:
             place = (hops[-1]["way"] or {}).get("to")
         else:
             place = hops[0]["near"] if number == 0 else ""
-        return say("in {place}", place=place) if place else ""
+        return _("in {place}", place=place) if place else ""
 
     def part(number: int) -> str:
         if number == 0:
-            return say("gives it")
-        return say("gets it") if number == last else say("brings it")
+            return _("gives it")
+        return _("gets it") if number == last else _("brings it")
 
     row = tuple(
         Hand(
@@ -155,9 +155,9 @@ def hands_of(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> Hands | None:
         for number, one in enumerate(parties)
     )
     who = parties[at].name
-    says = say("{who} has it.", who=who)
+    says = _("{who} has it.", who=who)
     if is_moving and at < last:
-        says = say("{who} has it, and {other} is next.", who=who, other=parties[at + 1].name)
+        says = _("{who} has it, and {other} is next.", who=who, other=parties[at + 1].name)
     return Hands(says, row)
 
 
@@ -205,7 +205,7 @@ class Turn(NamedTuple):
 
     @property
     def button(self) -> str:
-        return say(_BUTTONS.get(self.kind, "Answer"))
+        return _(_BUTTONS.get(self.kind, "Answer"))
 
 
 class Settling(NamedTuple):
@@ -270,8 +270,8 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
     is_giver = trade["role"] in {"lister", "carrier"}
     other = trade["taker_name"] if is_giver else leg["lister_name"]
     other_key = trade["taker"] if is_giver else leg["lister"] or ""
-    name = leg["name"] or say("Something")
-    other = other or say("a neighbour")
+    name = leg["name"] or _("Something")
+    other = other or _("a neighbour")
     others = [Party(other_key, other)]
     if is_carried(trade):
         other_key, other = partner_in(trade)
@@ -280,7 +280,7 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
     owed, day = _debts(trade, to_you=False), trade["day_asked"]
     due = [one for one in owed if one["due"] and not one["said_paid_ms"]]
     if due and (turn is None or not turn.is_awaited):
-        turn, beside = Turn("pay", words.owing(due), ""), turn
+        turn, beside = Turn("pay", formatting.owing(due), ""), turn
     return TradeView(
         id=trade["id"],
         path=f"/trade/{trade['id']}",
@@ -296,20 +296,20 @@ def trade_view(trade: dict[str, Any], now_ms: int, zone: tzinfo) -> TradeView:
         stations=_stations(trade, leg, now_ms, zone),
         turn=turn,
         waits=_waits(trade, other) if turn is None else "",
-        over="" if trade["state"] not in _OVER or _is_less(leg) else say(_OVER[trade["state"]]),
+        over="" if trade["state"] not in _OVER or _is_less(leg) else _(_OVER[trade["state"]]),
         is_back=trade["state"] == "RETURNED",
         can_come_back=is_giver and bool(trade["return_code"]),
         is_out=_is_out(trade, leg),
-        others=say(" and ").join(one.name for one in others),
+        others=_(" and ").join(one.name for one in others),
         other_keys=frozenset(one.author for one in others),
         sums=_sums(leg) if is_giver and _is_less(leg) else (),
         handed=(leg["handed_amount"] or 0) if leg["unit"] == Unit.PIECE.value else 0,
         seen=shown_trade(trade),
         may_leave=trade["may_leave"],
-        owes=words.sum_of(owed),
+        owes=formatting.sum_of(owed),
         has_paid=any(one["said_paid_ms"] for one in owed),
         beside=beside,
-        asks_day=words.due(day["until_ms"], now_ms, zone) if day and not day["said"] else "",
+        asks_day=formatting.due(day["until_ms"], now_ms, zone) if day and not day["said"] else "",
     )
 
 
@@ -328,10 +328,10 @@ def _brought(trade: dict[str, Any], name: str) -> str:
     """Return what a trade is called in which somebody brings the thing."""
     parties = parties_of(trade)
     if trade["role"] == "taker":
-        return say("{thing}, from {who}", thing=name, who=parties[0].name)
+        return _("{thing}, from {who}", thing=name, who=parties[0].name)
     if trade["state"] == "PROPOSED" and trade["role"] == "carrier":
-        return say("{who} asks you to bring: {thing}", who=parties[-1].name, thing=name)
-    return say("{thing}, for {who}", thing=name, who=parties[-1].name)
+        return _("{who} asks you to bring: {thing}", who=parties[-1].name, thing=name)
+    return _("{thing}, for {who}", thing=name, who=parties[-1].name)
 
 
 def _is_less(leg: dict[str, Any]) -> bool:
@@ -346,7 +346,7 @@ def _sums(leg: dict[str, Any]) -> tuple[Settling, ...]:
         return ()
     part = whole * leg["received_amount"] // leg["handed_amount"]
     sums = dict.fromkeys((part, whole))
-    return tuple(Settling(minor, words.money(minor, leg["currency"])) for minor in sums)
+    return tuple(Settling(minor, formatting.money(minor, leg["currency"])) for minor in sums)
 
 
 def _is_out(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
@@ -361,25 +361,29 @@ def _title(trade: dict[str, Any], name: str, other: str, *, is_giver: bool) -> s
     is_loan = bool(trade["legs"][0]["lent_s"])
     if trade["state"] == "PROPOSED" and is_giver:
         if is_loan:
-            return say("{who} would like to borrow: {thing}", who=other, thing=name)
-        return say("{who} would like: {thing}", who=other, thing=name)
-    return say("{thing}, with {who}", thing=name, who=other)
+            return _("{who} would like to borrow: {thing}", who=other, thing=name)
+        return _("{who} would like: {thing}", who=other, thing=name)
+    return _("{thing}, with {who}", thing=name, who=other)
 
 
 def _terms(trade: dict[str, Any], leg: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
     minor = sum(each["total_minor"] or 0 for each in trade["legs"] if not each["own"])
     if trade["role"] in {"lister", "carrier"}:
         minor = sum(each["total_minor"] or 0 for each in trade["legs"] if each["own"])
-    much = "" if leg["amount"] == 1 or not leg["unit"] else words.amount(leg["amount"], leg["unit"])
-    paid = words.money(minor, leg["currency"] or "EUR") if minor else say("for nothing")
+    much = (
+        ""
+        if leg["amount"] == 1 or not leg["unit"]
+        else formatting.amount(leg["amount"], leg["unit"])
+    )
+    paid = formatting.money(minor, leg["currency"] or "EUR") if minor else _("for nothing")
     if (now_minor := leg["now_minor"]) is not None and now_minor != leg["total_minor"]:
-        now = words.money(now_minor, leg["currency"]) if now_minor else say("for nothing")
+        now = formatting.money(now_minor, leg["currency"]) if now_minor else _("for nothing")
         # A yes is to the lower of the two.
         is_dearer = now_minor > leg["total_minor"]
-        paid = say("{paid}, though it costs {now} today", paid=paid, now=now) if is_dearer else now
+        paid = _("{paid}, though it costs {now} today", paid=paid, now=now) if is_dearer else now
     until_ms = leg["handover_until_ms"]
-    is_asked = trade["state"] == "PROPOSED" and until_ms and words.names_hour(until_ms, zone)
-    when = words.due(until_ms, now_ms, zone) if is_asked else ""
+    is_asked = trade["state"] == "PROPOSED" and until_ms and formatting.names_hour(until_ms, zone)
+    when = formatting.due(until_ms, now_ms, zone) if is_asked else ""
     return ", ".join(part for part in (much, paid, when) if part)
 
 
@@ -389,10 +393,10 @@ def _stations(
     """Return the line: asked, agreed, at the door, and what ends it."""
     state = trade["state"]
     is_free = not any(each["total_minor"] for each in trade["legs"])
-    paid = say("Paid") if state == "SETTLED" else say("Payment")
-    last = say("Back") if leg["lent_s"] else say("Done") if is_free else paid
-    middle = say("On its way") if is_carried(trade) else say("At the door")
-    names = (say("Asked"), say("Agreed"), middle, last)
+    paid = _("Paid") if state == "SETTLED" else _("Payment")
+    last = _("Back") if leg["lent_s"] else _("Done") if is_free else paid
+    middle = _("On its way") if is_carried(trade) else _("At the door")
+    names = (_("Asked"), _("Agreed"), middle, last)
     done = {"PROPOSED": 0, "RESERVED": 1, "CONFIRMED": 2, "IN_CUSTODY": 3, "DELIVERED": 3}
     if _is_less(leg):
         done["DISPUTED"] = 3
@@ -404,13 +408,13 @@ def _stations(
     until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
     said = {one["type"]: one["at_ms"] for one in reversed(trade.get("entries", ()))}
     past = {0: trade["at_ms"], 1: said.get("commit"), _AT_THE_DOOR: said.get("handover")}
-    times = {number: words.ago(at_ms, now_ms, zone) for number, at_ms in past.items() if at_ms}
+    times = {number: formatting.ago(at_ms, now_ms, zone) for number, at_ms in past.items() if at_ms}
     if until_ms and at <= _AT_THE_DOOR:
-        times[_AT_THE_DOOR] = words.due(until_ms, now_ms, zone)
+        times[_AT_THE_DOOR] = formatting.due(until_ms, now_ms, zone)
     if leg["back_by_ms"] and at == 3:
-        times[3] = words.back(leg["back_by_ms"], now_ms, zone)
+        times[3] = formatting.back(leg["back_by_ms"], now_ms, zone)
     elif not leg["lent_s"]:
-        times[3] = words.sum_of(one for one in trade["debts"] if not one["refund"])
+        times[3] = formatting.sum_of(one for one in trade["debts"] if not one["refund"])
     return tuple(
         Station(
             name,
@@ -437,54 +441,54 @@ def _turn(
 
     def turn(kind: str, heading: str, step: str = "") -> Turn:
         by_ms = steps[step]["by_ms"] if step in steps else None
-        return Turn(kind, heading, words.until(by_ms, now_ms, zone) if by_ms else "")
+        return Turn(kind, heading, formatting.until(by_ms, now_ms, zone) if by_ms else "")
 
     if "receipt" in steps and _is_less(leg):
         came, said = (
-            words.amount(leg[key], leg["unit"]) for key in ("received_amount", "handed_amount")
+            formatting.amount(leg[key], leg["unit"]) for key in ("received_amount", "handed_amount")
         )
         if is_giver:
-            heading = say("{who} got {came} of {said}.", who=other, came=came, said=said)
+            heading = _("{who} got {came} of {said}.", who=other, came=came, said=said)
             return turn("less", heading, "receipt")
-        heading = say("You said that {came} of {said} came.", came=came, said=said)
+        heading = _("You said that {came} of {said} came.", came=came, said=said)
         return turn("more", heading)
     if "reserve" in steps and not trade.get("queued"):
         heading = (
-            say("Will you lend it to {who}?", who=other)
+            _("Will you lend it to {who}?", who=other)
             if leg["lent_s"]
-            else say("Will you bring it to {who}?", who=taker)
+            else _("Will you bring it to {who}?", who=taker)
             if is_carrier
-            else say("Can {who} have it?", who=taker)
+            else _("Can {who} have it?", who=taker)
         )
         asked = steps["reserve"]
         why_not, can_wait = asked["why_not"] or "", "--queue" in asked["command"]
         if why_not and not can_wait:
-            heading = say("{who} cannot have it now.", who=taker)
+            heading = _("{who} cannot have it now.", who=taker)
         return turn("answer", heading, "reserve")._replace(why_not=why_not, can_wait=can_wait)
     # Who gets it from a carrier needs the words only once the carrier has it.
     is_near = is_carrier or not is_carried(trade) or holder_at(trade) == len(hops_of(trade)) - 1
     if (is_carrier or not is_giver) and trade["code"] and is_near and not leg["received"]:
-        heading = say("Have you got it? Then show {who} your four words.", who=other)
+        heading = _("Have you got it? Then show {who} your four words.", who=other)
         until_ms = trade["put_off_until_ms"] or leg["handover_until_ms"]
-        return Turn("words", heading, words.due(until_ms, now_ms, zone) if until_ms else "")
+        return Turn("words", heading, formatting.due(until_ms, now_ms, zone) if until_ms else "")
     if "handover" in steps:
-        heading = say("{who} has four words for you. How does each begin?", who=other)
+        heading = _("{who} has four words for you. How does each begin?", who=other)
         return turn("letters", heading, "handover")
     # What was lent counts as received before it goes back; else nobody could rate it.
     if "receipt" in steps and not is_giver:
-        return turn("receive", say("Is all as you agreed?"), "receipt")
+        return turn("receive", _("Is all as you agreed?"), "receipt")
     if "return" in steps:
-        heading = say("Bringing it back? {who} has four words for you.", who=other)
+        heading = _("Bringing it back? {who} has four words for you.", who=other)
         back_ms = leg["back_by_ms"] or steps["return"]["by_ms"]
-        by = words.back(back_ms, now_ms, zone) if back_ms else ""
+        by = formatting.back(back_ms, now_ms, zone) if back_ms else ""
         return Turn("return", heading, by, is_late=bool(back_ms) and back_ms < now_ms)
     if "adjust" in steps:
-        return turn("put-back", say("Is it with you again?"), "adjust")
+        return turn("put-back", _("Is it with you again?"), "adjust")
     if "receipt" in steps:
         owed = _debts(trade, to_you=True)
-        return turn("paid", words.owing(owed) if owed else say("Has {who} paid you?", who=taker))
+        return turn("paid", formatting.owing(owed) if owed else _("Has {who} paid you?", who=taker))
     if is_giver and trade["return_code"]:
-        heading = say("Have you got it back? Then show {who} your four words.", who=other)
+        heading = _("Have you got it back? Then show {who} your four words.", who=other)
         return turn("return-words", heading)
     return None
 
@@ -492,7 +496,7 @@ def _turn(
 def _waits(trade: dict[str, Any], other: str) -> str:
     waiting, owed = trade["waiting_for"], _debts(trade, to_you=False)
     if owed and all(one["due"] and one["said_paid_ms"] for one in owed):
-        return say("{paid}. You hear when it has come.", paid=words.owing(owed))
+        return _("{paid}. You hear when it has come.", paid=formatting.owing(owed))
     if not waiting:
         return ""
-    return say("It is {who}’s turn.", who=waiting[0]["name"] or other)
+    return _("It is {who}’s turn.", who=waiting[0]["name"] or other)

@@ -3,7 +3,7 @@
     pip install torch transformers
     python scripts/reader/train.py
 
-takes half an hour on one core, and writes node/reading/data/network.npz. After some hundred new
+takes half an hour on one core, and writes node/nlu/data/network.npz. After some hundred new
 sentences a few minutes are enough, which go on from the weights that are there:
 
     git diff main scripts/reader/sentences | python scripts/reader/train.py --on
@@ -27,11 +27,11 @@ import numpy as np
 import torch
 from torch import nn
 
-from passby.node.formats.word_tables import words as listed
-from passby.node.reading.tagger import PIECES, TOKEN, pieces
+from passby.node.nlu.tagger import PIECES, TOKEN, pieces
+from passby.node.parsing.table_loader import words as listed
 
 HERE: Final = Path(__file__).parent
-TARGET: Final = HERE.parents[1] / "node" / "reading" / "data" / "network.npz"
+TARGET: Final = HERE.parents[1] / "node" / "nlu" / "data" / "network.npz"
 MODEL: Final = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
 LABELS: Final = [
     "thing",
@@ -172,7 +172,7 @@ def varied(one: Sentence, names: dict[str, list[list[str]]], dice: random.Random
 
 
 class Network(nn.Module):
-    """The same as `passby.node.reading.tagger`, in a form that learns."""
+    """The same as `passby.node.nlu.tagger`, in a form that learns."""
 
     def __init__(self, deeds: int) -> None:
         super().__init__()

@@ -1,5 +1,5 @@
 """A real-time micro-marketplace with nobody in the middle."""
 
-from passby.node import former_names
+from passby.node import import_aliases
 
-former_names.install()
+import_aliases.install()

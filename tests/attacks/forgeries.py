@@ -10,10 +10,10 @@ from passby.geo.cells import topic_cell
 from passby.node.clock import machine_clock
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Offer, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 GROUP_ORDER = 2**252 + 27742317777372353535851937790883648493

@@ -16,10 +16,11 @@ from passby.geo.cells import topic_cell
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import PeerId, Stream
 from passby.node.participant import NETWORK_ID
-from passby.node.sync.own_head import OWN_HEAD_WAIT_S
 from passby.node.sync.replication import SYNC_PROTOCOL
+from passby.node.sync.rollback_check import OWN_HEAD_WAIT_S
+from passby.protocol.entry_types import topic_for
 from passby.protocol.errors import RemoteError
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     Frame,
     FrameKind,
     FrameReader,
@@ -30,7 +31,6 @@ from passby.protocol.messages import (
     decode_message,
     encode_message,
 )
-from passby.protocol.types import topic_for
 
 TOPIC = topic_for(topic_cell(HOME))
 # No clock is told: a time read here would be that of the import, minutes before the test.

@@ -12,17 +12,17 @@ from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
 from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.node.daemon.main import _take_books
-from passby.node.home.folder import Home
-from passby.node.market import saved_books
+from passby.node.home.data_directory import Home
+from passby.node.market import book_snapshot
 from passby.node.network.blocklist import Block
-from passby.node.network.gate import SUBNET_BANS
+from passby.node.network.connection_gate import SUBNET_BANS
 from passby.node.network.interface import Stream
 from passby.node.network.peer_identity import WHO_PROTOCOL
-from passby.node.network.request import ask
+from passby.node.network.rpc import ask
 from passby.protocol.codec import encode_uvarint
+from passby.protocol.discovery_messages import WHO_BYTES
 from passby.protocol.errors import LocalError
 from passby.protocol.trade import TradeState
-from passby.protocol.whereabouts import WHO_BYTES
 
 
 @pytest.fixture(params=["memory", "libp2p"])
@@ -69,7 +69,7 @@ async def test_books_put_away_before_a_block_show_nothing_of_who_is_blocked(
     lot = await bea.list()
     await eventually(lambda: ann.has_lot(lot))
     home, market = Home(tmp_path), ann.participant.market
-    await saved_books.put_away(home.books_path, (market.offers, market.requests))
+    await book_snapshot.put_away(home.books_path, (market.offers, market.requests))
     block(ann, bea)
     _take_books(home, ann.participant)
     assert not ann.has_lot(lot)

@@ -10,9 +10,9 @@ from tests.ledger.people import state
 from tests.ledger.test_bundle import bring
 
 from passby.ledger.store_sqlite import SqliteStore
-from passby.protocol import statements
+from passby.protocol import root_statements
 from passby.protocol.keys import SigningKey
-from passby.protocol.statements import Seal
+from passby.protocol.root_statements import Revocation
 
 BOGUS = 40
 
@@ -25,9 +25,9 @@ def test_bogus_statements_about_a_private_device_are_verified_once(
     meddler.genesis()
     for number in range(BOGUS):
         root = SigningKey(bytes([number]) * 32)
-        state(meddler, Seal.issue(root, private.public, 1, private.records[0].entry.id, 1))
+        state(meddler, Revocation.issue(root, private.public, 1, private.records[0].entry.id, 1))
     checked: list[bytes] = []
-    verify = statements.verify
+    verify = root_statements.verify
 
     def count(public: bytes, signed: bytes) -> bool:
         checked.append(signed)
@@ -38,7 +38,7 @@ def test_bogus_statements_about_a_private_device_are_verified_once(
         for author in (private, meddler):
             bring(store, author.records)
         assert len(store.statements(private.public)) == BOGUS
-        monkeypatch.setattr(statements, "verify", count)
+        monkeypatch.setattr(root_statements, "verify", count)
         for _ in range(5):
             assert store.person_of(private.public) == private.public
         assert not checked

@@ -9,13 +9,13 @@ from tests.node.delivery import HOUR_MS, Delivery
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Street, street
 
-from passby.ledger.draft import Draft
-from passby.node.storage.held_trades import offer_of
+from passby.ledger.entry_drafts import Draft
+from passby.node.storage.trade_queries import offer_of
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.payloads import Propose, encode_payload, terms_hash, terms_of
 from passby.protocol.trade import TradeState
-from passby.protocol.trade_legs import custody_of
-from passby.protocol.types import EntryType
+from passby.protocol.trade_parties import custody_of
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from passby.node.network import limits
 from passby.node.network.interface import Stream
 from passby.node.network.peer_exchange import EXCHANGE_PROTOCOL
 from passby.protocol.codec import encode_uvarint
-from passby.protocol.whereabouts import encode_peers_told
+from passby.protocol.discovery_messages import encode_peers_told
 
 LIARS = 6
 

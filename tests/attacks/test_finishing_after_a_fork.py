@@ -13,9 +13,9 @@ from tests.node.street import Household, street
 from passby.ledger.ingest import SignatureCheck
 from passby.node.api.trade_json import shown_trade
 from passby.protocol.entry import Body, Record, sign
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
-from passby.protocol.types import EntryType
 
 
 def other_second_entry(house: Household) -> Record:

@@ -8,7 +8,7 @@ import pytest
 from tests.ledger.authors import SALT, Author
 from tests.protocol.chains import CONFIRM_BY, HANDOVER_UNTIL, Deal, Party
 
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     FORK_RULE,
     NO_SIGNATURE,
     RULES,
@@ -22,12 +22,12 @@ from passby.ledger.proof import (
     survives,
     verify_proof,
 )
-from passby.node.features.reports.bundle import About, Bundle, check_bundle, encode_bundle
+from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
 from passby.protocol.entry import Body, Entry, Record, parse_entry, sign
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
 from passby.protocol.limits import RUN_MAX
-from passby.protocol.stock import StockRule
+from passby.protocol.stock_accounting import StockRule
 
 MALLORY = SigningKey(b"\x66" * 32)
 

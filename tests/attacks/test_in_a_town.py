@@ -26,15 +26,15 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, Household, street
 
 from passby.geo.cells import topic_cell
+from passby.ledger.fraud_proof import FORK_RULE, Proof, ProofKind, verify_proof
 from passby.ledger.ingest import SignatureCheck
-from passby.ledger.proof import FORK_RULE, Proof, ProofKind, verify_proof
 from passby.node.clock import machine_clock
-from passby.node.features.reports.bundle import About, Bundle, check_bundle, encode_bundle
+from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
 from passby.protocol.entry import Record, parse_entry
+from passby.protocol.entry_types import topic_for
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SigningKey, is_point, verify
 from passby.protocol.trade import TradeState
-from passby.protocol.types import topic_for
 
 FORGER = SigningKey(b"forger" + bytes(26))
 TOPIC = topic_for(topic_cell(HOME))

@@ -12,18 +12,21 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import topic_cell
-from passby.ledger.batch import Appended, Batch
-from passby.ledger.draft import Draft, compose
-from passby.ledger.frames import places_in
+from passby.ledger.entry_drafts import Draft, compose
+from passby.ledger.frame_ingest import places_in
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.write_batch import Appended, Batch
 from passby.node.network.interface import Stream
 from passby.node.participant import NETWORK_ID
 from passby.node.storage.writer_tasks import Intake
 from passby.node.sync.replication import SYNC_PROTOCOL
 from passby.protocol.entry import Record, encode_record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.messages import (
+from passby.protocol.payloads import Stated, encode_payload
+from passby.protocol.root_statements import ForkResolution, Statement
+from passby.protocol.sync_messages import (
     End,
     FrameKind,
     FrameReader,
@@ -37,12 +40,9 @@ from passby.protocol.messages import (
     encode_message,
     frame,
 )
-from passby.protocol.payloads import Stated, encode_payload
-from passby.protocol.statements import Heal, Statement
-from passby.protocol.types import EntryType
 
 
-def carried(heal: Heal) -> list[Draft]:
+def carried(heal: ForkResolution) -> list[Draft]:
     return [Draft(EntryType.STATEMENT, payload=encode_payload(Stated(heal.raw)))]
 
 
@@ -72,7 +72,7 @@ async def test_both_halves_of_the_street_come_to_the_kept_branch() -> None:
         laptop = await lane.open("laptop", of=anna)
         entry = bo.participant.chains.reader.record(kept)
         assert entry is not None
-        heal = Heal.issue(anna.root, anna.author, entry.entry.seq, kept, anna.clock())
+        heal = ForkResolution.issue(anna.root, anna.author, entry.entry.seq, kept, anna.clock())
         await laptop.join(bo)
         await laptop.participant.say(carried(heal))
         await eventually(lambda: bo.has_lot(kept))
@@ -201,7 +201,7 @@ async def test_a_heal_frees_a_chain_that_is_frozen_everywhere_and_cannot_carry_i
         await anna.network.disconnect(cleo.network.peer_id)
         with pytest.raises(RefusedError, match="a copy of it has spoken"):
             await anna.list(name="Too early")
-        heal = Heal.issue(anna.root, anna.author, 3, kept, anna.clock())
+        heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         await anna.participant.replication.heals.heal(heal)
         await anna.participant.say(carried(heal))
         after = await anna.list(name="And on")
@@ -218,7 +218,7 @@ async def test_a_heal_frees_a_chain_that_is_frozen_everywhere_and_cannot_carry_i
 async def test_a_heal_by_somebody_else_frees_nobody() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
-        forged = Heal.issue(mallory.root, anna.author, 3, kept, anna.clock())
+        forged = ForkResolution.issue(mallory.root, anna.author, 3, kept, anna.clock())
         with pytest.raises(RefusedError, match="no device of yours"):
             await mallory.participant.replication.heals.heal(forged)
         mallory.participant.replication._tell_heals([forged.raw])
@@ -232,14 +232,14 @@ async def test_heals_that_others_write_take_no_place_of_the_own_persons() -> Non
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
         for seq in (2, 3):
-            forged = Heal.issue(mallory.root, anna.author, seq, kept, anna.clock())
+            forged = ForkResolution.issue(mallory.root, anna.author, seq, kept, anna.clock())
             await mallory.participant.say(carried(forged))
         fence = await mallory.list(name="Fence")
         await eventually(lambda: bo.has_lot(fence) and anna.has_lot(fence))
         for one in (anna, bo):
             assert one.participant.chains.reader.statements(anna.author)
             assert one.participant.replication.heals.known() == []
-        heal = Heal.issue(anna.root, anna.author, 3, kept, anna.clock())
+        heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         await anna.participant.replication.heals.heal(heal)
         await eventually(lambda: not bo.participant.chains.is_frozen(anna.author))
         assert bo.participant.replication.heals.known() == [heal.raw]
@@ -275,7 +275,7 @@ async def test_a_heal_that_came_before_the_chain_is_told_on_once_that_begins() -
 async def test_a_statement_that_its_root_did_not_sign_costs_its_sender() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo, mallory), kept = await forked(lane, "bo", "mallory")
-        heal = Heal.issue(anna.root, anna.author, 3, kept, anna.clock())
+        heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         mallory.participant.replication._tell_heals([heal.raw[:-1] + b"\x00"])
         await eventually(lambda: bo.network.peers()[mallory.network.peer_id].score < 0)
         assert bo.participant.chains.is_frozen(anna.author)
@@ -284,7 +284,7 @@ async def test_a_statement_that_its_root_did_not_sign_costs_its_sender() -> None
 async def test_a_heal_heard_before_the_chain_is_held_counts_once_it_is_found_forked() -> None:
     async with street(MemoryMaker()) as lane:
         anna, (bo,), kept = await forked(lane, "bo")
-        heal = Heal.issue(anna.root, anna.author, 3, kept, anna.clock())
+        heal = ForkResolution.issue(anna.root, anna.author, 3, kept, anna.clock())
         waiting: dict[bytes, bytes] = {}
         cleo = await lane.open("cleo")
         heals = cleo.participant.replication.heals

@@ -8,10 +8,10 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.network.gate import SCORE_CUT
+from passby.node.network.connection_gate import SCORE_CUT
 from passby.node.network.interface import Network
 from passby.node.trust.invite_link import TOKEN_BYTES, Invite
-from passby.node.trust.joining import INVITE_FOR_S, JOIN_PROTOCOL, InviteAnswer
+from passby.node.trust.invite_redemption import INVITE_FOR_S, JOIN_PROTOCOL, InviteAnswer
 from passby.protocol.errors import LocalError, RemoteError
 from passby.protocol.keys import SigningKey
 

@@ -16,8 +16,8 @@ from tests.attacks.village import TOPIC, Village, new_network, varint, village
 from tests.node.networks import Ear, eventually
 
 from passby.node.net_libp2p import limits
-from passby.node.net_libp2p.guards import STREAM_UNREAD_MAX
-from passby.node.network.gate import SCORE_CUT
+from passby.node.net_libp2p.hardening import STREAM_UNREAD_MAX
+from passby.node.network.connection_gate import SCORE_CUT
 from passby.node.network.interface import PeerConnected, PeerDisconnected, Stream
 from passby.node.network.limits import STREAMS_PER_PEER_MAX
 from passby.protocol.errors import LocalError, UsageError
@@ -114,7 +114,7 @@ async def test_who_comes_again_while_it_is_cut_off_is_not_let_in_uncounted() -> 
 async def test_who_is_banned_and_dials_without_end_costs_a_handshake_now_and_then(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("passby.node.network.gate.KNOCK_PAUSE_S", 600)
+    monkeypatch.setattr("passby.node.network.connection_gate.KNOCK_PAUSE_S", 600)
     shaken = 0
     async with village() as here:
         victim, address = here.victim, here.victim.addresses()[0]
@@ -209,8 +209,8 @@ async def test_a_peer_that_writes_past_its_window_is_disconnected() -> None:
 
 
 async def test_a_peer_that_does_not_answer_is_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("passby.node.net_libp2p.guards.PING_EVERY_S", 0.1)
-    monkeypatch.setattr("passby.node.net_libp2p.guards.PING_WITHIN_S", 0.2)
+    monkeypatch.setattr("passby.node.net_libp2p.hardening.PING_EVERY_S", 0.1)
+    monkeypatch.setattr("passby.node.net_libp2p.hardening.PING_WITHIN_S", 0.2)
     async with village() as here:
         (connection,) = here.attacker._connections(here.victim.peer_id)
         write = connection.muxed_conn._write_frame

@@ -8,12 +8,12 @@ import pytest
 import trio
 
 from passby.geo.cells import centre_of, topic_cell
-from passby.geo.corridor import farthest_m, topics_along
+from passby.geo.route_corridor import farthest_m, topics_along
 from passby.node.features.rides.ride import SPEED_KM_H, Ride, Vehicle
-from passby.node.features.rides.rides import Rides
-from passby.node.lab.simulate.network import MemoryNetwork, MemoryWorld
-from passby.node.lab.simulate.network_stream import MemoryStream
-from passby.node.lab.simulate.village import EPOCH_MS, HOME, Village, simulate
+from passby.node.features.rides.ride_planner import Rides
+from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
+from passby.node.lab.simulate.memory_stream import MemoryStream
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, HOME, Village, simulate
 
 HOUR_MS = 3_600_000
 LATITUDE, LONGITUDE = centre_of(HOME)

@@ -13,10 +13,10 @@ import trio
 from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.ledger.draft import Draft
+from passby.ledger.entry_drafts import Draft
 from passby.node.clock import machine_clock
-from passby.node.features.mailbox.mailbox_server import MAIL_PEER_BURST, MAIL_PROTOCOL, MailboxUsers
-from passby.node.features.mailbox.mailbox_store import (
+from passby.node.features.mailbox.server import MAIL_PEER_BURST, MAIL_PROTOCOL, MailboxUsers
+from passby.node.features.mailbox.store import (
     MAIL_AUTHOR_ALL_MAX,
     MAIL_BYTES_MAX,
     MAIL_CROWD_ALL_MAX,
@@ -26,7 +26,7 @@ from passby.node.features.mailbox.mailbox_store import (
     MAIL_TOLD_MAX,
     MailboxStore,
 )
-from passby.node.home.files import write_private
+from passby.node.home.atomic_files import write_private
 from passby.node.messages.message_store import (
     MAIL_AUTHOR_MAX,
     MAIL_BOX_MAX,
@@ -35,12 +35,9 @@ from passby.node.messages.message_store import (
 )
 from passby.node.messages.messenger import MailboxErrand
 from passby.node.network.interface import Stream
-from passby.node.network.request import Buckets, ask, read_framed
+from passby.node.network.rpc import Buckets, ask, read_framed
 from passby.protocol.codec import encode, encode_uvarint
-from passby.protocol.errors import LocalError, RefusedError, RemoteError
-from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
-from passby.protocol.payloads import Posted, encode_payload
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     ANSWER_MAX,
     NONCE_BYTES,
     SEALED_MAX,
@@ -59,7 +56,10 @@ from passby.protocol.talk import (
     parse_request,
     seal_message,
 )
-from passby.protocol.types import EntryType
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import LocalError, RefusedError, RemoteError
+from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
+from passby.protocol.payloads import Posted, encode_payload
 
 MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]
 SETTLED = bytes([MailStatus.TAKEN]) + bytes(16)
@@ -288,7 +288,7 @@ async def test_a_mailbox_that_is_none_is_dialled_seldom_and_only_where_it_was_na
 async def test_an_author_that_names_ever_new_mailboxes_makes_nobody_look_for_ever(
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.features.mailbox.mailbox_client.MAIL_MOVES_MAX", 3)
+    monkeypatch.setattr("passby.node.features.mailbox.client.MAIL_MOVES_MAX", 3)
     (ann,) = await lane.settle("ann")
     using = ann.participant.mailbox_client
     for number in range(3):
@@ -378,7 +378,7 @@ async def test_who_leaves_mail_holds_nothing_up_while_it_is_written(
         assert may_go_on.wait(30)
         write_private(path, data)
 
-    monkeypatch.setattr("passby.node.features.mailbox.mailbox_store.replace_private", slow)
+    monkeypatch.setattr("passby.node.features.mailbox.store.replace_private", slow)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(room.put, owner, junk(1), "peer", None)
         nursery.start_soon(room.put, owner, junk(1), "peer", None)
@@ -454,7 +454,7 @@ async def test_the_room_is_bounded_in_all_in_each_box_and_in_time(tmp_path: Path
 async def test_answers_are_kept_up_to_a_bound_and_torn_ones_are_passed_over(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.features.mailbox.mailbox_store.MAIL_TOLD_MAX", 8)
+    monkeypatch.setattr("passby.node.features.mailbox.store.MAIL_TOLD_MAX", 8)
     assert MAIL_TOLD_MAX >= TALK_WAITING_MAX
     path, owner = tmp_path / "mail", b"o" * 32
     room = MailboxStore(path, machine_clock)

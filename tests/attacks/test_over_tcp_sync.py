@@ -16,8 +16,8 @@ from tests.attacks.test_proof_frames import carl, fork
 from tests.attacks.test_sybils import sybil
 from tests.ledger.authors import Author
 
+from passby.ledger.fraud_proof import proof_frames
 from passby.ledger.limits import UNVOUCHED_ENTRIES
-from passby.ledger.proof import proof_frames
 from passby.node.clock import machine_clock
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.protocol.codec import encode_uvarint
@@ -31,7 +31,15 @@ from passby.protocol.limits import (
     SMALL_FRAMES_MAX,
     UNKNOWN_FRAMES_MAX,
 )
-from passby.protocol.messages import FrameKind, Heads, NamedHead, Want, Wants, encode_message, frame
+from passby.protocol.sync_messages import (
+    FrameKind,
+    Heads,
+    NamedHead,
+    Want,
+    Wants,
+    encode_message,
+    frame,
+)
 
 FORGER = SigningKey(b"forger" + bytes(26))
 Attack = Callable[[Mallory], Awaitable[None]]

@@ -10,13 +10,13 @@ from tests.node.delivery import Delivery
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.ledger.draft import Draft
+from passby.ledger.entry_drafts import Draft
 from passby.node.messages.messenger import TALK_PROTOCOL
 from passby.node.network.interface import Stream
 from passby.node.participant import Private
-from passby.protocol.talk import MessageKind, MessageText, Status, encode_status
+from passby.protocol.direct_messages import MessageKind, MessageText, Status, encode_status
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
-from passby.protocol.types import EntryType
 
 PLACES = {
     "ann": "Lindengracht 12, the red door",

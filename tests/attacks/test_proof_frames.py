@@ -12,8 +12,7 @@ from tests.ledger.authors import Author
 from tests.node.networks import eventually
 
 from passby.ledger.checkpoint import RootClaim, sign_checkpoint
-from passby.ledger.ingest import SignatureCheck
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     FORK_RULE,
     ROOTS_RULE,
     RULES,
@@ -24,11 +23,12 @@ from passby.ledger.proof import (
     prove_claims,
     prove_evidence,
 )
+from passby.ledger.ingest import SignatureCheck
 from passby.node.clock import machine_clock
 from passby.node.participant import NETWORK_ID
 from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     Feature,
     FrameKind,
     Heads,

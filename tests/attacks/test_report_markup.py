@@ -11,12 +11,12 @@ from tests.node.features.reports.test_report import Outline, hold
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Finding, Report, Severity
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.features.reports.page import page
-from passby.node.features.reports.traces import Traced, trace_store
+from passby.node.features.audit.diagram_selection import Traced, trace_store
+from passby.node.features.audit.html_report import page
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
 from passby.protocol.payloads import Genesis, Offer, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 HOSTILE = [

@@ -16,31 +16,31 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
 from trio.testing import MockClock
 
-from passby.ledger.batch import View
-from passby.ledger.draft import Draft, compose
+from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.limits import POLICY_MAX
 from passby.ledger.reader_sqlite import SqliteReader
+from passby.ledger.write_batch import View
 from passby.node.cli import run
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.home.folder import Home
-from passby.node.home.followed import FollowedAuthors
-from passby.node.home.head_guard import RestoredError
-from passby.node.messages.sealing import Sealing
+from passby.node.home.data_directory import Home
+from passby.node.home.follow_list import FollowedAuthors
+from passby.node.home.initialize import create_home
+from passby.node.home.rollback_guard import RestoredError
+from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.network.interface import Network, Stream
 from passby.node.participant import NETWORK_ID
 from passby.node.storage.writer_thread import open_storage
-from passby.node.sync.own_head import OWN_HEAD_GIVEN_WITHIN_S, OWN_HEAD_WAIT_S
 from passby.node.sync.replication import SYNC_PROTOCOL
-from passby.node.trust.names import Identity
+from passby.node.sync.rollback_check import OWN_HEAD_GIVEN_WITHIN_S, OWN_HEAD_WAIT_S
+from passby.node.trust.display_names import Identity
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey, root_from_words
-from passby.protocol.messages import End, Heads, Hello, NamedHead, encode_message
 from passby.protocol.payloads import Note, encode_payload
-from passby.protocol.sealed import BoxKey
-from passby.protocol.types import EntryType
+from passby.protocol.sealed_box import BoxKey
+from passby.protocol.sync_messages import End, Heads, Hello, NamedHead, encode_message
 
 CONFIG = Config(name="Anna", cell="881969c9b7fffff", bootstrap=("/ip4/10.0.0.1/tcp/1/p2p/x",))
 WISH = Draft(EntryType.REQUEST, facts=(CELL, UNTIL_MS), payload=b"\x80")
@@ -165,14 +165,14 @@ async def test_what_was_sealed_to_the_old_device_can_be_read_by_the_new_one(
         ann = await lane.open("ann")
         chains = ann.participant.chains
         old, me = BoxKey(home.box_seed), chains.author
-        sealed = Sealing(chains, old, os.urandom).seal("Ring twice", [], b"c" * 32)
+        sealed = TradeEncryption(chains, old, os.urandom).seal("Ring twice", [], b"c" * 32)
         note = Draft(EntryType.CANCEL, (b"c" * 32,), (0,), encode_payload(Note(sealed=sealed)))
         (record,) = await ann.participant.say([note])
         assert record.entry.author == me
         own = BoxKey(third.box_seed)
         former = [BoxKey(seed) for seed in third.former_box_seeds]
-        assert Sealing(chains, own, os.urandom).words(record) is None
-        assert Sealing(chains, own, os.urandom, former).words(record) == "Ring twice"
+        assert TradeEncryption(chains, own, os.urandom).words(record) is None
+        assert TradeEncryption(chains, own, os.urandom, former).words(record) == "Ring twice"
 
 
 async def test_only_the_persons_words_open_a_backup(tmp_path: Path) -> None:

@@ -8,14 +8,14 @@ from tests.node.street import MINUTE_MS, Household, street
 
 from passby.geo.cells import centre_of
 from passby.node.features.rides.ride import Ride
-from passby.node.features.rides.rides import Rides
-from passby.node.lab.simulate.network import MemoryNetwork
-from passby.node.lab.simulate.network_stream import MemoryStream
+from passby.node.features.rides.ride_planner import Rides
+from passby.node.lab.simulate.memory_network import MemoryNetwork
+from passby.node.lab.simulate.memory_stream import MemoryStream
 from passby.node.trade.quotes import MeetingPlace
 from passby.protocol.codec import encode, read_uvarint
+from passby.protocol.direct_messages import MICRODEGREES, MessageKind, Status, compose, open_message
 from passby.protocol.entry import Record
 from passby.protocol.errors import RemoteError, UsageError
-from passby.protocol.talk import MICRODEGREES, MessageKind, Status, compose, open_message
 
 GIFT = {"minor": 0, "per_amount": 1, "currency": "EUR"}
 

@@ -9,7 +9,7 @@ import trio
 from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
 from tests.node.street import street
 
-from passby.node.lab.simulate.network_stream import NetworkFaults
+from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.sync.replication import SYNC_PROTOCOL
 from passby.protocol.errors import RemoteError
 

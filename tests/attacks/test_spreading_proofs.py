@@ -12,16 +12,16 @@ from tests.ledger.authors import Author, replace_stock
 
 from passby.ledger.audit import AuthorScope, audit
 from passby.ledger.audit_chain import AuditExit
-from passby.ledger.chain import Evidence
+from passby.ledger.fraud_proof import prove_evidence
 from passby.ledger.ingest import SignatureCheck
-from passby.ledger.proof import prove_evidence
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.village import EPOCH_MS, Village, Villager, simulate
+from passby.ledger.verdicts import Evidence
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, Village, Villager, simulate
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import SigningKey
-from passby.protocol.stock import StockRule
+from passby.protocol.stock_accounting import StockRule
 
 MALLORY = SigningKey(b"mallory" + bytes(25))
 SIZE = 9

@@ -9,14 +9,14 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.ledger.checkpoint import WitnessKey
-from passby.ledger.draft import Draft
-from passby.ledger.policy import k_of
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.witness_policy import k_of
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, RemoteError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.payloads import Stated, encode_payload
-from passby.protocol.statements import Opening, Seal
+from passby.protocol.root_statements import Opening, Revocation
 from passby.protocol.trade import TradeState
-from passby.protocol.types import EntryType
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ async def seal(lost: Household, by: Household, seq: int, opening: Opening | None
     await eventually(lambda: by.participant.chains.head_seq(lost.author) >= seq)
     last = by.participant.chains.reader.record_at(lost.author, seq)
     assert last is not None
-    made = Seal.issue(lost.root, lost.author, seq, last.entry.id, by.clock(), opening)
+    made = Revocation.issue(lost.root, lost.author, seq, last.entry.id, by.clock(), opening)
     draft = Draft(EntryType.STATEMENT, payload=encode_payload(Stated(made.raw)))
     await by.participant.say([draft])
 
@@ -97,7 +97,7 @@ async def test_a_stranger_cannot_seal_a_trip_device_nor_open_it(lane: Street) ->
     own = Opening(bytes(16), Certificate.issue(thief.root, phone.author, thief.clock()))
     seen = Opening(bytes(16), phone.certificate)
     sealed = [
-        Seal.issue(thief.root, phone.author, 1, genesis.entry.id, thief.clock(), opening)
+        Revocation.issue(thief.root, phone.author, 1, genesis.entry.id, thief.clock(), opening)
         for opening in (None, own, seen)
     ]
     drafts = [Draft(EntryType.STATEMENT, payload=encode_payload(Stated(one.raw))) for one in sealed]
@@ -139,7 +139,7 @@ async def test_a_thief_cannot_seal_what_it_holds_no_words_for(lane: Street) -> N
     await eventually(lambda: bo.has_lot(lot) and thief.has_lot(lot))
     genesis = thief.participant.chains.reader.record_at(phone.author, 1)
     assert genesis is not None
-    forged = Seal.issue(thief.root, phone.author, 1, genesis.entry.id, thief.clock())
+    forged = Revocation.issue(thief.root, phone.author, 1, genesis.entry.id, thief.clock())
     draft = Draft(EntryType.STATEMENT, payload=encode_payload(Stated(forged.raw)))
     (carried,) = await thief.participant.say([draft])
     await eventually(lambda: bo.participant.chains.head_seq(thief.author) >= carried.entry.seq)

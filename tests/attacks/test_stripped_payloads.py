@@ -6,12 +6,12 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, Household, street
 
 from passby.geo.cells import topic_cell
-from passby.ledger.chain import Duplicate
 from passby.ledger.ingest import SignatureCheck
+from passby.ledger.verdicts import Duplicate
 from passby.node.network.interface import GossipVerdict
 from passby.protocol.entry import Record, encode_record
-from passby.protocol.messages import Copy
-from passby.protocol.types import topic_for
+from passby.protocol.entry_types import topic_for
+from passby.protocol.sync_messages import Copy
 
 TOPIC = topic_for(topic_cell(HOME))
 

@@ -15,13 +15,13 @@ from tests.node.street import BRAKE_FLUID, HOME
 
 from passby.node.clock import machine_clock
 from passby.node.market.listing import draft_of, read_listed
-from passby.node.network.gate import SCORE_CUT
+from passby.node.network.connection_gate import SCORE_CUT
 from passby.node.participant import NETWORK_ID
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.entry import encode_record
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import FRAME_MAX, RUN_MAX, SEQ_MAX, SMALL_FRAMES_MAX, UNKNOWN_FRAMES_MAX
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     Credit,
     End,
     FrameKind,

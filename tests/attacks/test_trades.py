@@ -11,16 +11,16 @@ from tests.node.street import HOME, Household, Street, street
 
 from passby.geo.cells import topic_cell
 from passby.ledger.ingest import SignatureCheck
-from passby.node.cli import show
+from passby.node.cli import formatting
 from passby.node.clock import machine_clock
 from passby.node.trade.open_trades import TRADES_ASKED_MAX
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import UINT64_MAX, EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.limits import SCOPES_MAX, TRADE_STEPS_MAX
 from passby.protocol.payloads import Offer, encode_payload
 from passby.protocol.price import Price
 from passby.protocol.trade import TradeState
-from passby.protocol.types import UINT64_MAX, EntryType
 from passby.protocol.units import Unit
 
 DAY_MS = 24 * 3_600_000
@@ -84,8 +84,8 @@ def _copy_of(household: Household) -> Author:
 
 
 def test_a_deadline_beyond_all_calendars_can_still_be_shown() -> None:
-    assert show.moment(UINT64_MAX)
-    assert show.until(UINT64_MAX)
+    assert formatting.moment(UINT64_MAX)
+    assert formatting.until(UINT64_MAX)
 
 
 async def test_a_reserve_that_would_bind_the_taker_for_ever_is_not_confirmed(

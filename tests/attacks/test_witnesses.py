@@ -11,10 +11,10 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import HOME, MINUTE_MS, Household, Street, street
 from tests.node.trust.test_witness import cover, policy, reserved
 
-from passby.ledger.chain import ProofTopic as EvidenceKind
 from passby.ledger.checkpoint import RootClaim, WitnessKey, cosigned_at, origin_of, sign_checkpoint
-from passby.ledger.proof import ROOTS_RULE, Proof, ProofKind, prove_evidence
-from passby.ledger.tree import consistency_proof, root_at
+from passby.ledger.fraud_proof import ROOTS_RULE, Proof, ProofKind, prove_evidence
+from passby.ledger.merkle import consistency_proof, root_at
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
 from passby.ledger.witness import (
     AddCheckpoint,
     AskKey,
@@ -29,9 +29,9 @@ from passby.ledger.witness import (
     parse_reply,
 )
 from passby.node.api.witnesses import WitnessesApi
-from passby.node.lab.simulate.network import MemoryNetwork
+from passby.node.lab.simulate.memory_network import MemoryNetwork
 from passby.node.network.interface import Stream
-from passby.node.network.request import ask, read_framed
+from passby.node.network.rpc import ask, read_framed
 from passby.node.participant import NETWORK_ID
 from passby.node.trust.quorum import NoQuorumError
 from passby.node.trust.witness import CHECKPOINT_PROTOCOL, WITNESS_PEER_BURST, WITNESS_PROTOCOL
@@ -266,7 +266,7 @@ async def test_a_buyer_whose_every_neighbour_lies_gets_no_quorum_and_does_not_co
     lane: Street, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # How long the silent one is waited for.
-    monkeypatch.setattr("passby.node.network.request.ASK_WITHIN_S", 0.5)
+    monkeypatch.setattr("passby.node.network.rpc.ASK_WITHIN_S", 0.5)
     carl = await lane.open("carl")
     ann, ben = await lane.settle("ann", "ben")
     ben.policy = policy(1, carl)

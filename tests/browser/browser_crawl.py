@@ -12,7 +12,7 @@ from tests.browser.street import browsing
 from tests.node.web.every_state import fill, neighbours
 from tests.node.web.read_page import route
 
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.local_cluster import Household
 
 
 @pytest.fixture(scope="module")

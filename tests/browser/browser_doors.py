@@ -9,8 +9,8 @@ from threading import Thread
 from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing, neighbours
 
-from passby.node.home.passes import write_opening_page
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.home.browser_sessions import write_opening_page
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 
 def test_the_private_page_leads_a_browser_in_which_keeps_its_pass(

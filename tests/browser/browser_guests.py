@@ -21,7 +21,7 @@ from tests.node.host.conftest import Operator
 from tests.node.web.browsers import CELL
 
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
 PHONE: Final[dict[str, Any]] = {
     "viewport": {"width": 390, "height": 844},

@@ -24,7 +24,7 @@ from tests.node.web.test_begin import passby
 from tests.shell import run_passby
 
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
 CLICKS_MAX: Final = 8
 OVER: Final = "document.documentElement.scrollWidth - document.documentElement.clientWidth"

@@ -18,7 +18,7 @@ from tests.node.web.test_begin import passby
 from tests.node.web.with_words import Person, living
 from tests.shell import run_passby
 
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}}
 LIGHT, DARK = "rgb(251, 250, 247)", "rgb(22, 24, 27)"

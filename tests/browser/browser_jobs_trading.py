@@ -17,7 +17,7 @@ from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing, neighbours
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 from passby.protocol.errors import LocalError
 
 PHONE: Final = {"width": 390, "height": 844}

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Browser, Page, Route, expect
 from tests.browser.street import browsing, neighbours
 
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 TYPED = "Could I come a little later, when"
 ASKED = "It is Anna’s turn."

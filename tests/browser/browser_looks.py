@@ -14,7 +14,7 @@ from playwright.sync_api import Browser
 from tests.browser.full_home import full_home
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 WIDTHS = (390, 820, 1440)
 FULL: Final = 6

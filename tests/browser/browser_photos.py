@@ -12,9 +12,9 @@ from tests.browser.street import browsing, neighbours
 from tests.node.features.photos.colour_model import photo
 from tests.node.features.photos.test_photos import RED, put_model
 
-from passby.node.features.photos.limits import LOOK_WITHIN_S
+from passby.node.features.photo_recognition.limits import LOOK_WITHIN_S
 from passby.node.lab import demo
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.local_cluster import Household
 
 PHOTOS = Path(demo.__file__).parent / "photos"
 NAMED_WITHIN_MS = (LOOK_WITHIN_S + 30) * 1000

@@ -14,8 +14,8 @@ from typing import Any
 from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing, neighbours
 
-from passby.node.lab.demo.deals import leave_half_done, offer_with_photos
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.lab.demo.trade_scenes import leave_half_done, offer_with_photos
 
 DRAWN = "document.fonts.ready && [...document.images].every((one) => one.complete)"
 

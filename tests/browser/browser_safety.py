@@ -5,7 +5,7 @@ from __future__ import annotations
 from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.local_cluster import Household
 
 MARKUP = "<img src=x onerror=\"document.title='mine'\"></title><script>alert(1)</script>{{ 7*7 }}"
 

@@ -7,7 +7,7 @@ from playwright.sync_api import Browser, expect
 from tests.browser.browser_trade import Hand
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.local_cluster import Household
 
 
 @pytest.mark.parametrize("way", ["clicks", "keys", "no script"])

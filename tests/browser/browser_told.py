@@ -12,7 +12,7 @@ from playwright.sync_api import Browser, expect
 from tests.browser.street import browsing
 from tests.node.features.push_service import PushedBrowser, push_service
 
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 SUBSCRIBE = """(address) => {
   let held = null;

@@ -8,7 +8,7 @@ import pytest
 from playwright.sync_api import Browser, Page, expect
 from tests.browser.street import browsing
 
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.local_cluster import Household
 
 
 class Hand:

@@ -14,7 +14,7 @@ import pytest
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
 
-    from passby.node.lab.demo.street import Household
+    from passby.node.lab.demo.local_cluster import Household
 
 
 @pytest.fixture(scope="session")

@@ -17,8 +17,8 @@ from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
-from passby.node.lab.demo.deals import leave_half_done, offer_with_photos
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.lab.demo.trade_scenes import leave_half_done, offer_with_photos
 
 LISTERS: Final = 300
 LISTED: Final = 3

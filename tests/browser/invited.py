@@ -18,7 +18,7 @@ from tests.node.host.conftest import Operator
 from tests.node.web.own_certificate import write_certificate
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 PHONE: Final[dict[str, Any]] = {"viewport": {"width": 390, "height": 844}, "has_touch": True}
 QUESTION: Final = "Does it reach the gutter?"

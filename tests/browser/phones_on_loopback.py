@@ -7,5 +7,5 @@ from unittest import mock
 from passby.node.cli import main
 
 if __name__ == "__main__":
-    with mock.patch("passby.node.web.pages.node._PHONES_AT", "127.0.0.1:0"):
+    with mock.patch("passby.node.web.pages.node_settings._PHONES_AT", "127.0.0.1:0"):
         main()

@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from playwright.sync_api import Browser, Page, Route, sync_playwright
 from tests.browser.street import browsing, chromium, neighbours
 
-from passby.node.lab.demo.street import Household
+from passby.node.lab.demo.local_cluster import Household
 
 WITHIN_S: Final = 3.0
 WAYS: Final = ("one tab", "a second tab", "a page that still loads")

@@ -13,7 +13,7 @@ from playwright.sync_api import Browser, BrowserContext, ConsoleMessage, Page, P
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
 PATIENCE_MS: Final = 60_000
 """Nothing here is timed; a busy machine is waited for."""

@@ -14,7 +14,7 @@ from passby.node.features.autostart.units import (
     DAEMON_FILES_MAX,
     DAEMON_MEMORY_MAX,
 )
-from passby.node.features.guests.limits import HOST_ENDS_WITHIN_S
+from passby.node.features.guest_hosting.limits import HOST_ENDS_WITHIN_S
 from passby.node.home.config import PORT
 
 

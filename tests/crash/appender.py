@@ -18,17 +18,17 @@ from tests.crash.feeder import IDS, NETWORK_ID
 from tests.crash.pipe import PipeNetwork
 from tests.ledger.authors import CELL, UNTIL_MS, Author, named
 
-from passby.ledger.batch import View
-from passby.ledger.draft import Draft, OpenStock, ReserveStock, compose
+from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock, compose
 from passby.ledger.ingest import SignatureCheck
+from passby.ledger.write_batch import View
 from passby.node.clock import machine_clock
-from passby.node.home.head_guard import NAME, begin
+from passby.node.home.rollback_guard import NAME, begin
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import SqliteStorage, open_storage
 from passby.node.sync.replication import Replication
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
-from passby.protocol.types import EntryType
 
 KEY = SigningKey(named("crash"))
 

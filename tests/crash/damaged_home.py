@@ -24,12 +24,12 @@ from tests.node.web.asking import ask, entered
 from tests.shell import ForkedNode, run_passby
 
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.node.api.asked import routes
 from passby.node.api.client import Client
-from passby.node.home.damaged_file import all_aside
-from passby.node.home.folder import Home
-from passby.node.home.head_guard import HeadGuard, machine_id
-from passby.node.lab.demo.street import wait_for
+from passby.node.api.routing import routes
+from passby.node.home.corrupt_files import all_aside
+from passby.node.home.data_directory import Home
+from passby.node.home.rollback_guard import RollbackGuard, machine_id
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.web.pages import PATHS
 from passby.protocol.errors import LocalError
 
@@ -101,7 +101,7 @@ class DamagedHome:
         """Say that there is no other copy of the home, as `passby device unlock` does."""
         with (
             closing(SqliteReader.open(self._home.database_path)) as reader,
-            closing(HeadGuard(self._home.head_guard_path, machine_id())) as guard,
+            closing(RollbackGuard(self._home.head_guard_path, machine_id())) as guard,
         ):
             guard.renew(reader.head(self._home.ledger_key().public))
 

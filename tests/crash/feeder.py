@@ -17,7 +17,7 @@ from tests.ledger.authors import Author, named
 
 from passby.ledger.ingest import SignatureCheck
 from passby.node.clock import machine_clock
-from passby.node.home.head_guard import NAME, begin
+from passby.node.home.rollback_guard import NAME, begin
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import open_storage
 from passby.node.sync.replication import Replication

@@ -19,7 +19,7 @@ from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.clock import machine_clock
-from passby.node.home.head_guard import HeadGuard
+from passby.node.home.rollback_guard import RollbackGuard
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer import Writer
 from passby.node.storage.writer_thread import InlineStorage
@@ -108,7 +108,7 @@ class Case:
         folder = self.folder / name
         shutil.copytree(self.saved, folder)
         head = self.peer.head(self.own)
-        guard = HeadGuard(folder / "head.guard", MACHINE)
+        guard = RollbackGuard(folder / "head.guard", MACHINE)
         guard.renew(head)
         guard.close()
         return folder / self.path.name
@@ -170,7 +170,7 @@ class Healing:
     def __init__(self, path: Path, own: bytes) -> None:
         self.own = own
         self.store = SqliteStore(path)
-        guard = HeadGuard(path.parent / "head.guard", MACHINE)
+        guard = RollbackGuard(path.parent / "head.guard", MACHINE)
         self.writer = Writer(self.store, guard, own)
 
     def sync_from(self, peer: SqliteStore) -> int:

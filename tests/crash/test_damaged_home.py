@@ -9,8 +9,8 @@ from tests.crash.damaged_home import NEEDED, SPARE, UNTOLD, DamagedHome, lies_in
 from tests.crash.damages import DAMAGES
 from tests.crash.used_home import live_on
 
-from passby.node.home.damaged_file import all_aside
-from passby.node.lab.demo.street import wait_for
+from passby.node.home.corrupt_files import all_aside
+from passby.node.lab.demo.local_cluster import wait_for
 
 UNSEEN = {
     # No message, no rule; half of a number, and one of two notes of the same.

@@ -12,10 +12,10 @@ from tempfile import TemporaryDirectory
 import pytest
 from tests.crash.kill import start
 
-from passby.ledger.own_database import version_of
 from passby.ledger.schema import VERSION
+from passby.ledger.side_databases import version_of
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.home.damaged_file import all_aside
+from passby.node.home.corrupt_files import all_aside
 from passby.node.storage.upgrade import Upgrade
 from passby.protocol.errors import LocalError, RefusedError
 

@@ -23,14 +23,14 @@ from trio.testing import MockClock
 
 from passby.node.api.client import Client
 from passby.node.cli import run
+from passby.node.home.atomic_files import write_private
 from passby.node.home.config import with_value
-from passby.node.home.files import write_private
-from passby.node.home.folder import Home
-from passby.node.lab.demo.street import wait_for
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.people import VirtualHome
-from passby.node.lab.simulate.village import at_once, simulate
+from passby.node.home.data_directory import Home
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import at_once, simulate
+from passby.node.lab.simulate.random_trading import VirtualHome
 from passby.protocol.keys import root_words
 
 DAY_S: Final = 86_400

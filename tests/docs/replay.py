@@ -47,7 +47,7 @@ from tests.shell import run_passby
 
 from passby.node.api.client import Client
 from passby.node.cli import COMMANDS, run
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 ROOT = Path(__file__).parents[2]

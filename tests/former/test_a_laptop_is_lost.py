@@ -14,7 +14,7 @@ from tests.node.cli.test_after_a_loss import Again, begun, end, restored, typed
 
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 ROWS = 39
 

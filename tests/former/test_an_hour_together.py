@@ -19,8 +19,8 @@ from tests.former.both_imported import former, former_imported
 from tests.former.former_node import AWAITED, CALLED_OFF
 
 from passby.ledger.audit import audit
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.village import Village, simulate
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.node_cluster import Village, simulate
 from passby.node.trade import handover
 
 HOUR_S = 3600

@@ -16,9 +16,9 @@ from tests.node.street import HOME, Household, Street, street
 from passby.geo.cells import cell_at, cell_text
 from passby.node.messages.delivery import TALK_PROTOCOL
 from passby.node.participant import NETWORK_ID, Private
-from passby.node.trust.joining import InviteAnswer
+from passby.node.trust.invite_redemption import InviteAnswer
+from passby.protocol.direct_messages import MessageKind, MessageText, Order, OrderResult
 from passby.protocol.limits import ORDER_MAX
-from passby.protocol.talk import MessageKind, MessageText, Order, OrderResult
 from passby.protocol.trade import Trade, TradeState
 
 HOUR_MS, DAY_MS, DAY_S = 3_600_000, 86_400_000, 86_400

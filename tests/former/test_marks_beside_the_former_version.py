@@ -9,7 +9,7 @@ from tests.former.former_node import TODAY, FormerNode, audited
 from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.trust.joining import InviteAnswer
+from passby.node.trust.invite_redemption import InviteAnswer
 from passby.protocol.trade import TradeState
 
 DAY_MS, DAY_S = 86_400_000, 86_400

@@ -10,10 +10,10 @@ from tests.node.networks import Libp2pMaker, eventually
 from tests.node.street import BRAKE_FLUID, street
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
-from passby.node.trust.joining import InviteAnswer
+from passby.node.trust.invite_redemption import InviteAnswer
+from passby.node.web.http_base import make_environment
 from passby.node.web.pages.messages import talk_of
-from passby.node.web.serving import make_environment
-from passby.node.web.visit import Visit
+from passby.node.web.request_context import RequestContext
 
 
 async def test_a_question_costs_no_score_and_the_thread_goes_on_with_the_trade(
@@ -30,7 +30,9 @@ async def test_a_question_costs_no_score_and_the_thread_goes_on_with_the_trade(
         talks = ThreadsApi(ann.participant, MessagesApi(ann.participant))
         thread = (await talks.ask(lot.hex(), "Is it still there?"))["id"]
         await eventually(lambda: talks.one(thread)["last"]["state"] == "refused")
-        (line,) = await talk_of(cast(Visit, None), talks.one(thread))  # it asks for prices only
+        (line,) = await talk_of(
+            cast(RequestContext, None), talks.one(thread)
+        )  # it asks for prices only
         assert "takes no questions" in line.lost
         page = make_environment().get_template("parts.html").module
         assert line.lost in page.said([line], "Bo", None)

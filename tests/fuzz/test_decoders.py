@@ -18,12 +18,12 @@ from tests.fuzz.wire import FRAMES, ID, KEY, SALT, TARGETS, bodies
 
 from passby.protocol.codec import decode
 from passby.protocol.entry import Body, parse_entry, sign
+from passby.protocol.entry_types import check_shape
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import Certificate
 from passby.protocol.limits import FRAME_MAX, PAYLOAD_MAX
-from passby.protocol.messages import Frame, FrameReader, decode_message
 from passby.protocol.payloads import Offer, decode_payload
-from passby.protocol.types import check_shape
+from passby.protocol.sync_messages import Frame, FrameReader, decode_message
 
 each_target = pytest.mark.parametrize("target", TARGETS, ids=[target.name for target in TARGETS])
 

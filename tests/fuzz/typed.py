@@ -22,36 +22,36 @@ from tests.fuzz.wire import CERTIFICATE, KEY, ROOT
 
 from passby.geo.categories import parse_category
 from passby.geo.cells import cell_at, cell_text, parse_cell, parse_place
-from passby.geo.words.listed import read_lines
-from passby.geo.words.meaning import shipped_names
+from passby.geo.lexicon.classify import shipped_names
+from passby.geo.lexicon.name_index import read_lines
 from passby.node.features.discovery.mdns import read_advertisement
 from passby.node.features.imports.readers import Reading, read_file
-from passby.node.features.imports.readers.csvfile import Columns, read_csv
+from passby.node.features.imports.readers.column_headers import read_title
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
 from passby.node.features.imports.readers.schemaorg import read_schemaorg
-from passby.node.features.imports.readers.titles import read_title
+from passby.node.features.imports.readers.tabular import Columns, read_csv
 from passby.node.features.rides.tracks import read_trips
-from passby.node.formats.amounts import parse_amount
-from passby.node.formats.changes import LotFacts, read_change
-from passby.node.formats.gtin import parse_gtin, parse_iban
-from passby.node.formats.numbers import parse_number
-from passby.node.formats.periods import parse_period
-from passby.node.formats.prices import parse_price, parse_terms
-from passby.node.formats.sentence import read_sentence
-from passby.node.formats.times import parse_moment, parse_until, parse_window
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.backup import Backup
 from passby.node.home.config import parse, with_value
-from passby.node.home.files import PrivateFile
-from passby.node.home.head_guard import _Slot as GuardSlot
+from passby.node.home.rollback_guard import _Slot as GuardSlot
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.net_libp2p.addresses import read_peer
 from passby.node.network.subnets import read_ip, read_subnet
-from passby.node.trade.rules import parse_rules
+from passby.node.parsing.amounts import parse_amount
+from passby.node.parsing.gtin import parse_gtin, parse_iban
+from passby.node.parsing.numbers import parse_number
+from passby.node.parsing.offer_edits import LotFacts, read_change
+from passby.node.parsing.offer_sentence import read_sentence
+from passby.node.parsing.periods import parse_period
+from passby.node.parsing.prices import parse_price, parse_terms
+from passby.node.parsing.times import parse_moment, parse_until, parse_window
+from passby.node.trade.auto_accept import parse_rules
 from passby.node.trust.invite_link import Invite
 from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.handover_secret import stretch
 from passby.protocol.keys import root_from_words, root_words
 from passby.protocol.price import Price
-from passby.protocol.secret import stretch
 
 NOW_MS: Final = 1_767_225_600_000
 HOME: Final = cell_at(52.375, 4.884)

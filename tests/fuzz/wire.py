@@ -15,7 +15,6 @@ from PIL import Image
 from tests.fuzz.target import Target
 from tests.vectors.make import FOLDER
 
-from passby.ledger.chain import ProofTopic as EvidenceKind
 from passby.ledger.checkpoint import (
     encode_claim,
     parse_checkpoint,
@@ -23,8 +22,7 @@ from passby.ledger.checkpoint import (
     parse_vkey,
     read_claim,
 )
-from passby.ledger.policy import parse_policy
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     ProofParts,
     decode_proof,
     encode_proof,
@@ -33,7 +31,8 @@ from passby.ledger.proof import (
     unpack_evidence,
     verify_proof,
 )
-from passby.ledger.thing_history import encode_history, read_history
+from passby.ledger.item_provenance import encode_history, read_history
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
 from passby.ledger.witness import (
     AskNewest,
     encode_question,
@@ -43,11 +42,36 @@ from passby.ledger.witness import (
     parse_reply,
     parse_request,
 )
-from passby.node.features.learning.searches import encode_searches, parse_searches
-from passby.node.features.reports.bundle import check_bundle, decode_bundle, encode_bundle
-from passby.node.features.things.standards.scanned_code import read_minted_code
-from passby.protocol import talk, whereabouts
+from passby.ledger.witness_policy import parse_policy
+from passby.node.features.audit.proof_bundle import check_bundle, decode_bundle, encode_bundle
+from passby.node.features.items.standards.scanned_code import read_minted_code
+from passby.node.features.learning.search_counts import encode_searches, parse_searches
+from passby.protocol import direct_messages, discovery_messages
+from passby.protocol.backup_messages import (
+    FetchBackup,
+    KeepBackup,
+    parse_fetched,
+    parse_keeper_request,
+)
 from passby.protocol.codec import Value, decode, encode, read_uvarint
+from passby.protocol.direct_messages import (
+    TALK_PREFIX,
+    MailStatus,
+    encode_answer,
+    encode_ask,
+    encode_back,
+    encode_fetch,
+    encode_named,
+    encode_put,
+    parse_answer,
+)
+from passby.protocol.direct_messages import parse_request as parse_mail
+from passby.protocol.discovery_messages import (
+    RECORD_PREFIX,
+    PeerRecord,
+    parse_address_news,
+    parse_seen_address,
+)
 from passby.protocol.entry import (
     Body,
     Record,
@@ -57,33 +81,19 @@ from passby.protocol.entry import (
     read_records,
     sign,
 )
-from passby.protocol.errors import Code, LocalError, RemoteError
-from passby.protocol.kept_backup import FetchBackup, KeepBackup, parse_fetched, parse_keeper_request
-from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
-from passby.protocol.life import live, read_steps
-from passby.protocol.maker_notice import parse_notice_message
-from passby.protocol.messages import (
-    Ask,
-    Copy,
-    Credit,
-    Done,
-    End,
-    Frame,
-    FrameKind,
-    FrameReader,
-    Heads,
-    Hello,
-    Listed,
-    NamedHead,
-    Payloads,
-    ProofPart,
-    Statements,
-    Want,
-    Wants,
-    decode_message,
-    encode_message,
-    frame,
+from passby.protocol.entry_types import (
+    SHAPES,
+    EntryType,
+    Reject,
+    check_shape,
+    judge,
+    topic_cell,
+    topic_for,
 )
+from passby.protocol.errors import Code, LocalError, RemoteError
+from passby.protocol.item_events import live, read_steps
+from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
+from passby.protocol.maker_notice import parse_notice_message
 from passby.protocol.payloads import (
     Adjust,
     Genesis,
@@ -107,37 +117,38 @@ from passby.protocol.picture import (
     parse_picture_asked,
 )
 from passby.protocol.price import Price
-from passby.protocol.product import Material, Product, decode_detail, encode_detail, read_short_code
-from passby.protocol.sealed import BoxKey, seal, unseal
-from passby.protocol.statements import Heal, Opening, Seal, parse_statement
-from passby.protocol.talk import (
-    TALK_PREFIX,
-    MailStatus,
-    encode_answer,
-    encode_ask,
-    encode_back,
-    encode_fetch,
-    encode_named,
-    encode_put,
-    parse_answer,
+from passby.protocol.product_description import (
+    Material,
+    Product,
+    decode_detail,
+    encode_detail,
+    read_short_code,
 )
-from passby.protocol.talk import parse_request as parse_mail
-from passby.protocol.types import (
-    SHAPES,
-    EntryType,
-    Reject,
-    check_shape,
-    judge,
-    topic_cell,
-    topic_for,
+from passby.protocol.root_statements import ForkResolution, Opening, Revocation, parse_statement
+from passby.protocol.sealed_box import BoxKey, seal, unseal
+from passby.protocol.sync_messages import (
+    Ask,
+    Copy,
+    Credit,
+    Done,
+    End,
+    Frame,
+    FrameKind,
+    FrameReader,
+    Heads,
+    Hello,
+    Listed,
+    NamedHead,
+    Payloads,
+    ProofPart,
+    Statements,
+    Want,
+    Wants,
+    decode_message,
+    encode_message,
+    frame,
 )
 from passby.protocol.units import Unit
-from passby.protocol.whereabouts import (
-    RECORD_PREFIX,
-    PeerRecord,
-    parse_address_news,
-    parse_seen_address,
-)
 
 KEY = SigningKey(b"k" * 32)
 SALT = b"s" * 16
@@ -343,9 +354,9 @@ def newest_answer(data: bytes) -> object:
 
 STATEMENTS = (
     CERTIFICATE,
-    Seal.issue(ROOT, KEY.public, 3, bytes(32), 1_000),
-    Seal.issue(ROOT, KEY.public, 3, bytes(32), 1_000, Opening(SALT, CERTIFICATE)),
-    Heal.issue(ROOT, KEY.public, 3, bytes(32), 1_000),
+    Revocation.issue(ROOT, KEY.public, 3, bytes(32), 1_000),
+    Revocation.issue(ROOT, KEY.public, 3, bytes(32), 1_000, Opening(SALT, CERTIFICATE)),
+    ForkResolution.issue(ROOT, KEY.public, 3, bytes(32), 1_000),
 )
 
 
@@ -366,10 +377,10 @@ TALK_INSIDE = tuple(
     bytes.fromhex(said["signed"])[64 + len(TALK_PREFIX) :] for said in TALK["messages"]
 )
 ASKED = AskNewest(SigningKey(bytes.fromhex(NOTES["notes"]["author_seed"])).public, 1)
-_OPENED = (talk.Status.TAKEN, talk.Status.REFUSED)
+_OPENED = (direct_messages.Status.TAKEN, direct_messages.Status.REFUSED)
 SPEAKER = SigningKey(b"\x31" * 32)
 READER = BoxKey(bytes.fromhex(TALK["box_seed"]))
-SPOKEN = talk.parse(bytes.fromhex(TALK["messages"][0]["signed"]))
+SPOKEN = direct_messages.parse(bytes.fromhex(TALK["messages"][0]["signed"]))
 VKEYS = (NOTES["notes"]["author_vkey"], *NOTES["notes"]["witness_vkeys"])
 FRAMES_SEEN = (*FRAMES, *(bytes.fromhex(case["frame"]) for case in read("frames")))
 
@@ -662,7 +673,7 @@ TARGETS = [
     ),
     Target(
         "talk",
-        lambda inside: talk.parse(re_signed(TALK_PREFIX, inside, SPEAKER)),
+        lambda inside: direct_messages.parse(re_signed(TALK_PREFIX, inside, SPEAKER)),
         None,
         TALK_INSIDE,
         ("protocol.talk.parse",),
@@ -670,25 +681,25 @@ TARGETS = [
     ),
     Target(
         "talk-sealed",
-        lambda framed: talk.open_message(framed, READER),
+        lambda framed: direct_messages.open_message(framed, READER),
         None,
         tuple(without_length(one["message"]) for one in TALK["messages"]),
         ("protocol.talk.open_message",),
     ),
     Target(
         "talk-answer",
-        lambda answer: talk.parse_status(answer, SPOKEN),
+        lambda answer: direct_messages.parse_status(answer, SPOKEN),
         None,
         (
-            *(bytes([one]) for one in talk.Status if one not in _OPENED),
-            talk.encode_status(talk.Status.TAKEN, SPOKEN.receipt)[1:],
+            *(bytes([one]) for one in direct_messages.Status if one not in _OPENED),
+            direct_messages.encode_status(direct_messages.Status.TAKEN, SPOKEN.receipt)[1:],
         ),
         ("protocol.talk.parse_status",),
     ),
     Target("sealed", opened, None, sealed_payloads(), packed_at=0),
     Target(
         "who",
-        lambda data: whereabouts.parse_who(
+        lambda data: discovery_messages.parse_who(
             data, WHEREABOUTS["peer"], WHEREABOUTS["asker"], bytes.fromhex(WHEREABOUTS["nonce"])
         ),
         None,
@@ -721,12 +732,12 @@ TARGETS = [
             packed_at=packed_at,
         )
         for name, read, packed_at in (
-            ("peers_asked", whereabouts.parse_peers_asked, 0),
-            ("peers_told", whereabouts.parse_peers_told, 0),
-            ("table_asked", whereabouts.parse_table_asked, 0),
-            ("table_told", whereabouts.parse_table_told, 0),
-            ("reach_asked", whereabouts.parse_reach_asked, None),
-            ("reach_told", whereabouts.parse_reach_told, None),
+            ("peers_asked", discovery_messages.parse_peers_asked, 0),
+            ("peers_told", discovery_messages.parse_peers_told, 0),
+            ("table_asked", discovery_messages.parse_table_asked, 0),
+            ("table_told", discovery_messages.parse_table_told, 0),
+            ("reach_asked", discovery_messages.parse_reach_asked, None),
+            ("reach_told", discovery_messages.parse_reach_told, None),
         )
     ),
     Target(

@@ -7,8 +7,8 @@ from typing import Any, TypeVar
 
 from hypothesis import strategies as st
 
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import cell_at, parent_at
-from passby.geo.lots import BookLot, Side
 from passby.protocol.payloads import Condition, Window
 from passby.protocol.price import Price
 from passby.protocol.units import Unit

@@ -9,10 +9,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.geo.lots_made import NOW_MS, hash_of, offer, request
 
-from passby.geo.assign import Bidder, around, common_points, floors, share, suggest, takes
-from passby.geo.book import Book
-from passby.geo.lots import Side
+from passby.geo.allocation import Bidder, around, common_points, floors, share, suggest, takes
+from passby.geo.book_lots import Side
 from passby.geo.match import Match, fit
+from passby.geo.order_book import Book
 from passby.protocol.price import Price
 
 needs = st.tuples(st.integers(0, 4), st.integers(0, 3)).filter(any)

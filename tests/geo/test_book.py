@@ -26,15 +26,15 @@ from tests.geo.lots_made import (
     times,
 )
 
-from passby.geo import book as book_module
-from passby.geo.book import Book, PutResult
-from passby.geo.buckets import EVERYTHING, gtin_label, subtree_label
+from passby.geo import order_book as book_module
+from passby.geo.book_columns import Numbers, SlotById, SlotsByKey
+from passby.geo.book_index import EVERYTHING, gtin_label, subtree_label
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.categories import takes_in
 from passby.geo.cells import distance_m, parent_at, resolution_of, spread_m
-from passby.geo.columns import Numbers, SlotById, SlotsByKey
 from passby.geo.limits import DEFAULT_RADIUS_M
-from passby.geo.lots import BookLot, Side
 from passby.geo.match import Match, fit, matches_for_offer, matches_for_request
+from passby.geo.order_book import Book, PutResult
 
 TRUST = {hash_of("author1"): 0.5, hash_of("author2"): 1.0, hash_of("nobody here"): 0.3}
 NUMBERS = st.integers(0, 25)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
-from passby.geo.corridor import TRIPS_MIN, Commute, Fix, learn
+from passby.geo.route_corridor import TRIPS_MIN, Commute, Fix, learn
 
 HOME = (52.37, 4.89)
 WORK = (52.31, 4.94)

@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.geo import corridor
+from passby.geo import route_corridor
 from passby.geo.cells import cell_at, centre_of, resolution_of
-from passby.geo.corridor import (
+from passby.geo.route_corridor import (
     CIRCUITY,
     STEP_M,
     WAY_POINTS_MAX,
@@ -179,12 +179,12 @@ def test_what_is_passed_over_as_too_far_is_no_meeting(monkeypatch: pytest.Monkey
     for _ in range(80):
         ends = [(52.3 + dice.random() * 0.2, 4.7 + dice.random() * 0.4) for _ in range(3)]
         speed, limit_s = dice.choice([5, 15, 30, 80]), dice.choice([60, 300, 1200])
-        way = corridor.planned(ends, 10**12, speed)
+        way = route_corridor.planned(ends, 10**12, speed)
         at = 52.3 + dice.random() * 0.2, 4.7 + dice.random() * 0.4
         cell = cell_at(*at, dice.choice([6, 7, 8, 9]))
-        found = corridor.meeting(way, cell, None, limit_s, speed)
+        found = route_corridor.meeting(way, cell, None, limit_s, speed)
         with monkeypatch.context() as looked_at:
-            looked_at.setattr(corridor, "farthest_m", lambda _limit_s, _speed: 10**9)
-            assert corridor.meeting(way, cell, None, limit_s, speed) == found
+            looked_at.setattr(route_corridor, "farthest_m", lambda _limit_s, _speed: 10**9)
+            assert route_corridor.meeting(way, cell, None, limit_s, speed) == found
         met += found is not None
     assert 5 < met < 75

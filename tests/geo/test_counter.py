@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.geo.lots_made import hash_of
 
-from passby.geo.queue import Invited, Lapsed, QueueKeeper, Told, amounts_of
+from passby.geo.auction import Invited, Lapsed, QueueKeeper, Told, amounts_of
 
 ANNA, BEN, CARA = hash_of("1"), hash_of("2"), hash_of("3")
 ENDS_MS = 1_000_000

@@ -8,14 +8,14 @@ from hypothesis import strategies as st
 from msgspec import structs
 from tests.geo.lots_made import HOME, NOW_MS, hash_of, lot, lots
 
-from passby.geo.assign import suggest
-from passby.geo.book import Book
-from passby.geo.buckets import EVERYTHING
-from passby.geo.kindred import in_category
-from passby.geo.kinds import AskedCategory, kind_of
-from passby.geo.lots import BookLot, Side
+from passby.geo.allocation import suggest
+from passby.geo.book_index import EVERYTHING
+from passby.geo.book_lots import BookLot, Side
+from passby.geo.kind_filter import in_category
+from passby.geo.lexicon.classify import shipped_names
 from passby.geo.match import Match, Mismatch, fit, matches_for_offer, matches_for_request
-from passby.geo.words.meaning import shipped_names
+from passby.geo.order_book import Book
+from passby.geo.product_kinds import AskedCategory, kind_of
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 

@@ -7,10 +7,10 @@ import random
 import pytest
 from tests.geo.lots_made import DAY_MS, NOW_MS, offer, request
 
-from passby.geo import assign, match, rank
-from passby.geo.book import Book
+from passby.geo import allocation, match, score_vectorised
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.limits import ANY_PRICE_MINOR
-from passby.geo.lots import BookLot, Side
+from passby.geo.order_book import Book
 from passby.protocol.price import Price
 
 TOP = 20
@@ -50,7 +50,7 @@ def test_only_the_best_are_looked_at_one_by_one(
     right = [one for one in fitted if isinstance(one, match.Match)]
     right.sort(key=lambda one: (-one.points, one.offer.id))
     book, looked_at = book_of(Side.OFFER, there), []
-    monkeypatch.setattr(rank, "_ROWS_AT_ONCE", 64)
+    monkeypatch.setattr(score_vectorised, "_ROWS_AT_ONCE", 64)
     monkeypatch.setattr(book, "lot_at", lambda at: looked_at.append(at) or Book.lot_at(book, at))
     assert match.matches_for_request(book, wish, NOW_MS, TOP, trust=trust) == right[:TOP]
     assert len(looked_at) == TOP
@@ -60,7 +60,7 @@ def test_rivals_are_found_in_steps_between_which_the_books_may_change() -> None:
     there = offers(10)
     wishes = [request(f"wish {number}", price=Price(900, 1000, "EUR")) for number in range(3)]
     book, asking = book_of(Side.OFFER, there), book_of(Side.REQUEST, wishes)
-    steps = assign.steps_around(book, asking, wishes[0], NOW_MS)
+    steps = allocation.steps_around(book, asking, wishes[0], NOW_MS)
     assert {one.request.id for one in next(steps)} == {wishes[0].id}
     book.remove(there[0].id)
     asking.remove(wishes[1].id)

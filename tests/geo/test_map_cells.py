@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from passby.geo.book import Book
+from passby.geo.book_lots import Side, in_book
 from passby.geo.cells import cell_at, parent_at
-from passby.geo.lots import Side, in_book
 from passby.geo.map_cells import counted, map_cell, slots_in
+from passby.geo.order_book import Book
 from passby.protocol.payloads import Offer
 from passby.protocol.price import Price
 from passby.protocol.units import Unit

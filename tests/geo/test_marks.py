@@ -8,10 +8,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.geo.lots_made import HOME, NOW_MS, lots, offer, request
 
-from passby.geo.book import Book
-from passby.geo.buckets import EVERYTHING, marked, marked_rows, suiting
-from passby.geo.lots import BookLot, Side
+from passby.geo.book_index import EVERYTHING, marked, marked_rows, suiting
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.match import Match, fit
+from passby.geo.order_book import Book
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 

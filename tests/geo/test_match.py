@@ -11,10 +11,9 @@ from hypothesis import strategies as st
 from tests.geo.lots_made import DAY_MS, GTINS, HOME, HOUR_MS, NOW_MS, hash_of, lots, offer, request
 from tests.geo.lots_made import places as near_home
 
-from passby.geo.book import Book
+from passby.geo.book_lots import Side, in_book
 from passby.geo.categories import ancestors, is_category, parse_category, peer_category, takes_in
 from passby.geo.cells import cell_at, parent_at
-from passby.geo.lots import Side, in_book
 from passby.geo.match import (
     Fit,
     Match,
@@ -24,6 +23,7 @@ from passby.geo.match import (
     matches_for_offer,
     matches_for_request,
 )
+from passby.geo.order_book import Book
 from passby.geo.score import EXPIRY_HALF_S, WEIGHTS, Features, ScorePart, explain, score
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.payloads import Condition, Offer, Request, Window

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.geo.words.packed import PackedWords, WordNumbers
+from passby.geo.lexicon.packed_strings import PackedWords, WordNumbers
 
 WORD = st.text("abß€", max_size=3)
 

@@ -5,8 +5,15 @@ from __future__ import annotations
 import pytest
 
 from passby.geo.cells import cell_at
-from passby.geo.places.names import find_place, search_places
-from passby.geo.places.near import Point, all_countries, apart_km, nearest_place, place_near, table
+from passby.geo.places.geocode import find_place, search_places
+from passby.geo.places.reverse_geocode import (
+    Point,
+    all_countries,
+    apart_km,
+    nearest_place,
+    place_near,
+    table,
+)
 from passby.protocol.errors import UsageError
 
 AMSTERDAM = (52.37, 4.88)

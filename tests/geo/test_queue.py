@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.geo.lots_made import hash_of
 
-from passby.geo.queue import STEP, FirstCome, Moves, Queue, Seeker
+from passby.geo.auction import STEP, FirstCome, Moves, Queue, Seeker
 
 ANNA, BEN, CARA = hash_of("1"), hash_of("2"), hash_of("3")
 NEAR, FAR = hash_of("11"), hash_of("12")

@@ -8,13 +8,13 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from tests.geo.lots_made import NOW_MS, lots, offer, places, request
 
-from passby.geo.book import Book
-from passby.geo.buckets import subtree_label
+from passby.geo.book_index import subtree_label
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.categories import ancestors
 from passby.geo.limits import ANY_PRICE_MINOR
-from passby.geo.lots import BookLot, Side
 from passby.geo.match import Match, fit
-from passby.geo.rank import REFUSED, points
+from passby.geo.order_book import Book
+from passby.geo.score_vectorised import REFUSED, points
 from passby.protocol.price import Price
 
 WHOLE = st.integers(1, 2**53 - 1)

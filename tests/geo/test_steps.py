@@ -9,9 +9,9 @@ import pytest
 from tests.geo.lots_made import NOW_MS, offer, request
 
 from passby.geo import match
-from passby.geo.book import Book
-from passby.geo.lots import Side
+from passby.geo.book_lots import Side
 from passby.geo.match import Match, matches_for_request, matches_in_steps
+from passby.geo.order_book import Book
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from passby.protocol.entry import Body, Record, payload_hash, sign
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
-from passby.protocol.types import EntryType
 
 SALT = b"s" * 16
 CELL = 0x85_1F_B4_67

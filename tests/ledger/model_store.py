@@ -6,14 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import Final
 
-from passby.ledger.batch import Batch, ImportStep, ListedRow, NoteChanges, RowKey, View, last_import
-from passby.ledger.chain import Evidence, Head
 from passby.ledger.checkpoint import SignedCheckpoint, author_of
-from passby.ledger.limits import FLAGS_READ_MAX, VOUCHES_READ_MAX
-from passby.ledger.reader_sqlite import NOTED_MAX
-from passby.ledger.reputation import standing_vouches
-from passby.ledger.retention import to_drop
-from passby.ledger.standing import (
+from passby.ledger.device_status import (
     ChainStanding,
     Device,
     Roots,
@@ -22,7 +16,13 @@ from passby.ledger.standing import (
     stands_among,
     statement_in,
 )
-from passby.ledger.store import (
+from passby.ledger.limits import FLAGS_READ_MAX, VOUCHES_READ_MAX
+from passby.ledger.merkle import HashReader
+from passby.ledger.reader_sqlite import NOTED_MAX
+from passby.ledger.reputation import standing_vouches
+from passby.ledger.retention import to_drop
+from passby.ledger.store_sqlite import carried_statements
+from passby.ledger.store_types import (
     ABANDONED,
     AmbiguousError,
     Derived,
@@ -45,14 +45,20 @@ from passby.ledger.store import (
     until_ms,
     vouch_in,
 )
-from passby.ledger.store_sqlite import carried_statements
-from passby.ledger.tree import HashReader
+from passby.ledger.verdicts import Evidence, Head
 from passby.ledger.witness import EMPTY, CosignedTree
-from passby.node.former.memory_store import HeldChain, MemoryNotes, SpokenCells
+from passby.ledger.write_batch import (
+    Batch,
+    ImportStep,
+    ListedRow,
+    NoteChanges,
+    RowKey,
+    View,
+    last_import,
+)
+from passby.node.compat.memory_store import HeldChain, MemoryNotes, SpokenCells
 from passby.protocol.entry import Entry, Record, encode_record
-from passby.protocol.statements import Statement
-from passby.protocol.stock import LotStock, Reserve
-from passby.protocol.types import (
+from passby.protocol.entry_types import (
     NOTED_TYPES,
     PLACED_TYPES,
     TRADE_TYPES,
@@ -60,6 +66,8 @@ from passby.protocol.types import (
     noted_key,
     trade_of,
 )
+from passby.protocol.root_statements import Statement
+from passby.protocol.stock_accounting import LotStock, Reserve
 
 _NOTHING: Final = HeldChain()
 """Of whom nothing is held."""

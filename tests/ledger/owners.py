@@ -6,12 +6,12 @@ from dataclasses import dataclass, field
 
 from tests.protocol.chains import Deal, Party, digest
 
-from passby.ledger.thing_history import ThingHistory, check, encode_history, read_history
+from passby.ledger.item_provenance import ThingHistory, check, encode_history, read_history
 from passby.protocol.entry import Entry
-from passby.protocol.life import Happened, Life, LifeStep, live, next_step
-from passby.protocol.product import Detail, Product
+from passby.protocol.entry_types import EntryType
+from passby.protocol.item_events import Happened, Life, LifeStep, live, next_step
+from passby.protocol.product_description import Detail, Product
 from passby.protocol.trade import TAKER
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from tests.ledger.authors import NOW_MS, SALT, Author, named
 
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import Certificate, SigningKey, certificate_commitment
 from passby.protocol.payloads import Genesis, Stated, encode_payload
-from passby.protocol.statements import Heal, Opening, Seal, Statement
-from passby.protocol.types import EntryType
+from passby.protocol.root_statements import ForkResolution, Opening, Revocation, Statement
 
 
 class Person:
@@ -30,19 +30,19 @@ class Person:
     def certify(self, author: Author) -> Certificate:
         return Certificate.issue(self.root, author.public, NOW_MS)
 
-    def seal(self, last: Record, opening: Opening | None = None) -> Seal:
+    def seal(self, last: Record, opening: Opening | None = None) -> Revocation:
         """Seal a device behind an entry of its chain."""
         entry = last.entry
-        return Seal.issue(self.root, entry.author, entry.seq, entry.id, NOW_MS, opening)
+        return Revocation.issue(self.root, entry.author, entry.seq, entry.id, NOW_MS, opening)
 
     def opening(self, private: Author) -> Opening:
         """Return what a private device's genesis commits to."""
         return Opening(SALT, self.certify(private))
 
-    def heal(self, kept: Record) -> Heal:
+    def heal(self, kept: Record) -> ForkResolution:
         """Keep the branch that begins with `kept`."""
         entry = kept.entry
-        return Heal.issue(self.root, entry.author, entry.seq, entry.id, NOW_MS)
+        return ForkResolution.issue(self.root, entry.author, entry.seq, entry.id, NOW_MS)
 
 
 def state(author: Author, statement: Statement) -> Record:

@@ -32,8 +32,7 @@ from tests.protocol.test_stock_replay import book_keeping
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Severity
-from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     NO_SIGNATURE,
     Proof,
     ProofKind,
@@ -44,15 +43,16 @@ from passby.ledger.proof import (
     prove_fault,
     verify_proof,
 )
+from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
 from passby.protocol.entry import PREFIX, Body, Entry, Record, entry_id
+from passby.protocol.entry_types import TRADE_TYPES, EntryType, check_shape
 from passby.protocol.errors import RemoteError
+from passby.protocol.handover_secret import secret_hash
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey
 from passby.protocol.limits import AMOUNT_MAX
-from passby.protocol.secret import secret_hash
-from passby.protocol.stock import StockRule, carries_stock
+from passby.protocol.stock_accounting import StockRule, carries_stock
 from passby.protocol.trade import fold
-from passby.protocol.types import TRADE_TYPES, EntryType, check_shape
 
 T0 = 1_700_000_000_000
 MINUTE = 60_000

@@ -14,17 +14,25 @@ from tests.ledger.model_store import HeldChain, ModelStore
 
 from passby.ledger.audit import AuthorScope, LotScope, TradeScope, audit
 from passby.ledger.audit_chain import FINDINGS_MAX, AuditExit, Report, Severity
-from passby.ledger.batch import Appended, Batch
-from passby.ledger.chain import Evidence, Head, ProofTopic
-from passby.ledger.draft import Change, Close, Draft, OpenStock, ReserveStock, Resolve, compose
+from passby.ledger.entry_drafts import (
+    Change,
+    Close,
+    Draft,
+    OpenStock,
+    ReserveStock,
+    Resolve,
+    compose,
+)
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
+from passby.ledger.verdicts import Evidence, Head, ProofTopic
+from passby.ledger.write_batch import Appended, Batch
 from passby.protocol.entry import Body, Entry, Record, entry_id, sign
+from passby.protocol.entry_types import EntryType
+from passby.protocol.handover_secret import secret_hash
 from passby.protocol.keys import SIGNATURE_BYTES, Certificate, SigningKey, certificate_commitment
 from passby.protocol.payloads import Genesis, LotTerms, Propose, Terms, encode_payload, terms_hash
-from passby.protocol.secret import secret_hash
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 LISTER, TAKER, OTHER = (SigningKey(bytes([number]) * 32) for number in (1, 2, 3))

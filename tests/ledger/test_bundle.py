@@ -13,10 +13,10 @@ from tests.ledger.people import Person
 from tests.protocol.chains import CONFIRM_BY, T0, Deal, Party
 
 from passby.ledger.audit_chain import AuditExit, Severity
+from passby.ledger.fraud_proof import ProofKind
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.proof import ProofKind
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.node.features.reports.bundle import (
+from passby.node.features.audit.proof_bundle import (
     About,
     Bundle,
     Checked,

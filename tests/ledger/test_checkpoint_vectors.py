@@ -18,9 +18,8 @@ from passby.ledger.checkpoint import (
     parse_vkey,
     sign_checkpoint,
 )
-from passby.ledger.policy import parse_policy, satisfied
-from passby.ledger.proof import decode_proof, encode_proof, verify_proof
-from passby.ledger.tree import is_consistent, is_included, root_at, rows_of
+from passby.ledger.fraud_proof import decode_proof, encode_proof, verify_proof
+from passby.ledger.merkle import is_consistent, is_included, root_at, rows_of
 from passby.ledger.witness import (
     EMPTY,
     AskKey,
@@ -40,6 +39,7 @@ from passby.ledger.witness import (
     parse_request,
     witness,
 )
+from passby.ledger.witness_policy import parse_policy, satisfied
 from passby.protocol.codec import read_uvarint
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SigningKey

@@ -14,9 +14,6 @@ from tests.ledger.people import Person
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
-from passby.ledger.batch import Batch
-from passby.ledger.chain import Evidence
-from passby.ledger.chain import ProofTopic as EvidenceKind
 from passby.ledger.checkpoint import (
     Claim,
     LeafClaim,
@@ -28,8 +25,7 @@ from passby.ledger.checkpoint import (
     read_claim,
     sign_checkpoint,
 )
-from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     FORK_RULE,
     ROOTS_RULE,
     Element,
@@ -45,8 +41,12 @@ from passby.ledger.proof import (
     survives,
     verify_proof,
 )
+from passby.ledger.ingest import SignatureCheck, admit
+from passby.ledger.merkle import inclusion_proof, root_at, rows_of
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.ledger.tree import inclusion_proof, root_at, rows_of
+from passby.ledger.verdicts import Evidence
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.ledger.write_batch import Batch
 from passby.protocol.errors import RemoteError
 from passby.protocol.limits import CLAIM_NOTE_MAX
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, named
 
-from passby.ledger.draft import (
+from passby.ledger.entry_drafts import (
     Change,
     Close,
     Draft,
@@ -18,10 +18,10 @@ from passby.ledger.draft import (
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.keys import SigningKey, verify
 from passby.protocol.limits import AMOUNT_MAX, PAYLOAD_MAX
-from passby.protocol.types import EntryType
 
 KEY = SigningKey(named("own"))
 GENESIS = Draft(EntryType.GENESIS, facts=(named("certificate"),))

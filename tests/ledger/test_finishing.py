@@ -7,16 +7,16 @@ from tests.ledger.authors import Author, replace_stock
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
-from passby.ledger.chain import Append, Breach, Evidence, Frozen
-from passby.ledger.chain import ProofTopic as EvidenceKind
-from passby.ledger.draft import Draft, Resolve, compose
+from passby.ledger.entry_drafts import Draft, Resolve, compose
+from passby.ledger.fraud_proof import FORK_RULE
 from passby.ledger.ingest import SignatureCheck, accuse, admit
-from passby.ledger.proof import FORK_RULE
 from passby.ledger.store_sqlite import SqliteStore
+from passby.ledger.verdicts import Append, Breach, Evidence, Frozen
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.limits import TRADE_STEPS_MAX
-from passby.protocol.types import EntryType
 
 STRANGER = b"t" * 32
 

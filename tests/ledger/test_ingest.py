@@ -9,8 +9,10 @@ import msgspec
 import pytest
 from tests.ledger.authors import Author, replace_stock
 
-from passby.ledger.batch import Batch
-from passby.ledger.chain import (
+from passby.ledger.fraud_proof import prove_evidence
+from passby.ledger.ingest import SIGNATURES_SPREAD_MIN, SignatureCheck, admit, runs
+from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.verdicts import (
     Append,
     Breach,
     ChainRule,
@@ -22,15 +24,13 @@ from passby.ledger.chain import (
     ProofTopic,
     Rejected,
 )
-from passby.ledger.ingest import SIGNATURES_SPREAD_MIN, SignatureCheck, admit, runs
-from passby.ledger.proof import prove_evidence
-from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.write_batch import Batch
 from passby.node.storage.writer_tasks import side_by_side
 from passby.protocol.entry import Entry, Record
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import verify
 from passby.protocol.limits import RUN_MAX
-from passby.protocol.stock import StockRule
+from passby.protocol.stock_accounting import StockRule
 
 
 def take(

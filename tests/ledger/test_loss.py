@@ -14,11 +14,11 @@ from tests.ledger.model_store import ModelStore
 from passby.ledger import schema
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
-from passby.ledger.batch import ListedRow, NoteChanges
+from passby.ledger.corruption_recovery import salvage, sound_to
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.salvage import salvage, sound_to
-from passby.ledger.store import ABANDONED, Derived
 from passby.ledger.store_sqlite import SqliteReader, SqliteStore
+from passby.ledger.store_types import ABANDONED, Derived
+from passby.ledger.write_batch import ListedRow, NoteChanges
 from passby.protocol.entry import Record
 from passby.protocol.errors import ConfigError, RefusedError
 

@@ -20,7 +20,7 @@ from passby.ledger.checkpoint import (
     sign_checkpoint,
 )
 from passby.ledger.limits import POLICY_MAX
-from passby.ledger.policy import (
+from passby.ledger.witness_policy import (
     COSIGNATURE_AHEAD_MAX_S,
     POLICY_NAMES_MAX,
     Policy,

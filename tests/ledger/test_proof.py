@@ -10,10 +10,7 @@ import pytest
 from tests.ledger.authors import UNTIL_MS, Author, named, replace_stock
 from tests.protocol.chains import CONFIRM_BY, HANDOVER_UNTIL, HOUR, T0, Deal, Party
 
-from passby.ledger.chain import Evidence
-from passby.ledger.chain import ProofTopic as EvidenceKind
-from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     NO_SIGNATURE,
     PART_MAX,
     RULES,
@@ -31,14 +28,17 @@ from passby.ledger.proof import (
     survives,
     verify_proof,
 )
+from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.verdicts import Evidence
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
 from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES
 from passby.protocol.limits import FRAME_MAX, PROOF_MAX, RUN_MAX
-from passby.protocol.messages import FrameKind, FrameReader
-from passby.protocol.stock import StockRule
-from passby.protocol.types import EntryType
+from passby.protocol.stock_accounting import StockRule
+from passby.protocol.sync_messages import FrameKind, FrameReader
 
 
 def evidence_against(*given: list[Record], check: SignatureCheck = SignatureCheck.EACH) -> Evidence:

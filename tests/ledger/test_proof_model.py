@@ -6,7 +6,7 @@ import os
 
 from tests.ledger.proof_model import CHEATS, compare_all
 
-from passby.ledger.proof import RULES, ProofKind
+from passby.ledger.fraud_proof import RULES, ProofKind
 
 HISTORIES = int(os.environ.get("PASSBY_HISTORIES", "500"))
 

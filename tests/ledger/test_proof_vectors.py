@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from tests.vectors.make import FOLDER
 
-from passby.ledger.proof import ProofParts, decode_proof, encode_proof, verify_proof
-from passby.node.features.reports.bundle import check_bundle, decode_bundle, encode_bundle
-from passby.protocol.messages import FrameKind, FrameReader
+from passby.ledger.fraud_proof import ProofParts, decode_proof, encode_proof, verify_proof
+from passby.node.features.audit.proof_bundle import check_bundle, decode_bundle, encode_bundle
+from passby.protocol.sync_messages import FrameKind, FrameReader
 
 
 def read(name: str) -> Any:

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 import pytest
 from tests.ledger.authors import SALT, Author
 
+from passby.ledger.corruption_recovery import Rechecked, completed, recheck
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.salvage import Rechecked, completed, recheck
 from passby.ledger.store_sqlite import SqliteStore
 from passby.protocol.entry import Record, parse_entry
 from passby.protocol.errors import RemoteError

@@ -13,7 +13,6 @@ from tests.ledger.authors import NOW_MS, UNTIL_MS, Author, ids, named
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit, Report, Severity
-from passby.ledger.chain import Append
 from passby.ledger.checkpoint import (
     NoteSignature,
     SignedCheckpoint,
@@ -21,14 +20,15 @@ from passby.ledger.checkpoint import (
     WitnessKey,
     sign_checkpoint,
 )
+from passby.ledger.corruption_recovery import sound_to
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.policy import NO_POLICY, Policy, k_of
+from passby.ledger.merkle import BLOCK, root_at, rows_of
 from passby.ledger.retention import Retention
-from passby.ledger.salvage import sound_to
-from passby.ledger.store import Freed
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.ledger.tree import BLOCK, root_at, rows_of
-from passby.node.features.reports.bundle import About, gather
+from passby.ledger.store_types import Freed
+from passby.ledger.verdicts import Append
+from passby.ledger.witness_policy import NO_POLICY, Policy, k_of
+from passby.node.features.audit.proof_bundle import About, gather
 from passby.protocol.entry import Record, parse_entry
 from passby.protocol.errors import DamagedError, RefusedError
 from passby.protocol.keys import SIGNATURE_BYTES, SigningKey, verify

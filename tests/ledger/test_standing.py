@@ -12,13 +12,13 @@ from tests.ledger.people import Person, state
 
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import AuditExit
-from passby.ledger.chain import Append, Duplicate, Fork, Frozen, Outcome
+from passby.ledger.device_status import FREE, ChainStanding, stands
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.standing import FREE, ChainStanding, stands
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
+from passby.ledger.verdicts import Append, Duplicate, Fork, Frozen, Outcome
 from passby.protocol.entry import Record
 from passby.protocol.keys import Certificate, SigningKey
-from passby.protocol.statements import Opening, Seal
+from passby.protocol.root_statements import Opening, Revocation
 
 ANNA, BO = Person("anna"), Person("bo")
 
@@ -169,7 +169,7 @@ def test_a_bad_statement_harms_neither_chain_nor_reader(store: SqliteStore) -> N
     phone.say(14, b"\x80")
     bent = bytearray(forged.raw)
     bent[-1] ^= 1
-    state(phone, Seal(forged.root, forged.device, 1, forged.id, 0, bytes(bent)))
+    state(phone, Revocation(forged.root, forged.device, 1, forged.id, 0, bytes(bent)))
     assert take(store, phone.records) == [Append] * 4
     assert store.statements() == []
 

@@ -18,10 +18,10 @@ from passby.ledger.checkpoint import (
     origin_of,
     sign_checkpoint,
 )
+from passby.ledger.corruption_recovery import salvage
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.salvage import salvage
+from passby.ledger.merkle import BLOCK, consistency_proof, inclusion_proof, root_at, rows_of
 from passby.ledger.store_sqlite import SqliteReader, SqliteStore
-from passby.ledger.tree import BLOCK, consistency_proof, inclusion_proof, root_at, rows_of
 from passby.ledger.witness import EMPTY, AddCheckpoint, Cosign, CosignedTree, witness
 from passby.protocol.entry import Record
 from passby.protocol.errors import DamagedError

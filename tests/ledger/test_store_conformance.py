@@ -13,19 +13,19 @@ from tests.ledger.authors import CELL, NOW_MS, SALT, UNTIL_MS, Author, ids, name
 from tests.ledger.model_store import ModelStore
 
 from passby.ledger import reader_sqlite, rows_sqlite
-from passby.ledger.batch import Batch, ImportStep, ListedRow, NoteChanges, Overlay
-from passby.ledger.chain import Head
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.limits import SPOKEN_CELLS_MAX
 from passby.ledger.reader_sqlite import NOTED_MAX, SqliteReader
-from passby.ledger.store import HELD_ASKED_MAX, AmbiguousError, Derived, Footprint, id8
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.former import memory_store
+from passby.ledger.store_types import HELD_ASKED_MAX, AmbiguousError, Derived, Footprint, id8
+from passby.ledger.verdicts import Head
+from passby.ledger.write_batch import Batch, ImportStep, ListedRow, NoteChanges, Overlay
+from passby.node.compat import memory_store
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.limits import RUN_MAX
-from passby.protocol.stock import LotStock
-from passby.protocol.types import EntryType
+from passby.protocol.stock_accounting import LotStock
 
 
 @pytest.fixture(params=["memory", "sqlite"])

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.ledger.chain import Head, Missing
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.limits import OUTGOING_MAX
 from passby.ledger.store_sqlite import MemoryStore
@@ -26,11 +25,12 @@ from passby.ledger.sync_events import (
     Received,
     SyncEvent,
 )
+from passby.ledger.verdicts import Head, Missing
 from passby.protocol.entry import Body, Record, payload_hash, read_records, sign
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import CREDIT_MAX, FRAME_MAX, SEQ_MAX, STREAM_WRITE_MAX
-from passby.protocol.messages import Hello, Want, Wants, encode_message, places
+from passby.protocol.sync_messages import Hello, Want, Wants, encode_message, places
 
 NETWORK = b"n" * 32
 KEYS = [SigningKey(bytes([number]) * 32) for number in range(8)]

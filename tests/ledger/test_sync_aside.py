@@ -8,7 +8,7 @@ from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import Copied, Met, StatementsTold, SyncEvent
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PAYLOADS_PER_FRAME_MAX, SEQ_MAX, UNKNOWN_FRAMES_MAX
-from passby.protocol.messages import Ask, Copy, Feature, Payloads, Statements, encode_message
+from passby.protocol.sync_messages import Ask, Copy, Feature, Payloads, Statements, encode_message
 
 NETWORK = b"n" * 32
 IDS = [bytes([number]) * 32 for number in range(100)]

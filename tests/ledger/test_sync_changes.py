@@ -8,9 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.ledger.chain import Head as LocalHead
 from passby.ledger.sync import SyncSession
-from passby.ledger.sync_ask import LACKING_MAX
 from passby.ledger.sync_events import (
     CanFetch,
     HeadChanges,
@@ -20,11 +18,13 @@ from passby.ledger.sync_events import (
     Received,
     SyncEvent,
 )
+from passby.ledger.sync_fetch import LACKING_MAX
 from passby.ledger.sync_serve import CHANGES_EVERY
+from passby.ledger.verdicts import Head as LocalHead
 from passby.protocol.entry import Body, Record, encode_record, sign
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     Follow,
     Follows,
     FrameKind,

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.ledger.chain import Head as LocalHead
 from passby.ledger.sync import TRANSITIONS, Phase, SyncSession
 from passby.ledger.sync_events import Compare, Ended, Received
+from passby.ledger.verdicts import Head as LocalHead
 from passby.protocol.entry import Body, Record, encode_record, sign
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import SigningKey
@@ -22,7 +22,7 @@ from passby.protocol.limits import (
     WANTS_OPEN_MAX,
     WANTS_PER_FRAME_MAX,
 )
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     Changes,
     Credit,
     Done,

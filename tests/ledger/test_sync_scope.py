@@ -9,7 +9,7 @@ from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import Introduced, ListRead
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import SCOPES_MAX, SEQ_MAX
-from passby.protocol.messages import Feature, FrameKind, Hello, Scope, encode_message
+from passby.protocol.sync_messages import Feature, FrameKind, Hello, Scope, encode_message
 
 HERE, THERE = 11, 22
 OWN = [b"L" * 32, b"R" * 32]

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from passby.ledger.thing_claim import Claim, are_rivals, left_its_maker, stands_against
-from passby.protocol.life import Happened
-from passby.protocol.product import Product
+from passby.ledger.item_claim import Claim, are_rivals, left_its_maker, stands_against
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Product
 
 JAR = Product(name="Honey", batch="7", serial="1", maker=b"maker")
 BIKE = Product(name="Bike", serial="WB-123")

@@ -14,8 +14,7 @@ from tests.protocol.chains import T0, Deal
 from passby.ledger.audit import AuditScope, ItemScope, audit
 from passby.ledger.audit_chain import Severity
 from passby.ledger.ingest import SignatureCheck, admit
-from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.thing_history import (
+from passby.ledger.item_provenance import (
     SerialTree,
     ThingHistory,
     check,
@@ -25,12 +24,13 @@ from passby.ledger.thing_history import (
     thing_id,
     title_lies,
 )
+from passby.ledger.store_sqlite import MemoryStore
 from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RemoteError
-from passby.protocol.life import Happened
-from passby.protocol.product import Minted, Product
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Minted, Product
 from passby.protocol.trade import TAKER
-from passby.protocol.types import EntryType
 
 PEOPLE = 4
 STEPS = st.tuples(

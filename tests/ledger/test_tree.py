@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.ledger.c2sp_vectors import CT_CONSISTENCY, CT_INCLUSION, CT_LEAVES, CT_ROOTS
 
-from passby.ledger.tree import (
+from passby.ledger.merkle import (
     EMPTY_ROOT,
     KEPT_EVERY,
     Edge,

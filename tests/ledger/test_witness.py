@@ -25,9 +25,8 @@ from passby.ledger.checkpoint import (
     sign_checkpoint,
     sign_note,
 )
-from passby.ledger.policy import k_of, satisfied
-from passby.ledger.proof import verify_proof
-from passby.ledger.tree import EMPTY_ROOT, consistency_proof, is_consistent, root_at, rows_of
+from passby.ledger.fraud_proof import verify_proof
+from passby.ledger.merkle import EMPTY_ROOT, consistency_proof, is_consistent, root_at, rows_of
 from passby.ledger.witness import (
     CONFLICT,
     COSIGNED,
@@ -48,6 +47,7 @@ from passby.ledger.witness import (
     parse_request,
     witness,
 )
+from passby.ledger.witness_policy import k_of, satisfied
 from passby.protocol.codec import read_uvarint
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SigningKey

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.ledger.word_index_sqlite import (
+from passby.ledger.fulltext_sqlite import (
     TEXT_QUERY_MAX,
     LotText,
     TextIndex,

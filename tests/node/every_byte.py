@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from passby.node.lab.simulate.network import MemoryNetwork
-from passby.node.lab.simulate.network_stream import MemoryStream
-from passby.protocol import sealed, talk
+from passby.node.lab.simulate.memory_network import MemoryNetwork
+from passby.node.lab.simulate.memory_stream import MemoryStream
+from passby.protocol import direct_messages, sealed_box
 
 
 def every_byte_sent(monkeypatch: pytest.MonkeyPatch) -> bytearray:
@@ -27,6 +27,6 @@ def every_byte_sent(monkeypatch: pytest.MonkeyPatch) -> bytearray:
 
     heard(MemoryNetwork, "publish", 2)
     heard(MemoryStream, "send_all", 1)
-    heard(talk, "crypto_box", 0)
-    heard(sealed, "crypto_aead_xchacha20poly1305_ietf_encrypt", 0)
+    heard(direct_messages, "crypto_box", 0)
+    heard(sealed_box, "crypto_aead_xchacha20poly1305_ietf_encrypt", 0)
     return data

@@ -8,8 +8,8 @@ from typing import Protocol
 
 import trio
 
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.network.interface import GossipVerdict, Network, PeerId, Stream
 
 

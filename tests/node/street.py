@@ -13,18 +13,18 @@ import trio
 from tests.node.networks import Maker, eventually
 
 from passby.geo.cells import cell_at
-from passby.ledger.policy import NO_POLICY
 from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.witness_policy import NO_POLICY
 from passby.node.clock import machine_clock
-from passby.node.features.makers.contact import MakerContact
-from passby.node.features.things.own_things import OwnThings
-from passby.node.features.things.parts import ChangingHands
-from passby.node.home.head_guard import begin
+from passby.node.features.items.components import ChangingHands
+from passby.node.features.items.inventory import OwnThings
+from passby.node.features.makers.owner_contact import MakerContact
+from passby.node.home.rollback_guard import begin
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.network.interface import Network
 from passby.node.participant import NETWORK_ID, Participant, Private
 from passby.node.storage.writer_thread import InlineStorage, open_storage
-from passby.node.trust.names import Identity
+from passby.node.trust.display_names import Identity
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.trade import Trade, TradeState

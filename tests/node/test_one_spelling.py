@@ -13,18 +13,18 @@ from hypothesis import strategies as st
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import street
 
-from passby.geo.kinds import kind_of
-from passby.geo.lots import Side
-from passby.geo.places.names import find_place
-from passby.geo.places.near import fold
-from passby.geo.words.meaning import shipped_names
-from passby.geo.words.spelling import stem, words
-from passby.ledger.word_index_sqlite import LotText, TextIndex, speaks_of
-from passby.node.api.which_words import plain_words
-from passby.node.features.wishes.wishes import words_of
-from passby.node.formats.word_tables import folded_words
+from passby.geo.book_lots import Side
+from passby.geo.lexicon.classify import shipped_names
+from passby.geo.lexicon.stemming import stem, words
+from passby.geo.places.geocode import find_place
+from passby.geo.places.reverse_geocode import fold
+from passby.geo.product_kinds import kind_of
+from passby.ledger.fulltext_sqlite import LotText, TextIndex, speaks_of
+from passby.node.api.resolve_matching import plain_words
+from passby.node.features.saved_searches.watcher import words_of
+from passby.node.parsing.table_loader import folded_words
 from passby.protocol.errors import RefusedError
-from passby.protocol.letters import folded
+from passby.protocol.text_folding import folded
 
 SAME = [
     ("Łódź", "lodz"),

@@ -14,26 +14,26 @@ from tests.ledger.authors import Author
 from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import AWAY, HOME, MINUTE_MS, Household, Street, street
 
+from passby.geo.book_lots import Side
 from passby.geo.cells import topic_cell
-from passby.geo.lots import Side
-from passby.ledger.draft import Draft, OpenStock, ReserveStock
+from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock
 from passby.ledger.ingest import SignatureCheck
 from passby.node.api.lots import LotsJson
 from passby.node.api.trade_json import shown_trade
-from passby.node.formats.times import show_moment
-from passby.node.lab.simulate.network_stream import NetworkFaults
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.parsing.times import show_moment
 from passby.node.sync.gossip import GOSSIP_TOPIC_BURST
-from passby.node.trade.acceptance import HANDOVER_WITHIN_S
+from passby.node.trade.accept import CONFIRM_WITHIN_S
 from passby.node.trade.limits import RESPOND_WITHIN_S
-from passby.node.trade.yes import CONFIRM_WITHIN_S
+from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.protocol.entry import encode_record
+from passby.protocol.entry_types import EntryType, topic_for
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.limits import AMOUNT_MAX
-from passby.protocol.messages import Scope
 from passby.protocol.payloads import LotTerms, Offer, Propose, Terms, encode_payload, terms_hash
 from passby.protocol.price import Price
+from passby.protocol.sync_messages import Scope
 from passby.protocol.trade import TradeState
-from passby.protocol.types import EntryType, topic_for
 from passby.protocol.units import Unit
 
 SALT = bytes(16)
@@ -658,7 +658,7 @@ async def test_a_fork_told_by_gossip_is_proven_too(lane: Street) -> None:
     async with stranger.run():
         await stranger.connect(ann.network.addresses()[0])
         from passby.protocol.entry import encode_record
-        from passby.protocol.types import topic_for
+        from passby.protocol.entry_types import topic_for
 
         topic = topic_for(topic_cell(HOME))
         await stranger.subscribe(topic)

@@ -9,9 +9,9 @@ import trio
 from tests.node.networks import MemoryMaker
 from tests.node.street import Street, street
 
-from passby.node import pieces
+from passby.node import idle_scheduling
 from passby.node.api.lots import LotsApi, LotsJson
-from passby.node.pieces import in_pieces
+from passby.node.idle_scheduling import in_pieces
 
 STEPS = 30
 LOTS = 20
@@ -19,7 +19,7 @@ LOTS = 20
 
 @pytest.fixture(autouse=True)
 def _a_piece_is_one_thing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pieces, "PIECE_S", 0.0)
+    monkeypatch.setattr(idle_scheduling, "PIECE_S", 0.0)
 
 
 @pytest.fixture
@@ -55,7 +55,7 @@ async def test_a_short_answer_of_many_steps_waits_for_no_second_piece_of_long_wo
 
 
 async def test_long_work_goes_on_beside_what_never_rests(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pieces, "IDLE_WITHIN_S", 0.0)
+    monkeypatch.setattr(idle_scheduling, "IDLE_WITHIN_S", 0.0)
 
     async def spin() -> None:
         while True:

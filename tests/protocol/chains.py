@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 from passby.protocol.entry import Body, Entry, parse_entry, sign
+from passby.protocol.entry_types import EntryType, Receipted, check_shape
+from passby.protocol.handover_secret import secret_hash
 from passby.protocol.keys import SigningKey
-from passby.protocol.secret import secret_hash
 from passby.protocol.trade import TAKER, Trade, fold
-from passby.protocol.types import EntryType, Receipted, check_shape
 
 T0 = 1_700_000_000_000
 MINUTE = 60_000

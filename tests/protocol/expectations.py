@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from tests.protocol.chains import T0, Deal, Party
 
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.turns import Step, turns
-from passby.protocol.types import EntryType
+from passby.protocol.trade_turns import Step, turns
 
 
 def rules(trade: Trade) -> set[str]:

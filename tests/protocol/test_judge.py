@@ -7,10 +7,7 @@ from tests.protocol.chains import CELL, T0, Party
 
 from passby.protocol.codec import encode
 from passby.protocol.entry import Body, Record, encode_record, payload_hash, sign
-from passby.protocol.errors import Code, RemoteError
-from passby.protocol.keys import SigningKey
-from passby.protocol.limits import FUTURE_MAX_S, GOSSIP_BUNDLE_MAX, PAST_MAX_S
-from passby.protocol.types import (
+from passby.protocol.entry_types import (
     Accept,
     EntryType,
     Ignore,
@@ -20,6 +17,9 @@ from passby.protocol.types import (
     judge,
     topic_for,
 )
+from passby.protocol.errors import Code, RemoteError
+from passby.protocol.keys import SigningKey
+from passby.protocol.limits import FUTURE_MAX_S, GOSSIP_BUNDLE_MAX, PAST_MAX_S
 
 TOPIC = topic_for(CELL)
 OTHER = topic_for(0x85196957FFFFFFF)

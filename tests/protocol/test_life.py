@@ -9,8 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from passby.protocol.errors import RemoteError
-from passby.protocol.keys import SigningKey
-from passby.protocol.life import (
+from passby.protocol.item_events import (
     Happened,
     LifeStep,
     encode_steps,
@@ -20,7 +19,8 @@ from passby.protocol.life import (
     read_steps,
     signed_work,
 )
-from passby.protocol.product import Detail, Product
+from passby.protocol.keys import SigningKey
+from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 FLUID = Product(name="Brake fluid DOT 4", unit=Unit.MILLILITRE, opened_for_s=1000)

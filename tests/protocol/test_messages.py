@@ -21,7 +21,7 @@ from passby.protocol.limits import (
     SMALL_FRAMES_MAX,
     WANTS_PER_FRAME_MAX,
 )
-from passby.protocol.messages import (
+from passby.protocol.sync_messages import (
     ENTRIES_MAX,
     Ask,
     Changes,

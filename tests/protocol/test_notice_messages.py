@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.things.standards.scanned_code import read_minted_code
+from passby.node.features.items.standards.scanned_code import read_minted_code
 from passby.protocol.errors import RemoteError, UsageError
 from passby.protocol.maker_notice import (
     AnswerMail,
@@ -17,7 +17,7 @@ from passby.protocol.maker_notice import (
     seal_words,
     unseal_words,
 )
-from passby.protocol.sealed import BoxKey
+from passby.protocol.sealed_box import BoxKey
 
 VECTORS = json.loads((Path(__file__).parents[1] / "vectors" / "notices.json").read_text())
 MESSAGES = [bytes.fromhex(one) for one in VECTORS["messages"]]

@@ -10,7 +10,7 @@ from passby.protocol.entry import Body, Record, encode_record, payload_hash, rea
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.messages import joined, pack, place_at, places
+from passby.protocol.sync_messages import joined, pack, place_at, places
 
 KEY = SigningKey(b"k" * 32)
 SALT = b"s" * 16

@@ -6,7 +6,7 @@ import pytest
 
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import SCOPE_AUTHORS_MAX, SCOPE_CELLS_MAX
-from passby.protocol.messages import Scope, covers, pack_scope, read_scope
+from passby.protocol.sync_messages import Scope, covers, pack_scope, read_scope
 
 OWN, ANN, BEN = b"\x01" * 32, b"\xaa" * 32, b"\xbb" * 32
 

@@ -12,7 +12,7 @@ from nacl.public import PrivateKey, SealedBox
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import PAYLOAD_MAX, SEALED_TO_MAX, TEXT_MAX
 from passby.protocol.payloads import Note, decode_payload, encode_payload
-from passby.protocol.sealed import KEY_ID_BYTES, BoxKey, Sealed, seal, unseal
+from passby.protocol.sealed_box import KEY_ID_BYTES, BoxKey, Sealed, seal, unseal
 
 KEYS = [BoxKey(bytes([number]) * 32) for number in range(1, 10)]
 ANN, BO, EVE = KEYS[:3]

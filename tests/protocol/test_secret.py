@@ -7,7 +7,7 @@ import hashlib
 import pytest
 
 from passby.protocol.errors import UsageError
-from passby.protocol.secret import SECRET_BYTES, code_from, secret_hash, stretch
+from passby.protocol.handover_secret import SECRET_BYTES, code_from, secret_hash, stretch
 
 PROPOSE, GIVER, HOLDER = b"p" * 32, b"g" * 32, b"h" * 32
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from passby.ledger.thing_history import serial_is_true
+from passby.ledger.item_provenance import serial_is_true
 from passby.protocol.errors import RemoteError
 from passby.protocol.keys import SigningKey
-from passby.protocol.product import Product, read_short_code, short_code
+from passby.protocol.product_description import Product, read_short_code, short_code
 from passby.protocol.units import Unit
 
 KEY = SigningKey(bytes(range(32)))

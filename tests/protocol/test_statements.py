@@ -7,27 +7,27 @@ import itertools
 import pytest
 
 from passby.protocol.codec import encode
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import STATEMENT_PREFIX, Certificate, SigningKey
 from passby.protocol.limits import AT_MS_MAX
-from passby.protocol.statements import (
-    Heal,
+from passby.protocol.root_statements import (
+    ForkResolution,
     Opening,
-    Seal,
+    Revocation,
     Statement,
     counted_heal,
     counted_seal,
     may_be_abandoned,
     parse_statement,
 )
-from passby.protocol.types import EntryType
 
 ROOT, DEVICE, OTHER = (SigningKey(bytes([number]) * 32) for number in (1, 2, 3))
 A, B = b"a" * 32, b"b" * 32
-SEAL = Seal.issue(ROOT, DEVICE.public, 3, A, 5)
-HEAL = Heal.issue(ROOT, DEVICE.public, 3, A, 5)
+SEAL = Revocation.issue(ROOT, DEVICE.public, 3, A, 5)
+HEAL = ForkResolution.issue(ROOT, DEVICE.public, 3, A, 5)
 CERTIFICATE = Certificate.issue(ROOT, DEVICE.public, 5)
-OPENED = Seal.issue(ROOT, DEVICE.public, 3, A, 5, Opening(bytes(16), CERTIFICATE))
+OPENED = Revocation.issue(ROOT, DEVICE.public, 3, A, 5, Opening(bytes(16), CERTIFICATE))
 OTHERS = Certificate.issue(OTHER, DEVICE.public, 5)
 
 
@@ -84,7 +84,7 @@ def test_a_false_statement_is_refused(raw: bytes, code: Code) -> None:
 
 
 @pytest.mark.parametrize("statement", [SEAL, OPENED])
-def test_no_flipped_bit_passes(statement: Seal) -> None:
+def test_no_flipped_bit_passes(statement: Revocation) -> None:
     for at in range(len(statement.raw) * 8):
         bent = bytearray(statement.raw)
         bent[at // 8] ^= 1 << at % 8
@@ -93,28 +93,28 @@ def test_no_flipped_bit_passes(statement: Seal) -> None:
 
 
 def test_the_lowest_seal_counts_in_any_order() -> None:
-    later = Seal.issue(ROOT, DEVICE.public, 9, B, 1)
-    rival = Seal.issue(ROOT, DEVICE.public, 3, B, 0)
+    later = Revocation.issue(ROOT, DEVICE.public, 9, B, 1)
+    rival = Revocation.issue(ROOT, DEVICE.public, 3, B, 0)
     for order in itertools.permutations([later, SEAL, rival, CERTIFICATE, SEAL]):
         assert counted_seal(order, ROOT.public, DEVICE.public) == SEAL
 
 
 def test_another_root_has_no_say() -> None:
     strange = [
-        Seal.issue(OTHER, DEVICE.public, 1, A, 0),
-        Heal.issue(OTHER, DEVICE.public, 1, A, 0),
-        Seal.issue(ROOT, OTHER.public, 1, A, 0),
+        Revocation.issue(OTHER, DEVICE.public, 1, A, 0),
+        ForkResolution.issue(OTHER, DEVICE.public, 1, A, 0),
+        Revocation.issue(ROOT, OTHER.public, 1, A, 0),
     ]
     assert counted_seal(strange, ROOT.public, DEVICE.public) is None
     assert counted_heal(strange, ROOT.public, DEVICE.public) is None
 
 
 def test_a_heal_said_twice_is_one_and_two_that_differ_are_none() -> None:
-    again = Heal.issue(ROOT, DEVICE.public, 3, A, 99)
+    again = ForkResolution.issue(ROOT, DEVICE.public, 3, A, 99)
     assert counted_heal([again, HEAL, HEAL], ROOT.public, DEVICE.public) == HEAL
     for other in (
-        Heal.issue(ROOT, DEVICE.public, 3, B, 5),
-        Heal.issue(ROOT, DEVICE.public, 8, A, 5),
+        ForkResolution.issue(ROOT, DEVICE.public, 3, B, 5),
+        ForkResolution.issue(ROOT, DEVICE.public, 8, A, 5),
     ):
         assert counted_heal([other, HEAL], ROOT.public, DEVICE.public) is None
 

@@ -7,7 +7,8 @@ import hashlib
 import pytest
 
 from passby.protocol.entry import Body, Entry
-from passby.protocol.stock import (
+from passby.protocol.entry_types import EntryType
+from passby.protocol.stock_accounting import (
     LotStock,
     Reserve,
     StockBreach,
@@ -16,7 +17,6 @@ from passby.protocol.stock import (
     apply,
     carries_stock,
 )
-from passby.protocol.types import EntryType
 
 AUTHOR = b"a" * 32
 LOT = b"L" * 32

@@ -10,9 +10,9 @@ from hypothesis import strategies as st
 from tests.examples import examples
 
 from passby.protocol.entry import Body, Entry
+from passby.protocol.entry_types import EntryType
 from passby.protocol.limits import AMOUNT_MAX
-from passby.protocol.stock import LotStock, Reserve, StockBreach, StockStep, apply
-from passby.protocol.types import EntryType
+from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, StockStep, apply
 
 MOVES = (
     EntryType.OFFER,

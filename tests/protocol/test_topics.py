@@ -7,7 +7,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.protocol.types import TOPIC_RESOLUTION, is_cell_at, resolution_of, topic_cell, topic_for
+from passby.protocol.entry_types import (
+    TOPIC_RESOLUTION,
+    is_cell_at,
+    resolution_of,
+    topic_cell,
+    topic_for,
+)
 
 CELL = h3.latlng_to_cell(52.375, 4.884, TOPIC_RESOLUTION)
 places = st.tuples(st.floats(-89, 89), st.floats(-179, 179))

@@ -17,8 +17,8 @@ from tests.protocol.chains import (
 )
 from tests.protocol.expectations import expect, may
 
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import OPEN_STATES, TAKER, TIMEOUTS, TradeState, fold
-from passby.protocol.types import EntryType
 
 # --- the straight way ------------------------------------------------------------------
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from tests.protocol.chains import CONFIRM_BY, DAY, HANDOVER_UNTIL, HOUR, T0, Deal, Party
 from tests.protocol.expectations import expect, may
 
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TAKER, TradeState, fold
-from passby.protocol.turns import release_causes
-from passby.protocol.types import EntryType
+from passby.protocol.trade_turns import release_causes
 
 DISPUTE = 72 * HOUR
 

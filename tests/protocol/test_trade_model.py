@@ -11,12 +11,12 @@ from tests.examples import examples
 from tests.protocol.chains import DAY, HANDOVER_UNTIL, HOUR, MINUTE, RESPOND_BY, T0, Deal, Party
 
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import EntryType, Receipted
 from passby.protocol.errors import RemoteError
-from passby.protocol.secret import secret_hash
+from passby.protocol.handover_secret import secret_hash
 from passby.protocol.trade import TAKER, Trade, TradeState, fold
-from passby.protocol.trade_legs import call_off_tag
-from passby.protocol.turns import Step, cancel_names, release_causes, turns, ways_back
-from passby.protocol.types import EntryType, Receipted
+from passby.protocol.trade_parties import call_off_tag
+from passby.protocol.trade_turns import Step, cancel_names, release_causes, turns, ways_back
 
 # Where each lot's goods go: one giver, two givers, a carrier, two givers with one carrier,
 # two carriers in a row.

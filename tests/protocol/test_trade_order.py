@@ -10,9 +10,9 @@ from tests.examples import examples
 from tests.protocol.chains import CONFIRM_BY, DAY, HANDOVER_UNTIL, HOUR, T0, Deal, Party, digest
 
 from passby.protocol.entry import Body, Entry, parse_entry, sign
+from passby.protocol.entry_types import SHAPES, EntryType
 from passby.protocol.trade import Trade
-from passby.protocol.turns import turns, why_not
-from passby.protocol.types import SHAPES, EntryType
+from passby.protocol.trade_turns import turns, why_not
 
 
 def _history(topology: int) -> Deal:

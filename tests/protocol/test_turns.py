@@ -7,9 +7,9 @@ from datetime import UTC
 from tests.protocol.chains import T0, Deal, Party
 from tests.protocol.expectations import expect, may
 
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
-from passby.protocol.turns import cancel_names, why_not
-from passby.protocol.types import EntryType
+from passby.protocol.trade_turns import cancel_names, why_not
 
 # --- whose turn it is -------------------------------------------------------------------
 

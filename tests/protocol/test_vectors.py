@@ -10,26 +10,9 @@ from typing import Any
 import pytest
 from tests.vectors.make import FOLDER, build, text
 
-from passby.ledger.thing_history import check, read_history, title_lies
+from passby.ledger.item_provenance import check, read_history, title_lies
 from passby.protocol.codec import decode, encode, read_uvarint
-from passby.protocol.entry import encode_record, entry_id, parse_entry, payload_hash, read_record
-from passby.protocol.errors import RemoteError
-from passby.protocol.keys import (
-    Certificate,
-    SigningKey,
-    certificate_commitment,
-    root_from_words,
-    verify,
-)
-from passby.protocol.life import encode_steps
-from passby.protocol.limits import TALK_MAX
-from passby.protocol.payloads import Note, Offer, Posted, decode_payload
-from passby.protocol.picture import PictureSize, check_jpeg, jpeg_in, parse_picture_asked
-from passby.protocol.price import Price
-from passby.protocol.sealed import BoxKey, unseal
-from passby.protocol.secret import code_from, secret_hash, stretch
-from passby.protocol.statements import Seal, counted_heal, counted_seal, parse_statement
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     REQUEST_MAX,
     MailAsk,
     MailBack,
@@ -42,10 +25,7 @@ from passby.protocol.talk import (
     parse_answer,
     parse_request,
 )
-from passby.protocol.trade import fold
-from passby.protocol.types import Accept, Ignore, Reject, check_record, check_signature, judge
-from passby.protocol.units import to_base
-from passby.protocol.whereabouts import (
+from passby.protocol.discovery_messages import (
     AddressNews,
     PeerRecord,
     PeersAsked,
@@ -65,6 +45,26 @@ from passby.protocol.whereabouts import (
     parse_who,
     table_distance,
 )
+from passby.protocol.entry import encode_record, entry_id, parse_entry, payload_hash, read_record
+from passby.protocol.entry_types import Accept, Ignore, Reject, check_record, check_signature, judge
+from passby.protocol.errors import RemoteError
+from passby.protocol.handover_secret import code_from, secret_hash, stretch
+from passby.protocol.item_events import encode_steps
+from passby.protocol.keys import (
+    Certificate,
+    SigningKey,
+    certificate_commitment,
+    root_from_words,
+    verify,
+)
+from passby.protocol.limits import TALK_MAX
+from passby.protocol.payloads import Note, Offer, Posted, decode_payload
+from passby.protocol.picture import PictureSize, check_jpeg, jpeg_in, parse_picture_asked
+from passby.protocol.price import Price
+from passby.protocol.root_statements import Revocation, counted_heal, counted_seal, parse_statement
+from passby.protocol.sealed_box import BoxKey, unseal
+from passby.protocol.trade import fold
+from passby.protocol.units import to_base
 
 
 def read(name: str) -> Any:
@@ -261,7 +261,7 @@ def test_a_seal_opens_the_genesis_that_commits_to_what_it_carries() -> None:
     fact = bytes.fromhex(case["genesis_fact"])
     for made in case["opened"]:
         seal = parse_statement(bytes.fromhex(made["statement"]))
-        assert isinstance(seal, Seal)
+        assert isinstance(seal, Revocation)
         assert seal.opening is not None
         certificate = seal.opening.certificate
         assert (certificate.root, certificate.device) == (seal.root, seal.device)

@@ -13,8 +13,8 @@ from ipaddress import ip_address
 
 import trio
 
-from passby.node.features.discovery.ports import give_back, open_by_nat_pmp, open_port
-from passby.node.network.opened_ports import AskedBy, NotOpened, OpenedPort, WantedPort
+from passby.node.features.discovery.port_mapping import give_back, open_by_nat_pmp, open_port
+from passby.node.network.port_mapping_state import AskedBy, NotOpened, OpenedPort, WantedPort
 from passby.node.network.subnets import Address, router_v4, router_v6
 
 NONCE = b"n" * 12

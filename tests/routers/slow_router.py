@@ -67,7 +67,7 @@ async def ask() -> None:
     from ipaddress import ip_address
 
     from passby.node.features.discovery import upnp
-    from passby.node.network.opened_ports import OpenedPort, WantedPort
+    from passby.node.network.port_mapping_state import OpenedPort, WantedPort
     from passby.node.network.subnets import Router
 
     upnp.FIND_UPNP_S = 60  # type: ignore[misc]  # patience with a busy machine

@@ -9,7 +9,7 @@ from typing import Any
 from tests.routers.lab import Lab, Node, lab, until
 
 from passby.node.api.client import Client
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.node.trust.invite_link import Invite
 
 

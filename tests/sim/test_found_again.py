@@ -11,15 +11,15 @@ import trio
 import trio.testing
 
 from passby.node.clock import virtual_clock
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
 from passby.node.network.interface import PeerConnected
 from passby.node.network.known_peers import PastNeighbours
 from passby.node.network.peer_exchange import NewsExchange
 from passby.node.network.reachability import Reachability
 from passby.node.network.reconnect import Reconnector
+from passby.protocol.discovery_messages import peer_id_of
 from passby.protocol.keys import SigningKey
-from passby.protocol.whereabouts import peer_id_of
 
 T0 = 1_767_225_600_000
 DAY_S = 86_400

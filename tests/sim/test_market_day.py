@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from passby.node.lab.simulate.market_day import HOMES_LEAST, market_day
+from passby.node.lab.simulate.counterfeit_market import HOMES_LEAST, market_day
 
 
 def test_every_buyer_is_warned_of_cheats_and_an_honest_seller_only_until_the_way_is_shown() -> None:

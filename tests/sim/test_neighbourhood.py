@@ -9,9 +9,9 @@ from hashlib import sha256
 import pytest
 import trio
 
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.village import Village, simulate
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import Village, simulate
 from passby.protocol.errors import RefusedError
 
 SIZE = 20

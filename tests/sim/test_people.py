@@ -11,8 +11,8 @@ from unittest.mock import patch
 
 import pytest
 
-from passby.node.lab.simulate.people import Disagreement, Move, live, shortened
-from passby.node.trade.desk import Desk
+from passby.node.lab.simulate.random_trading import Disagreement, Move, live, shortened
+from passby.node.trade.trade_service import TradeService
 from passby.protocol.errors import RefusedError
 
 SEEDS = range(1, 5)
@@ -49,7 +49,7 @@ def test_a_fault_is_told_by_the_shortest_way_there() -> None:
         *("Ben: say hello about ladder of Ben", "Ann: handover ladder of Ben --code WORDS"),
     )
     moves = tuple(Move(*name.split(": "), draw=DRAW, pause=True) for name in names)
-    with patch.object(Desk, "handover", _refuse):
+    with patch.object(TradeService, "handover", _refuse):
         what = "Ann is told to handover ladder of Ben --code WORDS, and refused: Not today."
         short = shortened(1, Disagreement(what, moves), people=2)
     assert short.what == what

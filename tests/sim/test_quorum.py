@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 import trio
 
-from passby.ledger.policy import k_of
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.village import Village, Villager, simulate
+from passby.ledger.witness_policy import k_of
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import Village, Villager, simulate
 from passby.protocol.errors import LocalError
 from passby.protocol.trade import TradeState
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 
 from passby.node.lab.simulate.scenario import SHIPPED
-from passby.node.lab.simulate.town import SeedRun, run
+from passby.node.lab.simulate.scenario_runner import SeedRun, run
 
 SEEDS = (19, 14, 6)
 """In the first a node is found out that tells no heads or no proofs, or believes a proven liar."""

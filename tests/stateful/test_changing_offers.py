@@ -32,21 +32,21 @@ from tests.stateful.test_trades import DAY, HOUR, MINUTE, OPEN, T0, quick, wait_
 from passby.geo.cells import cell_at
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Severity
-from passby.ledger.draft import Draft, Resolve
+from passby.ledger.entry_drafts import Draft, Resolve
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.lab.simulate.network import MemoryWorld
+from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import first_id
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover
-from passby.node.trust.names import Identity
+from passby.node.trust.display_names import Identity
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
-from passby.protocol.statements import Seal
+from passby.protocol.root_statements import Revocation
 from passby.protocol.trade import Trade, TradeState
-from passby.protocol.types import EntryType
 
 HOME = cell_at(52.375, 4.884)
 PIECES = 12
@@ -60,7 +60,7 @@ JAM: dict[str, Any] = {
     "price": {"minor": 300, "per_amount": 1, "currency": "EUR"},
     "until_ms": T0 + 300 * DAY,
 }
-logging.getLogger("passby.node.trade.desk").setLevel(logging.CRITICAL)
+logging.getLogger("passby.node.trade.trade_service").setLevel(logging.CRITICAL)
 
 
 class Device:
@@ -279,7 +279,7 @@ class ChangingOffers(RuleBasedStateMachine):
         head = phone.node.chains.heads[laptop.key]
         if sure == 4:
             laptop.here = False
-            seal = Seal.issue(laptop.root, laptop.key, head.seq, head.id, self.now_ms)
+            seal = Revocation.issue(laptop.root, laptop.key, head.seq, head.id, self.now_ms)
             for device in self.devices[PHONE:]:
                 wait_for(lambda device=device: device.node.chains.state(seal))
 

@@ -38,25 +38,25 @@ from trio.testing import MockClock
 from passby.geo.cells import cell_at, cell_text
 from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Severity
-from passby.ledger.draft import Draft, ReserveStock, Resolve
+from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.market.listing import close, draft_of, read_listed
 from passby.node.messages.messenger import Messenger
-from passby.node.messages.sealing import Sealing
+from passby.node.messages.trade_encryption import TradeEncryption
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade import handover as codes_module
-from passby.node.trade.desk import Desk
+from passby.node.trade.accept import WaitingList
 from passby.node.trade.quotes import Quotes
-from passby.node.trade.yes import WaitingList
-from passby.node.trust.names import Identity
+from passby.node.trade.trade_service import TradeService
+from passby.node.trust.display_names import Identity
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.trade import TAKER, Trade, TradeState
-from passby.protocol.trade_legs import custody_of
-from passby.protocol.turns import Step, turns
-from passby.protocol.types import EntryType
+from passby.protocol.trade_parties import custody_of
+from passby.protocol.trade_turns import Step, turns
 
 T = TypeVar("T")
 T0 = 1_700_000_000_000
@@ -77,7 +77,7 @@ CHEATS = (
 )
 ONWARD = (EntryType.RESERVE, EntryType.HANDOVER, EntryType.RECEIPT)
 PERSONS_STEPS = (*ONWARD, EntryType.CANCEL, EntryType.RELEASE, EntryType.ADJUST)
-logging.getLogger("passby.node.trade.desk").setLevel(logging.CRITICAL)
+logging.getLogger("passby.node.trade.trade_service").setLevel(logging.CRITICAL)
 
 
 def quick(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
@@ -110,8 +110,8 @@ class Person:
         salt = world.dice.randbytes
         self.chains = Chains(storage, key, self.clock, salt)
         self.chains.clock_guard.accept()
-        sealing = Sealing(self.chains, self.identity.box, salt)
-        self.desk = Desk(self.chains, self.clock, self.identity.code_key, salt, sealing)
+        sealing = TradeEncryption(self.chains, self.identity.box, salt)
+        self.desk = TradeService(self.chains, self.clock, self.identity.code_key, salt, sealing)
         network = MemoryMaker().node(name)
         self.talk = Messenger(
             None, network, self.chains, sealing, key, self.identity.box, self.clock, lambda _: True

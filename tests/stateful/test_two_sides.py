@@ -29,12 +29,12 @@ from trio.testing import MockClock
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import virtual_clock
-from passby.node.home.create import create_home
-from passby.node.lab.simulate.agreement import OPEN, SeenMarket, disagreements
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.people import VirtualHome
-from passby.node.lab.simulate.village import EPOCH_MS, at_once, simulate
+from passby.node.home.initialize import create_home
+from passby.node.lab.simulate.invariants import OPEN, SeenMarket, disagreements
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, at_once, simulate
+from passby.node.lab.simulate.random_trading import VirtualHome
 from passby.protocol.errors import Exit, LocalError
 
 MINUTE, HOUR, DAY = 60_000, 3_600_000, 86_400_000

@@ -18,8 +18,7 @@ from passby.ledger.checkpoint import (
     sign_checkpoint,
     sign_note,
 )
-from passby.ledger.policy import parse_policy, satisfied
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     FORK_RULE,
     Element,
     Proof,
@@ -29,7 +28,7 @@ from passby.ledger.proof import (
     stripped,
     verify_proof,
 )
-from passby.ledger.tree import consistency_proof, inclusion_proof, root_at, rows_of
+from passby.ledger.merkle import consistency_proof, inclusion_proof, root_at, rows_of
 from passby.ledger.witness import (
     EMPTY,
     AddCheckpoint,
@@ -50,6 +49,7 @@ from passby.ledger.witness import (
     encode_request,
     witness,
 )
+from passby.ledger.witness_policy import parse_policy, satisfied
 from passby.protocol.keys import SigningKey
 
 Json = dict[str, object]

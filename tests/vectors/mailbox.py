@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from passby.protocol.keys import SigningKey
-from passby.protocol.payloads import Posted, encode_payload
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     MailStatus,
     encode_answer,
     encode_ask,
@@ -15,6 +13,8 @@ from passby.protocol.talk import (
     fetching,
     mail_id,
 )
+from passby.protocol.keys import SigningKey
+from passby.protocol.payloads import Posted, encode_payload
 
 OWNER = SigningKey(b"\x32" * 32)
 SENDER = SigningKey(b"\x31" * 32)

@@ -22,8 +22,7 @@ from tests.vectors.talk import talk
 from tests.vectors.things import things
 from tests.vectors.whereabouts import whereabouts
 
-from passby.ledger.chain import ChainRule
-from passby.ledger.proof import (
+from passby.ledger.fraud_proof import (
     FORK_RULE,
     Proof,
     ProofKind,
@@ -33,7 +32,8 @@ from passby.ledger.proof import (
     stripped,
     verify_proof,
 )
-from passby.node.features.reports.bundle import About, Bundle, check_bundle, encode_bundle
+from passby.ledger.verdicts import ChainRule
+from passby.node.features.audit.proof_bundle import About, Bundle, check_bundle, encode_bundle
 from passby.protocol.codec import encode, encode_uvarint
 from passby.protocol.entry import (
     PREFIX,
@@ -45,23 +45,14 @@ from passby.protocol.entry import (
     payload_hash,
     sign,
 )
+from passby.protocol.entry_types import Accept, EntryType, Ignore, Reject, judge, topic_for
+from passby.protocol.handover_secret import code_from, secret_hash, stretch
 from passby.protocol.keys import (
     Certificate,
     SigningKey,
     certificate_commitment,
     root_from_words,
     root_words,
-)
-from passby.protocol.messages import (
-    Ask,
-    Awaits,
-    Copy,
-    Frame,
-    Hops,
-    Payloads,
-    Statements,
-    Want,
-    encode_message,
 )
 from passby.protocol.payloads import (
     Carriage,
@@ -82,11 +73,26 @@ from passby.protocol.payloads import (
     to_value,
 )
 from passby.protocol.price import Price
-from passby.protocol.sealed import BoxKey, seal
-from passby.protocol.secret import code_from, secret_hash, stretch
-from passby.protocol.statements import Heal, Opening, Seal, counted_heal, counted_seal
-from passby.protocol.stock import StockRule
-from passby.protocol.types import Accept, EntryType, Ignore, Reject, judge, topic_for
+from passby.protocol.root_statements import (
+    ForkResolution,
+    Opening,
+    Revocation,
+    counted_heal,
+    counted_seal,
+)
+from passby.protocol.sealed_box import BoxKey, seal
+from passby.protocol.stock_accounting import StockRule
+from passby.protocol.sync_messages import (
+    Ask,
+    Awaits,
+    Copy,
+    Frame,
+    Hops,
+    Payloads,
+    Statements,
+    Want,
+    encode_message,
+)
 from passby.protocol.units import TO_BASE, Unit, to_base
 
 FOLDER = Path(__file__).resolve().parent
@@ -142,7 +148,7 @@ def frames() -> list[Json]:
     """Return frames of a sync stream that are said by feature bits, with what they say."""
     root = root_from_words(root_words(b"\x01" * 32))
     ids = [bytes([number]) * 32 for number in (0x10, 0x11)]
-    heal = Heal.issue(root, DEVICE.public, 4, ids[0], T0)
+    heal = ForkResolution.issue(root, DEVICE.public, 4, ids[0], T0)
     payload = b"\x81\xa4name\xa3Ann"
     salt, signature = b"\x05" * 16, DEVICE.sign(b"a body")
     said: list[tuple[Frame, Json]] = [
@@ -178,15 +184,15 @@ def statements() -> Json:
     device = DEVICE.public
     ids = [bytes([number]) * 32 for number in (0x10, 0x11)]
     seals = [
-        Seal.issue(root, device, 7, ids[0], T0),
-        Seal.issue(root, device, 5, ids[1], T0 + HOUR),
-        Seal.issue(root, device, 5, ids[0], T0 + DAY),
+        Revocation.issue(root, device, 7, ids[0], T0),
+        Revocation.issue(root, device, 5, ids[1], T0 + HOUR),
+        Revocation.issue(root, device, 5, ids[0], T0 + DAY),
     ]
-    heals = [Heal.issue(root, device, 4, kept, T0) for kept in ids]
-    again = Heal.issue(root, device, 4, ids[0], T0 + HOUR)
-    strange = Seal.issue(other, device, 2, ids[0], T0)
+    heals = [ForkResolution.issue(root, device, 4, kept, T0) for kept in ids]
+    again = ForkResolution.issue(root, device, 4, ids[0], T0 + HOUR)
+    strange = Revocation.issue(other, device, 2, ids[0], T0)
     certificate = Certificate.issue(root, device, T0)
-    sets: dict[str, list[Certificate | Seal | Heal]] = {
+    sets: dict[str, list[Certificate | Revocation | ForkResolution]] = {
         "a certificate alone": [certificate],
         "the lowest seal": [*seals[:2], certificate],
         "of two at one seq the lower id": seals,
@@ -214,7 +220,7 @@ def statements() -> Json:
     opened: list[Json] = [
         {
             "name": name,
-            "statement": Seal.issue(key, device, 7, ids[0], T0, told).raw.hex(),
+            "statement": Revocation.issue(key, device, 7, ids[0], T0, told).raw.hex(),
             "opens": told.opens(_genesis(fact)),
         }
         for name, key, told in (

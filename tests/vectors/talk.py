@@ -5,10 +5,7 @@ from __future__ import annotations
 import hashlib
 
 from passby.protocol.codec import Value, encode
-from passby.protocol.keys import SigningKey
-from passby.protocol.payloads import Window
-from passby.protocol.sealed import BoxKey
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     TALK_PREFIX,
     Bid,
     MessageBody,
@@ -21,6 +18,9 @@ from passby.protocol.talk import (
     compose,
     seal_message,
 )
+from passby.protocol.keys import SigningKey
+from passby.protocol.payloads import Window
+from passby.protocol.sealed_box import BoxKey
 
 AUTHOR = SigningKey(b"\x31" * 32)
 READER = SigningKey(b"\x32" * 32)

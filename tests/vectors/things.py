@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from tests.ledger.owners import Owner, give, hand_over
 
-from passby.ledger.thing_history import SerialTree, serial_leaf, title_lies
+from passby.ledger.item_provenance import SerialTree, serial_leaf, title_lies
+from passby.protocol.item_events import Happened, encode_steps
 from passby.protocol.keys import SigningKey
-from passby.protocol.life import Happened, encode_steps
-from passby.protocol.product import Product, short_code
+from passby.protocol.product_description import Product, short_code
 
 
 def things() -> dict[str, object]:

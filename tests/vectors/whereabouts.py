@@ -5,8 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from passby.protocol.codec import Value, encode
-from passby.protocol.keys import SigningKey
-from passby.protocol.whereabouts import (
+from passby.protocol.discovery_messages import (
     RECORD_PREFIX,
     AddressNews,
     PeerRecord,
@@ -28,6 +27,7 @@ from passby.protocol.whereabouts import (
     peer_id_of,
     table_distance,
 )
+from passby.protocol.keys import SigningKey
 
 ANN = "12D3KooWEuah3CPWZj3mxv4w4mG9cgnRqf2jU1SRyQCdwh9F9TuH"
 BEN = "12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5"

@@ -18,8 +18,8 @@ from pathlib import Path
 import trio
 from tests.village.town import RealTown
 
-from passby.node.lab.simulate.people import Play
-from passby.node.lab.simulate.person import NAMES
+from passby.node.lab.simulate.random_trading import Play
+from passby.node.lab.simulate.random_user import NAMES
 
 
 def main() -> int:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from tests.village.town import RealTown
 
-from passby.node.lab.simulate.people import Move, Play
+from passby.node.lab.simulate.random_trading import Move, Play
 
 DRAW = 65
 """With it, Ann has a ladder to lend."""

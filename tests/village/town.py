@@ -12,8 +12,8 @@ import trio
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.street import Household, free_ports
-from passby.node.lab.simulate.person import THINGS, RandomPerson
+from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.lab.simulate.random_user import THINGS, RandomPerson
 
 CELL = cell_text(cell_at(52.375, 4.884))
 QUIET_WITHIN_S = 120.0
@@ -22,7 +22,7 @@ LOOK_S = 1.0
 
 
 class RealTown:
-    """People whose nodes are processes; see `passby.node.lab.simulate.people.PeopleTown`.
+    """People whose nodes are processes; see `passby.node.lab.simulate.random_trading.PeopleTown`.
 
     Args:
         folder: where their homes are made; a short path.

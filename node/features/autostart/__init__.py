@@ -1,1 +1,1 @@
-"""Autostart: the node starts with the computer and comes back by itself, by systemd or launchd."""
+"""Autostart: systemd units and launchd agents that start the node at boot and after a crash."""

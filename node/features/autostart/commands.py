@@ -15,8 +15,8 @@ from typing import Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, command
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, command
 from passby.node.features.autostart.units import (
     DAEMON_MEMORY_MAX,
     HOST_MEMORY_MAX,
@@ -26,10 +26,10 @@ from passby.node.features.autostart.units import (
     unit_name,
     unit_text,
 )
-from passby.node.home.files import replace_private
-from passby.node.home.folder import Home, default_path
+from passby.node.home.atomic_files import replace_private
+from passby.node.home.data_directory import Home, default_path
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 MANAGER_WITHIN_S: Final = 30
 """systemd waits until the node is ready, or until it has stopped."""
@@ -126,7 +126,7 @@ def _by_launchd(session: Session, what: str) -> None:
 def _started_by_hand(session: Session) -> LocalError:
     return LocalError(
         "Your node is running already: you started it by hand.",
-        say("Stop it first: {command}", command=session.line("down")),
+        _("Stop it first: {command}", command=session.line("down")),
     )
 
 
@@ -148,14 +148,12 @@ def _of_the_machine(session: Session, what: str) -> None:
             )
         if not (SYSTEM_HOME / "config.toml").exists():
             raise RefusedError(
-                say("There is no passby home in {path}.", path=SYSTEM_HOME),
-                say("Make one: sudo passby init --home {path}", path=SYSTEM_HOME),
+                _("There is no passby home in {path}.", path=SYSTEM_HOME),
+                _("Make one: sudo passby init --home {path}", path=SYSTEM_HOME),
             )
         if re.match(r"/(home|root|run/user)/", sys.executable):
             raise RefusedError(
-                say(
-                    "No other user can run the Python of this passby, {path}.", path=sys.executable
-                ),
+                _("No other user can run the Python of this passby, {path}.", path=sys.executable),
                 "Install passby for the whole machine, by its Debian package or below /opt.",
             )
     _do(session, what, Path("/etc/systemd/system/passby.service"), text, ())
@@ -210,16 +208,16 @@ def _lines(
 ) -> list[str]:
     if not enabled:
         return [
-            say("Your node does not start by itself."),
-            *show.facts([("change that", session.line(f"autostart on{system}"))]),
+            _("Your node does not start by itself."),
+            *formatting.facts([("change that", session.line(f"autostart on{system}"))]),
         ]
     return [
-        say(
+        _(
             "Your node starts with this computer."
             if active
             else "Your node starts with this computer, but does not run now."
         ),
-        *show.facts([*facts, ("change that", session.line(f"autostart off{system}"))]),
+        *formatting.facts([*facts, ("change that", session.line(f"autostart off{system}"))]),
     ]
 
 
@@ -239,11 +237,11 @@ def _run_systemctl(session: Session, whose: tuple[str, ...], *words: str) -> Non
     if done.returncode != 0:
         said = done.stderr.strip().splitlines()
         if words == ("show-environment",):
-            raise _no_systemd(session, said[-1] if said else say("it does not answer"))
+            raise _no_systemd(session, said[-1] if said else _("it does not answer"))
         why = said[-1] if said else done.returncode
         raise LocalError(
-            say("`systemctl {words}` failed: {why}.", words=" ".join((*whose, *words)), why=why),
-            say("Its log says more: {command}", command=" ".join(("journalctl", *whose, "-n 50"))),
+            _("`systemctl {words}` failed: {why}.", words=" ".join((*whose, *words)), why=why),
+            _("Its log says more: {command}", command=" ".join(("journalctl", *whose, "-n 50"))),
         )
 
 
@@ -276,8 +274,8 @@ def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
 
 def _no_systemd(session: Session, why: str) -> LocalError:
     return LocalError(
-        say("You have no systemd of your own here: {why}.", why=why),
-        say(
+        _("You have no systemd of your own here: {why}.", why=why),
+        _(
             "`{show}` shows a unit that you can install. Or start your node by hand: {start}",
             show=session.line("autostart print"),
             start=session.line("up"),

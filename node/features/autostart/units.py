@@ -13,10 +13,10 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from passby.node.home.files import replace_private
-from passby.node.home.folder import Home, default_path
+from passby.node.home.atomic_files import replace_private
+from passby.node.home.data_directory import Home, default_path
 from passby.protocol.errors import Exit, LocalError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 # How a daemon is kept up, and what it may use, each with its reason.
 #
@@ -196,7 +196,7 @@ def _do(*words: str) -> None:
     why = _launchctl(*words)
     if why is not None:
         raise LocalError(
-            say("`launchctl {words}` failed: {why}.", words=" ".join(words), why=why),
+            _("`launchctl {words}` failed: {why}.", words=" ".join(words), why=why),
             "Log in at this Mac’s own screen, and try again.",
         )
 

@@ -1,1 +1,1 @@
-"""Devices: the commands by which a person adds one, blocks a lost one, or takes one on a trip."""
+"""Device management: add or revoke a device, resolve a fork, and set up a trip device."""

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from passby.node.cli import show
+from passby.node.cli import formatting
 from passby.node.cli.backup import open_ledger, words_option
-from passby.node.cli.command import CommandGroup, Session
-from passby.node.features.devices.lost_commands import (
+from passby.node.cli.framework import CommandGroup, Session
+from passby.node.features.devices.recovery_commands import (
     own_certificate,
     own_device_key,
     own_devices,
@@ -17,16 +17,16 @@ from passby.node.features.devices.lost_commands import (
     publish_statement,
     take_over_from,
 )
-from passby.node.formats.ids import is_id
+from passby.node.parsing.ids import is_id
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
+    from passby.ledger.device_status import Device
     from passby.ledger.reader_sqlite import SqliteReader
-    from passby.ledger.standing import Device
     from passby.protocol.entry import Entry, Record
     from passby.protocol.keys import Certificate
 
@@ -47,14 +47,14 @@ def device_list(session: Session) -> None:
     def lines() -> list[str]:
         rows = [
             [
-                show.short(device["device"]),
-                show.moment(device["certified_at_ms"]),
+                formatting.short(device["device"]),
+                formatting.moment(device["certified_at_ms"]),
                 str(device["entries"]),
                 _device_state(device),
             ]
             for device in devices
         ]
-        return show.table(["device", "since", ">entries", ""], rows, squeeze=3)
+        return formatting.table(["device", "since", ">entries", ""], rows, squeeze=3)
 
     session.out_each(devices, lines)
 
@@ -72,15 +72,15 @@ def _device_answer(reader: SqliteReader, device: Device) -> dict[str, Any]:
 
 def _device_state(device: dict[str, Any]) -> str:
     if device["sealed_at"] is not None:
-        return say("blocked behind entry {sealed_at}", sealed_at=device["sealed_at"])
+        return _("blocked behind entry {sealed_at}", sealed_at=device["sealed_at"])
     if device["frozen_from"] is not None:
-        return say("forked at entry {frozen_from}", frozen_from=device["frozen_from"])
+        return _("forked at entry {frozen_from}", frozen_from=device["frozen_from"])
     return (
-        say("this one")
+        _("this one")
         if device["here"]
         else ""
         if device["entries"]
-        else say("has written nothing yet")
+        else _("has written nothing yet")
     )
 
 
@@ -98,11 +98,11 @@ def device_add(session: Session, *, key: str, trip: bool, words_file: Path | Non
     """
     device = _typed_key(key)
     root = own_root_key(session, own_certificate(session), words_file)
-    from passby.node.home.create import trip_certificate
+    from passby.node.home.initialize import trip_certificate
     from passby.protocol.keys import Certificate
 
     issue = trip_certificate if trip else Certificate.issue
-    certificate = issue(root, device, show.now_ms())
+    certificate = issue(root, device, formatting.now_ms())
     entry = None if trip else publish_statement(session, certificate.raw)
     answer = {
         "device": device.hex(),
@@ -112,14 +112,14 @@ def device_add(session: Session, *, key: str, trip: bool, words_file: Path | Non
     session.out(
         answer,
         lambda: [
-            say(
+            _(
                 "Device {device} is yours as soon as it has this certificate:",
-                device=show.short(device.hex()),
+                device=formatting.short(device.hex()),
             ),
             "",
             certificate.raw.hex(),
             "",
-            say("Type on that device: passby device accept CERTIFICATE"),
+            _("Type on that device: passby device accept CERTIFICATE"),
         ],
     )
 
@@ -133,7 +133,7 @@ def _typed_key(text: str) -> bytes:
         key = b""
     if not is_point(key):
         raise UsageError(
-            say("{text!r} is no device's key.", text=text),
+            _("{text!r} is no device's key.", text=text),
             "Copy all 64 characters that `passby init --for` showed.",
         )
     return key
@@ -146,7 +146,7 @@ def device_accept(session: Session, *, certificate: str) -> None:
 
     On your other device, `passby device add` prints the CERTIFICATE.
     """
-    from passby.node.home.create import accept_certificate
+    from passby.node.home.initialize import accept_certificate
     from passby.protocol.keys import Certificate
 
     try:
@@ -160,8 +160,8 @@ def device_accept(session: Session, *, certificate: str) -> None:
     session.out(
         {"device": found.device.hex(), "root": found.root.hex()},
         lambda: [
-            say("This device is yours now."),
-            say("Next: {command}", command=session.line("up")),
+            _("This device is yours now."),
+            _("Next: {command}", command=session.line("up")),
         ],
     )
 
@@ -201,13 +201,13 @@ def device_seal(
         statements = reader.statements(key)
     if head is None or last is None:
         raise RefusedError(
-            say("Entry {seq} of that device is not held here.", seq=seq),
+            _("Entry {seq} of that device is not held here.", seq=seq),
             "Wait until your neighbours have sent its entries, or choose a lower --at.",
         )
     root = own_root_key(session, mine, words_file)
-    from passby.node.home.create import opening_of
+    from passby.node.home.initialize import opening_of
     from passby.protocol.keys import Certificate
-    from passby.protocol.statements import Seal
+    from passby.protocol.root_statements import Revocation
 
     opening = None
     if trip is not None:
@@ -216,9 +216,9 @@ def device_seal(
         if opening is None:
             raise RefusedError(
                 "That chain does not show whose it is, and your words do not open it.",
-                say("See your devices: {command}", command=session.line("device list")),
+                _("See your devices: {command}", command=session.line("device list")),
             )
-    seal = Seal.issue(root, key, seq, last.entry.id, show.now_ms(), opening)
+    seal = Revocation.issue(root, key, seq, last.entry.id, formatting.now_ms(), opening)
     entry = publish_statement(session, seal.raw, must=True)
     answer = {
         "device": key.hex(),
@@ -230,8 +230,12 @@ def device_seal(
     session.out(
         answer,
         lambda: [
-            say("Device {key} is blocked behind entry {seq}.", key=show.short(key.hex()), seq=seq),
-            say("Nothing that it writes after that counts as yours."),
+            _(
+                "Device {key} is blocked behind entry {seq}.",
+                key=formatting.short(key.hex()),
+                seq=seq,
+            ),
+            _("Nothing that it writes after that counts as yours."),
         ],
     )
 
@@ -249,9 +253,9 @@ def _obey(session: Session, link: str) -> None:
         "statement": seal.raw.hex(),
         "entry": publish_statement(session, seal.raw, must=True),
     }
-    line = say(
+    line = _(
         "Device {key} is blocked behind entry {seq}.",
-        key=show.short(key),
+        key=formatting.short(key),
         seq=seal.seq,
     )
     session.out(answer, lambda: [line])
@@ -259,7 +263,7 @@ def _obey(session: Session, link: str) -> None:
 
 def _first_trip_entry(session: Session, reader: SqliteReader, device: str) -> Entry | None:
     """Return the first entry of the chain that begins with `device`, if it hides whose it is."""
-    from passby.ledger.standing import certificate_in
+    from passby.ledger.device_status import certificate_in
 
     if not is_id(device):
         return None
@@ -300,13 +304,13 @@ def device_unlock(session: Session, *, words_file: Path | None) -> None:
 
     mine = own_certificate(session)
     root = own_root_key(session, mine, words_file)
-    shown = Certificate.issue(root, mine.device, show.now_ms())
+    shown = Certificate.issue(root, mine.device, formatting.now_ms())
     done = session.post("/v1/unlock", {"certificate": shown.raw.hex()})
     session.out(
         done,
         lambda: [
-            say("This device writes again, behind its entry {seq}.", seq=done["head"]["seq"]),
-            say("Make sure that no other copy of its home is ever started."),
+            _("This device writes again, behind its entry {seq}.", seq=done["head"]["seq"]),
+            _("Make sure that no other copy of its home is ever started."),
         ],
     )
 
@@ -318,17 +322,17 @@ def device_words(session: Session) -> None:
     Two of them, typed from paper, show that you have them; then the home forgets them.
     """
     from passby.node.cli.init import word_rows
-    from passby.node.home.create import UnwrittenWords
+    from passby.node.home.initialize import UnwrittenWords
 
     kept = UnwrittenWords(session.home.unwritten_path)
     words = kept.read()
     session.out({"words": list(words)}, lambda: word_rows(words))
     if not session.can_ask:
         return
-    click.pause(say("Press any key when you have written the words on paper ..."))
+    click.pause(_("Press any key when you have written the words on paper ..."))
     click.clear()
-    kept.confirm([click.prompt(say("Word {number}", number=number)) for number in kept.asked()])
-    click.echo(say("Your home has forgotten them: they are on your paper alone."))
+    kept.confirm([click.prompt(_("Word {number}", number=number)) for number in kept.asked()])
+    click.echo(_("Your home has forgotten them: they are on your paper alone."))
 
 
 @device_command.add(
@@ -357,9 +361,9 @@ def device_heal(
         key = own_device_key(session, reader, mine, " ".join(device))
         kept = branch_to_keep(reader, mine, key, session.identity(keep) if keep else None)
     root = own_root_key(session, mine, words_file)
-    from passby.protocol.statements import Heal
+    from passby.protocol.root_statements import ForkResolution
 
-    heal = Heal.issue(root, key, kept.seq, kept.id, show.now_ms())
+    heal = ForkResolution.issue(root, key, kept.seq, kept.id, formatting.now_ms())
     entry = publish_statement(session, heal.raw, must=True)
     answer = {
         "device": key.hex(),
@@ -371,13 +375,13 @@ def device_heal(
     session.out(
         answer,
         lambda: [
-            say("Device {key} is repaired.", key=show.short(key.hex())),
-            say(
+            _("Device {key} is repaired.", key=formatting.short(key.hex())),
+            _(
                 "From entry {seq} on, the branch with {id} counts.",
                 seq=kept.seq,
-                id=show.short(kept.id.hex()),
+                id=formatting.short(kept.id.hex()),
             ),
-            say("This works only once. Make sure that no copy of its home is ever started."),
+            _("This works only once. Make sure that no copy of its home is ever started."),
         ],
     )
 
@@ -396,13 +400,15 @@ def branch_to_keep(
         key: the forked device.
         prefix: how that entry's id begins; None for the branch that is held here.
     """
-    from passby.ledger.chain import ProofTopic
-    from passby.protocol.statements import Heal, may_be_abandoned
+    from passby.ledger.verdicts import ProofTopic
+    from passby.protocol.root_statements import ForkResolution, may_be_abandoned
 
     proof = next(iter(reader.evidence(key)), None)
     if proof is None or key not in reader.frozen():
         raise RefusedError("No fork of that device is known here.", "There is nothing to repair.")
-    if any(isinstance(one, Heal) and one.root == mine.root for one in reader.statements(key)):
+    if any(
+        isinstance(one, ForkResolution) and one.root == mine.root for one in reader.statements(key)
+    ):
         raise RefusedError(
             "That device was repaired before, and that works only once.",
             "Go on with another device: `passby device list` shows them.",
@@ -422,9 +428,9 @@ def branch_to_keep(
         if (branch[0].id.hex().startswith(prefix) if prefix else branch[0].id == held_id)
     ]
     if len(chosen) != 1:
-        ids = say(" and ").join(branch[0].id.hex()[:12] for branch in branches)
+        ids = _(" and ").join(branch[0].id.hex()[:12] for branch in branches)
         raise UsageError(
-            say("The branches begin with {ids}.", ids=ids), "Say which one you keep: --keep ID"
+            _("The branches begin with {ids}.", ids=ids), "Say which one you keep: --keep ID"
         )
     kept = chosen[0]
     given_up = [entry for branch in branches if branch[0].id != kept.id for entry in branch]

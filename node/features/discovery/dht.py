@@ -31,13 +31,10 @@ from passby.node.network.interface import Network, PeerId, Stream, ip_of
 from passby.node.network.known_peers import KnownPeers, place_in
 from passby.node.network.limits import ASK_WITHIN_S
 from passby.node.network.peer_exchange import may_hear
-from passby.node.network.request import Buckets, ask, connect_first, read_framed
+from passby.node.network.rpc import Buckets, ask, connect_first, read_framed
 from passby.node.network.subnets import Address, Subnet, ip_in, subnet_of
 from passby.protocol.codec import encode_uvarint
-from passby.protocol.errors import LocalError, RemoteError
-from passby.protocol.language import say
-from passby.protocol.limits import EXCHANGE_MAX, TABLE_ANSWER_MAX
-from passby.protocol.whereabouts import (
+from passby.protocol.discovery_messages import (
     DAY_MS,
     TableAsked,
     TableKind,
@@ -51,6 +48,9 @@ from passby.protocol.whereabouts import (
     peer_key,
     table_distance,
 )
+from passby.protocol.errors import LocalError, RemoteError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.limits import EXCHANGE_MAX, TABLE_ANSWER_MAX
 
 TABLE_AT_ONCE: Final = 3
 """Questions of one search that are open at once, as Kademlia's authors have it."""
@@ -349,7 +349,7 @@ class Dht:
 
     async def _dial(self, peer: PeerId, addresses: Sequence[str]) -> None:
         if not addresses:
-            raise LocalError(say("No address of {peer} is known.", peer=peer))
+            raise LocalError(_("No address of {peer} is known.", peer=peer))
         await connect_first(self._network, addresses, keep=False)
 
     def _by_peer(self, texts: Sequence[str], seen: Address | None) -> dict[PeerId, tuple[str, ...]]:

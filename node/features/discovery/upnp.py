@@ -21,7 +21,7 @@ from urllib.parse import urljoin, urlsplit
 
 import trio
 
-from passby.node.network.opened_ports import (
+from passby.node.network.port_mapping_state import (
     LEASE_S,
     AskedBy,
     NotOpened,

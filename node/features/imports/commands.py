@@ -13,14 +13,13 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command, run_instead, used_alone
-from passby.node.cli.files import EXISTING_FILE
-from passby.node.cli.typed import change, measure_of
-from passby.node.feature import parts
-from passby.node.formats.times import from_ms, local_zone, parse_until, parse_window
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import EXISTING_FILE
+from passby.node.cli.framework import Session, clean, command, export_all, run_instead, used_alone
+from passby.node.cli.options import change, measure_of
+from passby.node.parsing.times import from_ms, local_zone, parse_until, parse_window
 from passby.protocol.errors import Exit, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 EXPORT_MAX: Final = 1000
 """Offers that the local API lists at once."""
@@ -119,17 +118,17 @@ def import_command(
     if file is None:
         raise UsageError(
             "Name the file that you want to import.",
-            say("Like this: {command}", command=session.line("import stock.csv")),
+            _("Like this: {command}", command=session.line("import stock.csv")),
         )
     if whole and (again or first > 1):
         raise UsageError(
             "--all-of-it compares the whole file, and goes with no --from and no --again.",
-            say(
+            _(
                 "Like this: {command}",
                 command=session.line(f"import {shlex.quote(str(file))} --all-of-it"),
             ),
         )
-    from passby.node.features.imports import STOCK_ROWS_MAX
+    from passby.node.features.imports.api import STOCK_ROWS_MAX
     from passby.node.features.imports.preview import agree_to_file
     from passby.node.features.imports.readers import (
         Columns,
@@ -139,13 +138,13 @@ def import_command(
         read_file,
         written_ms,
     )
-    from passby.node.home.places import OwnPlaces
+    from passby.node.home.named_places import OwnPlaces
 
     config = session.home.config()
     shared = _pairs("--set", constants)
     if unit:
         shared["unit"] = unit
-    now_ms, zone = show.now_ms(), local_zone()
+    now_ms, zone = formatting.now_ms(), local_zone()
 
     def written(*times_ms: int) -> str:
         return "/".join(from_ms(at_ms, zone).isoformat(timespec="seconds") for at_ms in times_ms)
@@ -209,8 +208,8 @@ def _pairs(option: str, given: tuple[str, ...]) -> dict[str, str]:
         field, equals, value = pair.partition("=")
         if not equals or not field.strip():
             raise UsageError(
-                say("{option} {pair!r} has no name or no = in it.", option=option, pair=pair),
-                say("Write it like this: {option} name=product_name", option=option),
+                _("{option} {pair!r} has no name or no = in it.", option=option, pair=pair),
+                _("Write it like this: {option} name=product_name", option=option),
             )
         found[field.strip()] = value.strip()
     return found
@@ -235,7 +234,7 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
             run_instead(session, ["wish", "save"], name=words)
             return
         raise UsageError(
-            say("There is no folder {folder}.", folder=folder),
+            _("There is no folder {folder}.", folder=folder),
             "Make it, and put a stock file into it.",
         )
     if folder is not None and not off and session.can_ask and not yes:
@@ -248,9 +247,9 @@ def watch_command(session: Session, *, words: tuple[str, ...], off: bool, yes: b
     session.out(
         {"folder": watched},
         lambda: [
-            say("Your node watches {watched}.", watched=clean(watched))
+            _("Your node watches {watched}.", watched=clean(watched))
             if watched
-            else say("Your node watches no folder.")
+            else _("Your node watches no folder.")
         ],
     )
 
@@ -287,12 +286,9 @@ def export_command(
         if what[0] != "everything" or what[2:] or as_csv or as_schemaorg or everybody or wanted:
             raise UsageError(
                 "Only `everything` can be named here, and where to write it.",
-                say(
-                    "Like this: {command}", command=session.line("export everything my-passby.zip")
-                ),
+                _("Like this: {command}", command=session.line("export everything my-passby.zip")),
             )
-        for part in parts("everything"):
-            part.write_everything(session, Path(what[1]) if what[1:] else None)
+        export_all(session, Path(what[1]) if what[1:] else None)
         return
     from passby.node.features.imports.export_lots import schemaorg, table
 
@@ -313,15 +309,15 @@ def export_command(
             break
     if everybody and len(lots) == EXPORT_MAX:
         session.note(
-            say(
+            _(
                 "  These are the nearest {export_max:,} lots. There may be more.",
                 export_max=EXPORT_MAX,
             )
         )
     if as_csv and not session.as_json:
-        click.echo(table(lots, show.now_ms()), nl=False)
+        click.echo(table(lots, formatting.now_ms()), nl=False)
         return
-    document = schemaorg(lots, show.now_ms())
+    document = schemaorg(lots, formatting.now_ms())
     session.out(document, lambda: [json.dumps(document, indent=2, ensure_ascii=False)])
 
 
@@ -335,10 +331,10 @@ _KEPT_SHOWN: Final = 20
 def undo_command(session: Session, *, what: tuple[str, ...], dry_run: bool) -> None:
     """Take back the last import, as `passby import --undo`."""
     if not any(word.casefold() == "import" for word in what):
-        from passby.node.cli.instead import no_command
+        from passby.node.cli.aliases import no_command
 
         error = no_command("undo")
-        error.hint += " " + say("For the last import: `passby import --undo`")
+        error.hint += " " + _("For the last import: `passby import --undo`")
         raise error
     take_back(session, is_dry=dry_run)
 
@@ -355,7 +351,7 @@ def take_back(session: Session, *, is_dry: bool, is_agreed: bool = False) -> Non
 
 
 def _question(plan: dict[str, Any]) -> str:
-    return say(
+    return _(
         "This takes back {which}: {closed} to end, {listed} to come back, {amount} to get the old"
         " amount. Go on?",
         which=_which(plan),
@@ -365,21 +361,21 @@ def _question(plan: dict[str, Any]) -> str:
 
 def _which(answer: dict[str, Any]) -> str:
     """Return which import it is: "the import of stock.csv, 14:02:10"."""
-    at = show.moment(answer["at_ms"]) if answer["at_ms"] else "?"
+    at = formatting.moment(answer["at_ms"]) if answer["at_ms"] else "?"
     if not answer["file"]:
-        return say("the import of {at}", at=at)
-    return say("the import of {file}, {at}", file=clean(Path(answer["file"]).name), at=at)
+        return _("the import of {at}", at=at)
+    return _("the import of {file}, {at}", file=clean(Path(answer["file"]).name), at=at)
 
 
 def _counts(answer: dict[str, Any]) -> dict[str, str]:
-    return {name: show.count(answer[name], "lot") for name in ("closed", "listed", "amount")}
+    return {name: formatting.count(answer[name], "lot") for name in ("closed", "listed", "amount")}
 
 
 def _taken_back(answer: dict[str, Any]) -> list[str]:
     counts = {"which": _which(answer), **_counts(answer)}
     if answer["dry_run"]:
         lines = [
-            say(
+            _(
                 "Nothing was changed. Of {which}, {closed} would end, {listed} would be listed"
                 " again, and {amount} get the old amount back.",
                 **counts,
@@ -387,7 +383,7 @@ def _taken_back(answer: dict[str, Any]) -> list[str]:
         ]
     else:
         lines = [
-            say(
+            _(
                 "This is taken back: {which}. {closed} ended, {listed} listed again, {amount} with"
                 " the old amount.",
                 **counts,
@@ -397,15 +393,15 @@ def _taken_back(answer: dict[str, Any]) -> list[str]:
         name = clean(one["name"] or "?")
         if one["sold"] or one["promised"]:
             lines.append(
-                say(
+                _(
                     "  {name}: {sold} sold and {promised} promised since. That stays.",
                     name=name,
-                    sold=show.amount(one["sold"], one["unit"]),
-                    promised=show.amount(one["promised"], one["unit"]),
+                    sold=formatting.amount(one["sold"], one["unit"]),
+                    promised=formatting.amount(one["promised"], one["unit"]),
                 )
             )
         if one["why"]:
-            lines.append(say("  {name}: {why}", name=name, why=clean(say(one["why"]))))
+            lines.append(_("  {name}: {why}", name=name, why=clean(_(one["why"]))))
     if (more := len(answer["kept"]) - _KEPT_SHOWN) > 0:
-        lines.append(say("... and {more:,} more; --json lists them all.", more=more))
+        lines.append(_("... and {more:,} more; --json lists them all.", more=more))
     return lines

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from passby.geo.cells import centre_of, parse_cell
-from passby.node.formats.json_value import Json
-from passby.node.formats.lot_cells import cells_of, moving_price, utc_time, written
-from passby.node.formats.lot_fields import COLUMNS as LOT_COLUMNS
-from passby.node.formats.lot_fields import FIELDS
-from passby.node.formats.spreadsheet import cell, decimal, text_cell
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.lot_fields import COLUMNS as LOT_COLUMNS
+from passby.node.parsing.lot_fields import FIELDS
+from passby.node.parsing.lot_row import cells_of, moving_price, utc_time, written
+from passby.node.parsing.spreadsheet import cell, decimal, text_cell
 from passby.protocol.price import price_from
 
 _BESIDES: Final = ("lat", "lon", "who", "id", "cell")

@@ -12,19 +12,19 @@ from typing import NamedTuple
 
 import msgspec
 
-from passby.ledger.batch import ImportStep, ListedRow, NoteChanges, RowKey
-from passby.ledger.draft import Change, Draft
-from passby.ledger.store import UNTIL_MAX
-from passby.ledger.views import cell_until, said_in
-from passby.node.features.imports.row_book import RowBook
+from passby.ledger.entry_drafts import Change, Draft
+from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.store_types import UNTIL_MAX
+from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
+from passby.node.features.imports.row_tracking import RowBook
 from passby.node.features.imports.stock_files import StockFiles
-from passby.node.formats.json_value import Json
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import Lister, Successors, as_told, listing_of, replacing
+from passby.node.parsing.json_value import Json
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.types import PLACED_TYPES, EntryType
 
 
 class _Gone(NamedTuple):

@@ -36,13 +36,13 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from passby.ledger.batch import ListedRow, NoteChanges, RowKey
-from passby.ledger.draft import Change, Draft
-from passby.ledger.store import UNTIL_MAX
-from passby.ledger.views import cell_until, said_in
-from passby.node.features.imports import STOCK_ROWS_MAX
-from passby.node.features.imports.readers.draft import UNSAID_CATEGORY
-from passby.node.features.imports.row_book import (
+from passby.ledger.entry_drafts import Change, Draft
+from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.store_types import UNTIL_MAX
+from passby.ledger.write_batch import ListedRow, NoteChanges, RowKey
+from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.features.imports.readers.lot_draft import UNSAID_CATEGORY
+from passby.node.features.imports.row_tracking import (
     ListedRows,
     RowBook,
     RowPlan,
@@ -53,18 +53,18 @@ from passby.node.features.imports.row_book import (
     says_same,
     taken_over,
 )
-from passby.node.formats.json_value import Json
 from passby.node.home.backup import ListedFile
+from passby.node.idle_scheduling import in_pieces
 from passby.node.market.limits import API_LOTS_MAX
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.market.offer_entries import Lister, Successors, put_by, replacing, taken_off
-from passby.node.pieces import in_pieces
+from passby.node.parsing.json_value import Json
 from passby.protocol.entry import HASH_BYTES, Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import PAYLOAD_MAX
 from passby.protocol.payloads import Offer, decode_payload, encode_payload
-from passby.protocol.types import EntryType
 
 _NOT_COMPARED: Final = frozenset({"until_ms", "amount", "exported"})
 """Fields that may differ though the row says the same: "in 5 weeks" counts from the reading."""
@@ -201,7 +201,7 @@ class StockFiles:
         count = len(kept.keys() | {(source, key) for key in keys})
         if count > STOCK_ROWS_MAX:
             raise RefusedError(
-                say(
+                _(
                     "Only {stock_rows_max:,} rows of files can be kept in step. With these it would"
                     " be {count:,}.",
                     stock_rows_max=STOCK_ROWS_MAX,
@@ -246,8 +246,8 @@ class StockFiles:
         if is_own and stock is not None and not stock.closed and stock.remaining:
             device = record.entry.author.hex()[:12]
             raise RefusedError(
-                say("Your other device {device} has this on offer already.", device=device),
-                say(
+                _("Your other device {device} has this on offer already.", device=device),
+                _(
                     "Import it there. If that device is lost: `passby device take-over {device}`",
                     device=device,
                 ),
@@ -313,7 +313,7 @@ class StockFiles:
             await self._node.chains.call(lambda store: store.note(note(())))
         seqs = {record.entry.id: record.entry.seq for record in records}
         rows = note(records).rows
-        for place, _, result in plans:
+        for place, __, result in plans:
             row = rows[place]
             book.put(place, row)
             if row is not None and row.lot in seqs:
@@ -456,7 +456,7 @@ class StockFiles:
     def _promised(self, lot: bytes) -> int:
         """Return how much is set aside of an offer, and of those that it has replaced."""
         reader, promised, unit = self._node.chains.reader, 0, None
-        for _ in range(REPLACED_LOOKED_MAX):
+        for __ in range(REPLACED_LOOKED_MAX):
             stock, said = reader.lot(lot), said_in(reader.record(lot))
             if stock is None or said is None or said.unit != (unit or said.unit):
                 break

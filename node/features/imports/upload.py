@@ -12,18 +12,19 @@ from pathlib import Path
 from typing import Any, Final, TypeAlias
 
 from passby.ledger.limits import UNVOUCHED_ENTRIES
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean
-from passby.node.cli.files import taken_photos
-from passby.node.features.imports import STOCK_ROWS_MAX
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import taken_photos
+from passby.node.cli.framework import Session, clean
+from passby.node.features.imports.api import STOCK_ROWS_MAX
 from passby.node.features.imports.preview import lot_line
 from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, TableLots
-from passby.node.features.imports.readers.draft import photo_file
-from passby.node.features.imports.readers.grid import too_many_rows
-from passby.node.features.imports.readers.listed import keyed_rows
-from passby.node.formats.lot_cells import photo_name
+from passby.node.features.imports.readers.api_payloads import keyed_rows
+from passby.node.features.imports.readers.cell_grid import too_many_rows
+from passby.node.features.imports.readers.lot_draft import photo_file
+from passby.node.parsing.lot_row import photo_name
 from passby.protocol.errors import Exit, LocalError, NotRunningError
-from passby.protocol.language import say, say_number
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
 
 BATCH: Final = 500
 """Offers that the local API takes at once."""
@@ -130,7 +131,7 @@ class Upload:
         begun = self._ask("/v1/imports", asked) or {}
         if not begun.get("known") and count > begun.get("room", count):
             self._session.note(
-                say(
+                _(
                     "Only {room:,} more rows can be kept in step, and this file has about "
                     "{count:,}. If all are new, none is listed. --again lists them, and remembers"
                     " no rows.",
@@ -161,7 +162,7 @@ class Upload:
         """End what the file had the last time, and does not have any more."""
         if self._unread:
             self._session.note(
-                say("What is missing stays on offer: it may be in a line that cannot be read.")
+                _("What is missing stays on offer: it may be in a line that cannot be read.")
             )
         elif self._begun["missing"]:
             asked = {
@@ -178,9 +179,9 @@ class Upload:
                     self._shown.append({"done": "gone", "name": name})
             else:
                 self._session.note(
-                    say(
+                    _(
                         "{count} ended that this file has no more.",
-                        count=show.count(count, "lot"),
+                        count=formatting.count(count, "lot"),
                     )
                 )
             self._begun["missing"] = []
@@ -211,7 +212,7 @@ class Upload:
         elif self._told_gone < BAD_ROWS_SHOWN:
             self._told_gone += 1
             self._session.note(
-                say(
+                _(
                     "line {line}: {reason} ({hint})",
                     line=row.line,
                     reason=clean(row.reason),
@@ -244,7 +245,7 @@ class Upload:
         except LocalError as error:
             raise self._stopped(error, part[0][0]) from error
         results = answer["results"] if answer else [{} for _ in part]
-        for (line, _, lot), result in zip(part, results, strict=True):
+        for (line, __, lot), result in zip(part, results, strict=True):
             if "error" in result:
                 fault = result["error"]
                 self._skip(line, fault["message"], fault.get("hint") or "")
@@ -266,16 +267,16 @@ class Upload:
     def _stopped(self, error: LocalError, line: int) -> LocalError:
         """Return an error with how far it came, and how to go on."""
         if self._source is not None:
-            hint = say("Then type the same again: nothing is listed twice.")
+            hint = _("Then type the same again: nothing is listed twice.")
         else:
-            hint = say("Then go on with --from {line}.", line=line)
+            hint = _("Then go on with --from {line}.", line=line)
         return LocalError(
-            say(
+            _(
                 "{message} {count} went in before that.",
-                message=say(error.message),
-                count=show.count(self.taken, "lot"),
+                message=_(error.message),
+                count=formatting.count(self.taken, "lot"),
             ),
-            f"{say(error.hint)} {hint}".strip(),
+            f"{_(error.hint)} {hint}".strip(),
             error.exit_code,
         )
 
@@ -296,16 +297,16 @@ class Upload:
         self.bad.sort()
         for line, reason, hint in self.bad[:BAD_ROWS_SHOWN]:
             self._session.note(
-                say("line {line}: {reason}", line=line, reason=clean(reason))
+                _("line {line}: {reason}", line=line, reason=clean(reason))
                 + (f" ({clean(hint)})" if hint else "")
             )
         more = len(self.bad) - BAD_ROWS_SHOWN
         if more > 0:
-            self._session.note(say("... and {more:,} more; --json lists them all.", more=more))
+            self._session.note(_("... and {more:,} more; --json lists them all.", more=more))
         if "understood" in told:
-            self._session.note(say("Read as {understood}.", understood=clean(told["understood"])))
+            self._session.note(_("Read as {understood}.", understood=clean(told["understood"])))
         if "doubt" in told:
-            self._session.note(say(told["doubt"]))
+            self._session.note(_(told["doubt"]))
         self._tell_file()
         done, fields = self._done, {"done", "name", "amount", "unit", "price"}
         offers = [{key: one[key] for key in one if key in fields} for one in self._shown]
@@ -325,7 +326,7 @@ class Upload:
             "kept": done["kept"],
             **({"offers": offers} if self._is_dry else {}),
         }
-        summary = say(
+        summary = _(
             "{good}, {number:,} skipped, {seconds:.1f} s.",
             good=self._summary(),
             number=len(self.bad),
@@ -339,10 +340,10 @@ class Upload:
         note, done = self._session.note, self._done
         if self._begun["follows"]:
             names = ", ".join(clean(Path(one).name) for one in self._begun["follows"])
-            note(say("This file has the things of {names}, and counts from now on.", names=names))
+            note(_("This file has the things of {names}, and counts from now on.", names=names))
         if done["listed"] > UNVOUCHED_ENTRIES and not self._is_dry:
             note(
-                say(
+                _(
                     "Who does not know you yet sees some {first} of them at first, then more each"
                     " day. Whom you invite, or have traded with, sees all.",
                     first=UNVOUCHED_ENTRIES,
@@ -350,30 +351,30 @@ class Upload:
             )
         if done["off"]:
             note(
-                say(
+                _(
                     "{off:,} of those as before are not on offer: you closed them, or all is sold.",
                     off=done["off"],
                 )
             )
-            note(say("  To offer one again: {line}", line=self._session.line("resume NAME")))
+            note(_("  To offer one again: {line}", line=self._session.line("resume NAME")))
         if done["kept"]:
-            note(say("{kept:,} stay on offer: a file that you watch has them.", kept=done["kept"]))
+            note(_("{kept:,} stay on offer: a file that you watch has them.", kept=done["kept"]))
         if missing := self._begun["missing"]:
             names = ", ".join(map(clean, missing[:DRY_SHOWN]))
             more = ", …" if len(missing) > DRY_SHOWN else ""
             note(
-                say(
+                _(
                     "Still on offer, though this file has them no more, {count}: {names}",
-                    count=show.count(len(missing), "lot"),
+                    count=formatting.count(len(missing), "lot"),
                     names=names + more,
                 )
             )
-            note(say("  If this file is everything, add --all-of-it: then they end."))
+            note(_("  If this file is everything, add --all-of-it: then they end."))
 
     def _summary(self) -> str:
         done = self._done
         if self._is_dry and self._is_asked:
-            return say(
+            return _(
                 "Nothing was changed. {new:,} would be added, {changed:,} changed, {ended:,} ended,"
                 " {same:,} left as before",
                 new=done["listed"],
@@ -382,29 +383,29 @@ class Upload:
                 same=done["same"],
             )
         if self._is_dry:
-            good = say("{taken:,} can be read", taken=self.taken)
+            good = _("{taken:,} can be read", taken=self.taken)
         elif done["same"]:
-            good = say(
+            good = _(
                 "{taken:,} new or changed, {same:,} as before",
                 taken=self.taken - done["same"],
                 same=done["same"],
             )
         elif changed := done["amount"] + done["replaced"]:
-            good = say("{new:,} added, {changed:,} changed", new=done["listed"], changed=changed)
+            good = _("{new:,} added, {changed:,} changed", new=done["listed"], changed=changed)
         else:
-            good = say("{taken:,} added", taken=self.taken)
+            good = _("{taken:,} added", taken=self.taken)
         return good + (
-            say(", {gone:,} sold out or hidden", gone=done["gone"]) if done["gone"] else ""
+            _(", {gone:,} sold out or hidden", gone=done["gone"]) if done["gone"] else ""
         )
 
 
 def _shown_line(one: dict[str, Any]) -> str:
     """Return a line of a dry run: "new: Green kite, 3 pc, 7.00 EUR each"."""
     if one["done"] == "gone":
-        return say("  would end: {name}", name=clean(one["name"]))
+        return _("  would end: {name}", name=clean(one["name"]))
     if one["done"] == "listed":
-        return say("  new: {what}", what=lot_line(one))
-    return say("  changed: {what}", what=lot_line(one))
+        return _("  new: {what}", what=lot_line(one))
+    return _("  changed: {what}", what=lot_line(one))
 
 
 def _parts(rows: Iterable[Row]) -> Iterator[list[Row]]:
@@ -447,7 +448,7 @@ class TablePhotos:
             now = self._session.get(f"/v1/lots/{lot['exported']}")
         except LocalError:
             return False
-        is_on = now["own"] and now["remaining"] and now["until_ms"] > show.now_ms()
+        is_on = now["own"] and now["remaining"] and now["until_ms"] > formatting.now_ms()
         return bool(is_on and list(map(photo_name, now["pictures"])) == list(names))
 
     def taken(self, names: Iterable[str]) -> list[str]:
@@ -470,12 +471,12 @@ class TablePhotos:
     def tell_missed(self) -> None:
         """Say how many photos were left out, if any were."""
         if self._missed:
-            left_out = say_number(
+            left_out = gettext_plural(
                 self._missed, "{number} photo was left out", "{number} photos were left out"
             )
             folder = self._table.absolute().parent
             self._session.note(
-                say(
+                _(
                     "{photos}: each must be in {folder}, and a photo that can be read.",
                     photos=left_out,
                     folder=folder,

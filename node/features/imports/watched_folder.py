@@ -11,7 +11,7 @@ from typing import Any, Final, NamedTuple, cast
 import trio
 
 from passby.geo.cells import parse_place
-from passby.node.features.imports import STOCK_ROWS_MAX
+from passby.node.features.imports.limits import STOCK_ROWS_MAX
 from passby.node.features.imports.readers import (
     BadRow,
     GoneRow,
@@ -22,15 +22,15 @@ from passby.node.features.imports.readers import (
     read_file,
     written_ms,
 )
-from passby.node.features.imports.readers.draft import photo_file
-from passby.node.features.imports.readers.listed import keyed_rows, keys_of
+from passby.node.features.imports.readers.api_payloads import keyed_rows, keys_of
+from passby.node.features.imports.readers.lot_draft import photo_file
 from passby.node.features.imports.stock_files import StockFiles
-from passby.node.formats.amounts import Measure
-from passby.node.formats.times import local_zone
 from passby.node.home.config import Config
 from passby.node.market.limits import LISTED_FOR_S
+from passby.node.parsing.amounts import Measure
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import LocalError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 STOCK_FILES_MAX: Final = 64
 """Files of a watched folder; a shop has one."""
@@ -226,7 +226,7 @@ def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], 
                 found = found._replace(whole=False)
         if len(found.rows) > STOCK_ROWS_MAX:
             raise UsageError(
-                say("it has more than {stock_rows_max:,} rows", stock_rows_max=STOCK_ROWS_MAX),
+                _("it has more than {stock_rows_max:,} rows", stock_rows_max=STOCK_ROWS_MAX),
                 "list fewer of them",
             )
     return found

@@ -16,16 +16,16 @@ from starlette.requests import Request
 from starlette.responses import FileResponse, HTMLResponse, Response
 
 from passby.node.api.service import Service
-from passby.node.features.invitations import Invitations
-from passby.node.formats.json_value import Json
-from passby.node.formats.times import local_zone
-from passby.node.network.request import Buckets
-from passby.node.web import houses
-from passby.node.web.serving import SHARED_AT_ONCE, SHARED_PER_MINUTE
-from passby.node.web.thing_details import thing_view
-from passby.node.web.visit import Path, Visit, host_origin_in
+from passby.node.features.invitations.api import InvitationsFeature
+from passby.node.network.rpc import Buckets
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.times import local_zone
+from passby.node.web import avatars
+from passby.node.web.http_base import SHARED_AT_ONCE, SHARED_PER_MINUTE
+from passby.node.web.lot_view import thing_view
+from passby.node.web.request_context import Path, RequestContext, Slots, host_origin_in
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 OFFERS_SHOWN: Final = 6
 """Offers on an invitation: three rows on a phone, and then the ways in."""
@@ -53,18 +53,18 @@ class InvitationPages:
 
     async def _answer(self, request: Request) -> Response:
         key, name = request.path_params["key"], request.path_params.get("file")
-        found = await self._node.feature(Invitations).opened(key)
+        found = await self._node.feature(InvitationsFeature).opened(key)
         is_hosted = host_origin_in(request.headers) is not None
         if found["link"] is None:
             return self._page("invitation_over", 404, is_hosted=is_hosted)
         if not self._rates.take(key, time.monotonic()):
-            message = say("That was too much at once. Try it again in a minute.")
+            message = _("That was too much at once. Try it again in a minute.")
             return self._page("error", 429, message=message, hint="")
         if any(one["name"] == name for one in found["packages"]):
             if request.method == "HEAD" or self._downloads.take(key, time.monotonic()):
                 return _download(self._node, str(name))
-            message = say("This link has fetched passby often enough for now.")
-            return self._page("error", 429, message=message, hint=say("Try it again in an hour."))
+            message = _("This link has fetched passby often enough for now.")
+            return self._page("error", 429, message=message, hint=_("Try it again in an hour."))
         if name:
             return await self._picture(name)
         now_ms, zone, offers = time.time_ns() // 1_000_000, local_zone(), await self._offers()
@@ -88,7 +88,7 @@ class InvitationPages:
         """Return the owner's house, or the photo of an offer that the page shows."""
         if name == "house.svg":
             key = self._node.participant.chains.author.hex()[:16].encode()
-            return Response(houses.house(key), 200, _PRIVATE, "image/svg+xml")
+            return Response(avatars.house(key), 200, _PRIVATE, "image/svg+xml")
         for lot in await self._offers():
             if lot["pictures"] and name == f"{lot['id']}.jpg":
                 try:
@@ -96,7 +96,7 @@ class InvitationPages:
                 except LocalError:
                     break
                 return Response(jpeg.body, 200, _PRIVATE, "image/jpeg")
-        return self._page("error", 404, message=say("There is no such page here."), hint="")
+        return self._page("error", 404, message=_("There is no such page here."), hint="")
 
     def _page(self, template: str, status: int, **values: object) -> Response:
         text = self._templates.get_template(f"{template}.html").render(**values)
@@ -104,14 +104,14 @@ class InvitationPages:
 
 
 def _download(node: Service, name: str) -> Response:
-    path = node.feature(Invitations).packages.folder / name
+    path = node.feature(InvitationsFeature).packages.folder / name
     kind = "vnd.debian.binary-package" if path.suffix == ".deb" else "octet-stream"
     return FileResponse(path, 200, _PRIVATE, f"application/{kind}", filename=name)
 
 
-async def _invitation(visit: Visit) -> dict[str, Any]:
+async def _invitation(visit: RequestContext) -> dict[str, Any]:
     """Return an invite with its page, and what its owner can do about the ways in."""
-    invitations = visit.node.feature(Invitations)
+    invitations = visit.node.feature(InvitationsFeature)
     made = await invitations.new()
     at_hand = await trio.to_thread.run_sync(invitations.packages.at_hand)
     folder = invitations.packages.folder
@@ -119,17 +119,20 @@ async def _invitation(visit: Visit) -> dict[str, Any]:
     return made | {"scanned": made["page"] or made["street"] or made["link"], "ways": ways}
 
 
-async def package(visit: Visit) -> Response:
+async def package(visit: RequestContext) -> Response:
     """Give the owner a package, to send along with a message."""
     name = visit.part("name")
-    if all(one.name != name for one in await visit.node.feature(Invitations).packages.handed_out()):
-        raise RefusedError(say("This is not here any more."))
+    if all(
+        one.name != name
+        for one in await visit.node.feature(InvitationsFeature).packages.handed_out()
+    ):
+        raise RefusedError(_("This is not here any more."))
     return _download(visit.node, name)
 
 
-async def hand_out(visit: Visit) -> Response:
+async def hand_out(visit: RequestContext) -> Response:
     """Hand out a package that lies on this computer; or none any more."""
-    packages, chosen = visit.node.feature(Invitations).packages, visit.form.get("package")
+    packages, chosen = visit.node.feature(InvitationsFeature).packages, visit.form.get("package")
     if not chosen:
         packages.drop()
     for path in await trio.to_thread.run_sync(packages.at_hand):
@@ -138,9 +141,9 @@ async def hand_out(visit: Visit) -> Response:
     return visit.go("/invite#ways")
 
 
-async def name_street(visit: Visit) -> Response:
+async def name_street(visit: RequestContext) -> Response:
     """Keep the address of a neighbour who takes guests."""
-    invitations = visit.node.feature(Invitations)
+    invitations = visit.node.feature(InvitationsFeature)
     await visit.ask(invitations.name_street, address=visit.form.get("street", ""))
     return visit.go("/invite#ways")
 
@@ -150,5 +153,5 @@ PATHS: Final[list[Path]] = [
     ("POST", "/invite/package", hand_out),
     ("POST", "/invite/street", name_street),
 ]
-BESIDE: Final = {"invite": _invitation}
-OPEN: Final = InvitationPages
+SLOTS: Final[Slots] = {"invite": _invitation}
+PUBLIC_PAGES: Final = InvitationPages

@@ -9,14 +9,14 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import CommandGroup, F, Session, clean
-from passby.node.cli.files import EXISTING_FILE, FILE, unreadable, writing
-from passby.node.cli.typed import amount_option, moment_option, typed_gtin
-from passby.node.features.makers import MakersAndOwners
-from passby.node.formats.times import local_zone
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import EXISTING_FILE, FILE, unreadable, writing
+from passby.node.cli.framework import CommandGroup, F, Session, clean
+from passby.node.cli.options import amount_option, moment_option, typed_gtin
+from passby.node.features.makers.api import MakersFeature
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 
 class _Maker(CommandGroup):
@@ -109,7 +109,7 @@ def maker_mint(
     add CODE`, and hears what you have to say about it.
     """
     if listed:
-        found = session.call(MakersAndOwners.mints)
+        found = session.call(MakersFeature.mints)
         session.out(found, lambda: _minted(session, found["mints"]))
         return
     if codes is None:
@@ -118,7 +118,7 @@ def maker_mint(
         file, name, serials = _said(session, what, name, serials)
         if what and name and file is None and not (gtin or batch):
             # Without either no notice could tell them from the next ones.
-            batch = f"{name[:_NAMED_MAX]} {show.day(show.now_ms())}"
+            batch = f"{name[:_NAMED_MAX]} {formatting.day(formatting.now_ms())}"
         if name is None or (file is None) == (serials is None):
             raise UsageError(
                 "Say what the things are, and their serial numbers.",
@@ -138,21 +138,21 @@ def maker_mint(
         numbers = _numbers_in(file) if file is not None else ()
         first, last = (None, None) if file is not None else first_last(serials or "")
         told = {key: one for key, one in product.items() if one}
-        codes = session.call(MakersAndOwners.mint, told, tuple(numbers), first, last)["id"]
+        codes = session.call(MakersFeature.mint, told, tuple(numbers), first, last)["id"]
     else:
-        path = out or Path(f"{codes[: show.SHORT_ID]}-codes.csv")
+        path = out or Path(f"{codes[: formatting.SHORT_ID]}-codes.csv")
         _check_free(path, told=out is not None)
     mint = session.get(f"/v1/mints/{session.identity(codes)}", short=1)
     _write_codes(mint, path)
     if keep:
-        session.call(MakersAndOwners.make, mint["id"], tuple(mint["serials"]))
+        session.call(MakersFeature.make, mint["id"], tuple(mint["serials"]))
     offer = (
-        say("They are among your things: {command}", command=session.line("thing list"))
+        _("They are among your things: {command}", command=session.line("thing list"))
         if keep
-        else say("To offer one here: {command}", command=session.line("thing add CODE"))
+        else _("To offer one here: {command}", command=session.line("thing add CODE"))
     )
     if keep and mint["count"] > _SOLD_TO_STRANGERS:
-        offer += "\n" + say(
+        offer += "\n" + _(
             "Neighbours who do not know you see only your first ten sales or so, and five more each"
             " day. Invite your customers: {command}",
             command=session.line("invite"),
@@ -161,9 +161,9 @@ def maker_mint(
     session.out(
         answer,
         lambda: [
-            say("{count} things are numbered. Their codes are in {path}.", **answer, path=path),
-            say("Print the short code on each thing, as a QR code."),
-            say("Keep that file: who has a code can say that the thing is theirs."),
+            _("{count} things are numbered. Their codes are in {path}.", **answer, path=path),
+            _("Print the short code on each thing, as a QR code."),
+            _("Keep that file: who has a code can say that the thing is theirs."),
             offer,
         ],
     )
@@ -175,10 +175,10 @@ _SOLD_TO_STRANGERS: Final = 10
 
 def _last_ms(typed: str) -> int:
     """Return the end of a day or a month, or of a span from now."""
-    from passby.node.formats.periods import parse_period
+    from passby.node.parsing.periods import parse_period
 
     try:
-        return parse_period(typed, show.now_ms(), local_zone()).until_ms - 1
+        return parse_period(typed, formatting.now_ms(), local_zone()).until_ms - 1
     except UsageError:
         return moment_option(typed)
 
@@ -217,8 +217,8 @@ def _said(
         return EXISTING_FILE.convert(text, None, click.get_current_context()), name, serials
     if text.isdecimal():
         return None, name, serials or f"1..{text}"
-    from passby.node.cli.typed_lot import read_words
-    from passby.node.formats.said_lot import lot_name
+    from passby.node.cli.lot_input import read_words
+    from passby.node.parsing.sentence_to_lot import lot_name
     from passby.protocol.units import Unit
 
     said = read_words(session, what)
@@ -230,7 +230,7 @@ def _said(
 
 def _check_free(path: Path, *, told: bool) -> None:
     if path.exists() and not told:
-        raise UsageError(say("{path} is there already.", path=path), "Name another with --out.")
+        raise UsageError(_("{path} is there already.", path=path), "Name another with --out.")
 
 
 def first_last(text: str) -> list[str]:
@@ -250,7 +250,7 @@ def _numbers_in(file: Path) -> list[str]:
     except (OSError, UnicodeDecodeError) as error:
         raise unreadable(file, error) from error
     except csv.Error as error:
-        raise UsageError(say("{path} cannot be read: {reason}.", path=file, reason=error)) from None
+        raise UsageError(_("{path} cannot be read: {reason}.", path=file, reason=error)) from None
     return found[1:] if found and found[0].casefold() in _HEADINGS else found
 
 
@@ -258,8 +258,8 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     """Write serial number, link and code of each thing, which takes a second for 10,000."""
     import csv
 
-    from passby.node.features.things.standards.scanned_code import minted_codes
-    from passby.node.formats.spreadsheet import text_cell
+    from passby.node.features.items.standards.scanned_code import minted_codes
+    from passby.node.parsing.spreadsheet import text_cell
     from passby.protocol.entry import read_record
 
     record, _ = read_record(bytes.fromhex(mint["record"]), 0)
@@ -276,22 +276,22 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
 def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:
     if not mints:
         return [
-            say(
+            _(
                 "You have numbered nothing yet: {command}",
                 command=session.line("maker mint --serials A0001..A0100 --name 'Oak stool'"),
             )
         ]
     rows = [
         [
-            show.short(one["id"]),
+            formatting.short(one["id"]),
             clean(one["product"]["name"]),
             clean(one["product"].get("batch") or ""),
             f"{one['count']:,}",
-            show.moment(one["at_ms"]),
+            formatting.moment(one["at_ms"]),
         ]
         for one in mints
     ]
-    return show.table(["id", "what", "batch", ">things", "numbered"], rows)
+    return formatting.table(["id", "what", "batch", ">things", "numbered"], rows)
 
 
 @maker_command.add(
@@ -333,7 +333,7 @@ def maker_notice(
     Every node gets it, and tells its owner if it is about something at home. You learn about how
     many homes that is, and what they answer, but never who they are.
     """
-    from passby.node.formats.periods import parse_period
+    from passby.node.parsing.periods import parse_period
 
     if not everything and not any((gtin, batch, serials, made, older_than)):
         gtin, batch, text = _minted_in(session, text)
@@ -353,20 +353,20 @@ def maker_notice(
         "until_ms": moment_option(until) if until else None,
     }
     if made:
-        period = parse_period(made, show.now_ms(), local_zone())
+        period = parse_period(made, formatting.now_ms(), local_zone())
         body["made_ms"] = [period.from_ms, period.until_ms]
     if instead_of:
-        held = session.call(MakersAndOwners.own_notices)["notices"]
+        held = session.call(MakersFeature.own_notices)["notices"]
         former = [one["id"] for one in held if one["id"].startswith(session.identity(instead_of))]
         if len(former) != 1:
             raise UsageError("You have no such notice.", session.line("maker answers"))
         body["replaces"] = former
-    sent = session.call(MakersAndOwners.notify, **{key: one for key, one in body.items() if one})
+    sent = session.call(MakersFeature.notify, **{key: one for key, one in body.items() if one})
     session.out(
         sent,
         lambda: [
-            say("It is on its way to every node. Those who have such a thing are told."),
-            say("What comes back: {command}", command=session.line("maker answers")),
+            _("It is on its way to every node. Those who have such a thing are told."),
+            _("What comes back: {command}", command=session.line("maker answers")),
         ],
     )
 
@@ -381,7 +381,7 @@ def _minted_in(
     words = " ".join(text).split()
     while words[1:] and words[0].casefold() in _BEFORE_BATCH:
         words = words[1:]
-    mints = [one["product"] for one in session.call(MakersAndOwners.mints)["mints"]]
+    mints = [one["product"] for one in session.call(MakersFeature.mints)["mints"]]
     for key in ("batch", "name"):
         fitting = []
         for one in mints:
@@ -409,31 +409,33 @@ def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]
     if answer is not None:
         if not text:
             raise UsageError("What do you reply?", session.line(f"maker answers {answer} 'Yes.'"))
-        done = session.call(MakersAndOwners.reply, session.identity(answer), " ".join(text))
-        session.out(done, lambda: [say("Your reply is on its way.")])
+        done = session.call(MakersFeature.reply, session.identity(answer), " ".join(text))
+        session.out(done, lambda: [_("Your reply is on its way.")])
         return
-    found = session.call(MakersAndOwners.own_notices)
+    found = session.call(MakersFeature.own_notices)
     session.out(found, lambda: _answers(session, found["notices"]))
 
 
 def _answers(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     if not notices:
         command = session.line("maker notice recall --batch L7 'Do not use it.'")
-        return [say("You have sent no notices yet: {command}", command=command)]
+        return [_("You have sent no notices yet: {command}", command=command)]
     lines = []
     for one in notices:
-        lines.append(f"{show.short(one['id'])}  {show.moment(one['at_ms'])}  {clean(one['text'])}")
+        lines.append(
+            f"{formatting.short(one['id'])}  {formatting.moment(one['at_ms'])}  {clean(one['text'])}"
+        )
         lines.append("  " + _counted(one))
         for got in one["answers"]:
-            lines.append(f"  {show.short(got['id'])}  {clean(got['text'])}")
-            lines += [f"      {say('you:')} {clean(reply)}" for reply in got["replies"]]
+            lines.append(f"  {formatting.short(got['id'])}  {clean(got['text'])}")
+            lines += [f"      {_('you:')} {clean(reply)}" for reply in got["replies"]]
     return lines
 
 
 def _counted(notice: dict[str, Any]) -> str:
     if notice["off_by"] >= notice["homes"]:
-        return say("Too few homes are counted yet to tell how many have such a thing.")
-    return say(
+        return _("Too few homes are counted yet to tell how many have such a thing.")
+    return _(
         "About {have} of {homes} homes have such a thing, give or take {off_by}.",
         have=f"{notice['have']:,}",
         homes=f"{notice['homes']:,}",

@@ -7,12 +7,12 @@ from typing import Any, Final, NamedTuple
 from markupsafe import Markup
 from starlette.responses import Response
 
-from passby.node.features.makers import MakersAndOwners
-from passby.node.features.things import Keeping
-from passby.node.features.things.life_moments import kept_thing
-from passby.node.web import words
-from passby.node.web.visit import HomeRow, Path, Visit
-from passby.protocol.language import say
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.timeline import kept_thing
+from passby.node.features.makers.api import MakersFeature
+from passby.node.web import formatting
+from passby.node.web.request_context import HomeRow, Path, RequestContext, Slots
+from passby.protocol.i18n import gettext as _
 
 _SIGNS: Final = {
     "recall": "triangle-alert",
@@ -55,7 +55,7 @@ class MakerWord(NamedTuple):
     is_muted: bool
 
 
-async def _words(visit: Visit, thing: dict[str, Any]) -> Markup:
+async def _words(visit: RequestContext, thing: dict[str, Any]) -> Markup:
     """Show what makers say about a thing at home, the most urgent first."""
     told = [
         _word(visit, one, about)
@@ -66,42 +66,42 @@ async def _words(visit: Visit, thing: dict[str, Any]) -> Markup:
     return visit.piece("maker_words", visit=visit, path=f"/at-home/{thing['id']}", maker_words=told)
 
 
-async def _notices(visit: Visit, thing: str = "") -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = (await visit.node.feature(MakersAndOwners).notices(thing))[
+async def _notices(visit: RequestContext, thing: str = "") -> list[dict[str, Any]]:
+    found: list[dict[str, Any]] = (await visit.node.feature(MakersFeature).notices(thing))[
         "notices"
     ]
     return found
 
 
-async def _recalled(visit: Visit) -> list[HomeRow]:
+async def _recalled(visit: RequestContext) -> list[HomeRow]:
     """Return the things at home that their makers call back, as long as nobody has answered."""
     found = []
     for notice in await _notices(visit):
         for about in notice["things"]:
             word = _word(visit, notice, about)
             if word.is_open:
-                thing = await visit.node.feature(Keeping).get(about["id"])
+                thing = await visit.node.feature(ItemsFeature).get(about["id"])
                 view = kept_thing(thing, visit.now_ms, visit.zone)
-                heading = say("{maker} recalls: {thing}", maker=word.maker_name, thing=view.name)
-                mark, button = say("Your turn"), say("See what to do")
+                heading = _("{maker} recalls: {thing}", maker=word.maker_name, thing=view.name)
+                mark, button = _("Your turn"), _("See what to do")
                 found.append(HomeRow(mark, heading, word.text, view.path, view.picture, button))
     return found
 
 
-def _word(visit: Visit, notice: dict[str, Any], about: dict[str, Any]) -> MakerWord:
+def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) -> MakerWord:
     maker, answer, link = notice["maker_name"], about["answer"], notice["link"] or ""
     titles = {
-        "recall": say("{maker} recalls it", maker=maker)
+        "recall": _("{maker} recalls it", maker=maker)
         if about["is_makers_word"]
-        else say("{maker} warns of it", maker=maker),
-        "take_back": say("{maker} takes it back", maker=maker),
-        "part": say("{maker} has a part for it", maker=maker),
-        "software": say("{maker} has new software for it", maker=maker),
-        "manual": say("{maker} has a manual for it", maker=maker),
+        else _("{maker} warns of it", maker=maker),
+        "take_back": _("{maker} takes it back", maker=maker),
+        "part": _("{maker} has a part for it", maker=maker),
+        "software": _("{maker} has new software for it", maker=maker),
+        "manual": _("{maker} has a manual for it", maker=maker),
     }
-    doubt = "" if about["sure"] else say("It may not be about yours: compare the batch and number.")
+    doubt = "" if about["sure"] else _("It may not be about yours: compare the batch and number.")
     if not about["is_makers_word"]:
-        doubt = say("Only {maker} says so: nothing proves who made it.", maker=maker)
+        doubt = _("Only {maker} says so: nothing proves who made it.", maker=maker)
     is_recall = notice["kind"] == "recall"
     return MakerWord(
         id=notice["id"],
@@ -110,7 +110,7 @@ def _word(visit: Visit, notice: dict[str, Any], about: dict[str, Any]) -> MakerW
         sign=_SIGNS.get(notice["kind"], "bell"),
         title=titles.get(notice["kind"], maker),
         text=notice["text"],
-        when=words.ago(notice["at_ms"], visit.now_ms, visit.zone),
+        when=formatting.ago(notice["at_ms"], visit.now_ms, visit.zone),
         doubt=doubt,
         link=link if link.startswith(_SAFE_LINK) else "",
         answer=answer["text"] if answer else "",
@@ -122,18 +122,18 @@ def _word(visit: Visit, notice: dict[str, Any], about: dict[str, Any]) -> MakerW
     )
 
 
-async def answer(visit: Visit) -> Response:
+async def answer(visit: RequestContext) -> Response:
     """Answer a maker, who does not learn whose the thing is."""
     notice = visit.form.get("notice", "-")
     body = {"thing": visit.part("id"), "text": visit.form.get("answer", "")}
-    await visit.do(visit.node.feature(MakersAndOwners).answer, notice, **body)
+    await visit.do(visit.node.feature(MakersFeature).answer, notice, **body)
     return visit.go(f"/at-home/{visit.part('id')}?done=answered")
 
 
-async def mute(visit: Visit) -> Response:
+async def mute(visit: RequestContext) -> Response:
     """Hear nothing more of a maker, or hear it again."""
     body = {"maker": visit.form.get("maker", ""), "muted": "again" not in visit.form}
-    await visit.do(visit.node.feature(MakersAndOwners).mute, **body)
+    await visit.do(visit.node.feature(MakersFeature).mute, **body)
     return visit.go(f"/at-home/{visit.part('id')}?done=noted")
 
 
@@ -141,4 +141,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/at-home/{id}/answer", answer),
     ("POST", "/at-home/{id}/mute", mute),
 ]
-BESIDE: Final = {"home": _recalled, "thing-told": _words}
+SLOTS: Final[Slots] = {"home": _recalled, "thing-told": _words}

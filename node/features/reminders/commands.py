@@ -7,13 +7,13 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import CommandGroup, Session, clean
-from passby.node.cli.typed import moment_option
-from passby.node.features.reminders import ReminderList
-from passby.node.formats.times import from_ms, local_zone, to_ms
+from passby.node.cli import formatting
+from passby.node.cli.framework import CommandGroup, Session, clean
+from passby.node.cli.options import moment_option
+from passby.node.features.reminders.api import RemindersFeature
+from passby.node.parsing.times import from_ms, local_zone, to_ms
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 reminder_command = CommandGroup("reminder", help="Be told something when it is time.")
 reminder_command.examples = ('passby reminder add bring back the ladder --when "friday 18:00"',)
@@ -26,12 +26,12 @@ def reminder_add(session: Session, *, words: tuple[str, ...], when: str | None) 
     """Be told something at a moment, as you are told other news."""
     text, named = (" ".join(words), when) if when else _parted(words)
     named = named or session.ask("The time", '--when "friday 18:00"')
-    one = session.call(ReminderList.add, text, _in_daytime(moment_option(named)))
+    one = session.call(RemindersFeature.add, text, _in_daytime(moment_option(named)))
     session.out(
         one,
         lambda: [
             _line(one),
-            f"  {say('to drop it')}  {session.line('reminder drop ' + one['id'])}",
+            f"  {_('to drop it')}  {session.line('reminder drop ' + one['id'])}",
         ],
     )
 
@@ -39,12 +39,12 @@ def reminder_add(session: Session, *, words: tuple[str, ...], when: str | None) 
 @reminder_command.add("list", "passby reminder list")
 def reminder_list(session: Session) -> None:
     """Show what you will be told, the next first."""
-    answer = session.call(ReminderList.every)
+    answer = session.call(RemindersFeature.every)
     session.out(
         answer,
         lambda: (
             [f"{one['id']}  {_line(one)}" for one in answer["reminders"]]
-            or [say("You have asked to be reminded of nothing.")]
+            or [_("You have asked to be reminded of nothing.")]
         ),
     )
 
@@ -53,8 +53,8 @@ def reminder_list(session: Session) -> None:
 @click.argument("reminder")
 def reminder_drop(session: Session, *, reminder: str) -> None:
     """Forget a reminder."""
-    one = session.call(ReminderList.drop, id=reminder)
-    session.out(one, lambda: [say("You are not reminded of it: {text}", text=clean(one["text"]))])
+    one = session.call(RemindersFeature.drop, id=reminder)
+    session.out(one, lambda: [_("You are not reminded of it: {text}", text=clean(one["text"]))])
 
 
 def _parted(words: tuple[str, ...]) -> tuple[str, str | None]:
@@ -73,12 +73,12 @@ def _in_daytime(at_ms: int) -> int:
     if (end.hour, end.minute) != (23, 59):
         return at_ms
     hours = (to_ms(end.replace(hour=hour, minute=0, second=0, microsecond=0)) for hour in _HOURS)
-    return next((hour_ms for hour_ms in hours if hour_ms > show.now_ms()), at_ms)
+    return next((hour_ms for hour_ms in hours if hour_ms > formatting.now_ms()), at_ms)
 
 
 _HOURS: Final = (9, 13, 18)
 
 
 def _line(one: dict[str, Any]) -> str:
-    told = {"moment": show.hour(one["at_ms"]), "text": clean(one["text"])}
-    return say("At {moment} you are told: {text}", **told)
+    told = {"moment": formatting.hour(one["at_ms"]), "text": clean(one["text"])}
+    return _("At {moment} you are told: {text}", **told)

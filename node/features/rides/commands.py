@@ -11,19 +11,19 @@ from typing import Any, Final
 
 import click
 
-from passby.node.cli import show
-from passby.node.cli.command import Session, clean, command
-from passby.node.cli.files import EXISTING_FILE
-from passby.node.cli.lot_lines import named, price_of, taking
-from passby.node.cli.typed import amount_option, limit_option
-from passby.node.cli.which import which
-from passby.node.features.rides import OwnRides
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import EXISTING_FILE
+from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.options import amount_option, limit_option
+from passby.node.cli.render_lots import named, price_of, taking
+from passby.node.cli.resolve import which
+from passby.node.features.rides.api import RidesFeature
 from passby.node.features.rides.ride import RIDE_SPEED_MIN_KM_H, TRIPS_MAX
+from passby.node.features.rides.ride_input import moving_body, ride_body, spoken_ride, way_body
 from passby.node.features.rides.track_times import TrackPoint
 from passby.node.features.rides.tracks import moving, read_trips, ways
-from passby.node.features.rides.typed_ride import moving_body, ride_body, spoken_ride, way_body
 from passby.protocol.errors import Exit, LocalError, UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 VEHICLES: Final = ("foot", "bicycle", "car")
 _POSITION: Final = "latitude,longitude,heading,speed or latitude,longitude,time"
@@ -126,7 +126,7 @@ def ride_command(session: Session, **given: Any) -> None:
         given = spoken_ride(session, given["words"], given)
     if given["end"] is not None:
         ride = which(session, "ride", given["end"])
-        dropped = session.call(OwnRides.stop, ride)
+        dropped = session.call(RidesFeature.stop, ride)
         session.out(dropped, lambda: [_dropped_line(dropped)])
         return
     if given["ask"] is not None:
@@ -137,7 +137,7 @@ def ride_command(session: Session, **given: Any) -> None:
         _follow_positions(session, given, query)
         return
     if not any(given[key] for key in ("start", "goal", "track")) and given["heading"] is None:
-        answer = session.call(OwnRides.every, given["limit"], **query)
+        answer = session.call(RidesFeature.every, given["limit"], **query)
         session.out(answer, lambda: _all_lines(session, answer["rides"]))
         return
     added = _add(session, {**ride_body(session, given), **way_body(session, given)}, query)
@@ -152,31 +152,29 @@ def _add(session: Session, body: dict[str, Any], query: dict[str, int]) -> dict[
 def _all_lines(session: Session, rides: list[dict[str, Any]]) -> list[str]:
     if not rides:
         line = session.line("ride --from home --to 52.31,4.94 --at 17:40")
-        return [say("You have planned no rides. Plan one: {line}", line=line)]
+        return [_("You have planned no rides. Plan one: {line}", line=line)]
     return [line for ride in rides for line in ride_lines(session, ride)]
 
 
 def _dropped_line(dropped: dict[str, Any]) -> str:
-    line = say("Ride {id} is deleted.", id=dropped["id"])
+    line = _("Ride {id} is deleted.", id=dropped["id"])
     if not dropped["published"]:
         return line
     left = dropped["published"] - dropped["taken_back"]
-    line += say(
+    line += _(
         " {taken_back} of its offers are no longer on offer", taken_back=dropped["taken_back"]
     )
-    return line + (
-        say("; {left} are set aside for somebody, and stay.", left=left) if left else "."
-    )
+    return line + (_("; {left} are set aside for somebody, and stay.", left=left) if left else ".")
 
 
 def _ask_where(session: Session, given: dict[str, Any]) -> None:
     """Ask the lister of a lot where it is, by a bid at the full price; a quote can answer it."""
-    question = say("I pass by: where exactly is it, and when can I have it?")
+    question = _("I pass by: where exactly is it, and when can I have it?")
     body: dict[str, Any] = {"lot": which(session, "take", given["ask"]), "text": question}
     if given["amount"]:
         body["amount"] = amount_option(session, given["amount"], None).value
     bid = session.post("/v1/bids", body)
-    line = say("Asked in private. If they answer with a price, `passby ride` uses the exact place.")
+    line = _("Asked in private. If they answer with a price, `passby ride` uses the exact place.")
     session.out(bid, lambda: [line])
 
 
@@ -201,7 +199,7 @@ def _follow_positions(session: Session, given: dict[str, Any], query: dict[str, 
             place, course, last = _read_position(line, last)
         except (ValueError, IndexError, OverflowError):
             session.note(
-                say("line {number} is no position: {position}", number=number, position=_POSITION)
+                _("line {number} is no position: {position}", number=number, position=_POSITION)
             )
             continue
         if course is None or course[1] < RIDE_SPEED_MIN_KM_H:
@@ -212,7 +210,7 @@ def _follow_positions(session: Session, given: dict[str, Any], query: dict[str, 
             if error.exit_code is not Exit.USAGE:
                 raise
             session.note(
-                say(
+                _(
                     "line {number}: {message} {hint}",
                     number=number,
                     message=error.message,
@@ -253,43 +251,43 @@ def _read_position(
 
 def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
     """Return the lines of a ride and of the lots along its way."""
-    title = click.style(say("Ride {id}", id=ride["id"]), bold=True)
-    detour = say("detours up to {limit_s} min", limit_s=ride["limit_s"] // 60)
-    ends = show.way({**ride, "window": None}) if ride["to"] else ""
+    title = click.style(_("Ride {id}", id=ride["id"]), bold=True)
+    detour = _("detours up to {limit_s} min", limit_s=ride["limit_s"] // 60)
+    ends = formatting.way({**ride, "window": None}) if ride["to"] else ""
     lines = [
-        say(
+        _(
             "{title}{ends}, by {vehicle}, {window}, {detour}",
             title=title,
             ends=clean(ends),
-            vehicle=say(ride["vehicle"]),
-            window=show.window(ride),
+            vehicle=_(ride["vehicle"]),
+            window=formatting.window(ride),
             detour=detour,
         )
     ]
     lines += _published_lines(ride)
     if not ride["stops"]:
-        return [*lines, say("  There is nothing along your way yet. Look again later.")]
+        return [*lines, _("  There is nothing along your way yet. Look again later.")]
     rows = [
         [
-            show.short(stop["lot"]["id"]),
+            formatting.short(stop["lot"]["id"]),
             named(stop["lot"]),
-            show.amount(stop["amount"], stop["lot"]["unit"]),
+            formatting.amount(stop["amount"], stop["lot"]["unit"]),
             price_of(stop["lot"]),
-            show.who(stop["lot"].get("author_name"), stop["lot"]["author"]),
-            say("{minutes} min", minutes=-(-stop["detour_s"] // 60)),
-            show.hour(stop["passing_ms"]),
-            say("exact") if stop["exact"] else f"{stop['likelihood']:.0%}",
+            formatting.who(stop["lot"].get("author_name"), stop["lot"]["author"]),
+            _("{minutes} min", minutes=-(-stop["detour_s"] // 60)),
+            formatting.hour(stop["passing_ms"]),
+            _("exact") if stop["exact"] else f"{stop['likelihood']:.0%}",
         ]
         for stop in ride["stops"]
     ]
-    head = ["id", "what", ">amount", "price", "by", ">detour", say("you pass at"), ">likely"]
-    lines += show.table(head, rows, squeeze=1)
+    head = ["id", "what", ">amount", "price", "by", ">detour", _("you pass at"), ">likely"]
+    lines += formatting.table(head, rows, squeeze=1)
     first = ride["stops"][0]
-    amount = show.amount(first["amount"], first["lot"]["unit"])
+    amount = formatting.amount(first["amount"], first["lot"]["unit"])
     part = f' --amount "{amount}"' if first["amount"] < first["lot"]["remaining"] else ""
     return [
         *lines,
-        say("  take one: {taking}", taking=taking(session, first["lot"], part, first["amount"])),
+        _("  take one: {taking}", taking=taking(session, first["lot"], part, first["amount"])),
     ]
 
 
@@ -297,14 +295,14 @@ def _published_lines(ride: dict[str, Any]) -> list[str]:
     """Return what everybody can read of a ride, and under whose key."""
     requests = [lot for lot in ride["published"] if lot["side"] == "request"]
     rooms = [lot for lot in ride["published"] if lot["side"] == "offer"]
-    key = say("this trip device's key") if ride["as_trip"] else say("your device's key")
+    key = _("this trip device's key") if ride["as_trip"] else _("your device's key")
     lines = []
     if requests:
         until_ms = requests[-1]["window"]["until_ms"]
-        span = show.window({**requests[0]["window"], "until_ms": until_ms})
-        areas = show.count(len(requests), "area")
+        span = formatting.window({**requests[0]["window"], "until_ms": until_ms})
+        areas = formatting.count(len(requests), "area")
         lines.append(
-            say(
+            _(
                 "  everybody can read, under {key}: that you pass "
                 "{areas} of some 250 km², {span}; no points",
                 key=key,
@@ -313,12 +311,12 @@ def _published_lines(ride: dict[str, Any]) -> list[str]:
             )
         )
     lines += [
-        say(
+        _(
             "  everybody can read, under {key}: {name}, {id}, "
             "from an area of 0.7 km² in or near {place}",
             key=key,
             name=clean(room["name"]),
-            id=show.short(room["id"]),
+            id=formatting.short(room["id"]),
             place=room["near"] or room["cell"],
         )
         for room in rooms
@@ -357,16 +355,16 @@ def commute_command(
     """
     if track or further or forget:
         trips = ways(_recorded(session, (*track, *further)), POINTS_MAX)[-TRIPS_MAX:]
-        answer = session.call(OwnRides.learn, trips, more=not forget)
+        answer = session.call(RidesFeature.learn, trips, more=not forget)
         if trips and not answer["commutes"]:
             session.note(
-                say(
+                _(
                     "{count} read; you made none of them 3 times.",
-                    count=show.count(len(trips), "trip"),
+                    count=formatting.count(len(trips), "trip"),
                 )
             )
     else:
-        answer = session.call(OwnRides.commutes)
+        answer = session.call(RidesFeature.commutes)
     session.out(answer, lambda: _commute_lines(session, answer["commutes"]))
 
 
@@ -378,7 +376,7 @@ def _recorded(session: Session, named: Sequence[Path]) -> Iterator[list[TrackPoi
         for file in (sorted(path.glob("[!.]*.*")) if path.is_dir() else [path])
     ]
     if named and not files:
-        raise UsageError(say("{path} is empty.", path=named[0]))
+        raise UsageError(_("{path} is empty.", path=named[0]))
     failed: list[UsageError] = []
     for file in files:
         try:
@@ -392,7 +390,7 @@ def _recorded(session: Session, named: Sequence[Path]) -> Iterator[list[TrackPoi
 
 
 def _town(at: list[float]) -> str:
-    from passby.geo.places.near import nearest_place
+    from passby.geo.places.reverse_geocode import nearest_place
 
     town = nearest_place((at[0], at[1]))
     return town.name if town else f"{at[0]:.3f},{at[1]:.3f}"
@@ -402,7 +400,7 @@ def _commute_lines(session: Session, commutes: list[dict[str, Any]]) -> list[str
     if not commutes:
         line = session.line("commute --learn tracks.csv")
         return [
-            say(
+            _(
                 "Your node knows no such ways yet. Let it read your recorded trips: {line}",
                 line=line,
             )
@@ -417,4 +415,4 @@ def _commute_lines(session: Session, commutes: list[dict[str, Any]]) -> list[str
         ]
         for commute in commutes
     ]
-    return show.table(["at", "on", ">trips", "from", "to"], rows)
+    return formatting.table(["at", "on", ">trips", "from", "to"], rows)

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import msgspec
 from msgspec import Meta
 
-from passby.node.formats.json_value import Latitude, Longitude
+from passby.node.parsing.json_value import Latitude, Longitude
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
 from passby.protocol.units import Unit
 
 if TYPE_CHECKING:
-    from passby.geo.corridor import Way
-    from passby.geo.lots import BookLot
+    from passby.geo.book_lots import BookLot
+    from passby.geo.route_corridor import Way
 
 
 RIDE_PLACES_MAX: Final = 16
@@ -100,12 +100,12 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
     def way(self) -> Way:
         """Return its points, and when each is passed at the earliest."""
         # With numpy, for which no command has to wait.
-        from passby.geo.corridor import ahead, planned, recorded
+        from passby.geo.route_corridor import ahead, planned, recorded
 
         if not RIDE_SPEED_MIN_KM_H <= self.speed() <= RIDE_SPEED_MAX_KM_H:
             raise UsageError(
-                say("Nobody passes by at {speed:g} km/h.", speed=self.speed()),
-                say(
+                _("Nobody passes by at {speed:g} km/h.", speed=self.speed()),
+                _(
                     "Give a --speed of {ride_speed_min_km_h} to {ride_speed_max_km_h} km/h.",
                     ride_speed_min_km_h=RIDE_SPEED_MIN_KM_H,
                     ride_speed_max_km_h=RIDE_SPEED_MAX_KM_H,

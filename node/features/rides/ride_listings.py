@@ -21,9 +21,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from passby.geo.cells import cell_at, cell_text
-from passby.geo.corridor import wishes
-from passby.geo.kinds import drive_ms
-from passby.ledger.draft import Draft
+from passby.geo.product_kinds import drive_ms
+from passby.geo.route_corridor import wishes
+from passby.ledger.entry_drafts import Draft
 from passby.node.clock import Clock
 from passby.node.features.rides.ride import Ride
 from passby.node.market.listing import Listing, ListingWindow, close, draft_of

@@ -23,12 +23,12 @@ from typing import Final, NamedTuple
 
 from passby.node.features.rides.track_json import Trips, json_trips
 from passby.node.features.rides.track_times import TrackPoint, fix_of, has_month_first, ms_of
-from passby.node.formats.markup import BadXml, read_records
-from passby.node.formats.word_tables import folded
-from passby.node.formats.word_tables import folded_words as words
+from passby.node.parsing.html_text import BadXml, read_records
+from passby.node.parsing.table_loader import folded
+from passby.node.parsing.table_loader import folded_words as words
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
-from passby.protocol.saved_text import in_utf_8
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_encoding import in_utf_8
 
 TRACK_FILE_MAX: Final = 128 * 2**20
 """Bytes of a file with recorded ways, unpacked: ten years of a phone's timeline. JSON takes several
@@ -70,7 +70,7 @@ def _table(path: Path, data: bytes) -> Trips:
 def no_track(path: Path, reason: str) -> UsageError:
     """Return the error for a file that is no track."""
     return UsageError(
-        say("{path} is no track: {reason}.", path=path, reason=reason),
+        _("{path} is no track: {reason}.", path=path, reason=reason),
         "A track is GPX, GeoJSON, OwnTracks, Google Timeline, or CSV with the columns lat, lon and"
         " time (2026-11-22T17:40:00+01:00).",
     )

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime, tzinfo
 from typing import Any, Final
 
-from passby.node.formats.calendar_words import MONTHS
+from passby.node.parsing.calendar_words import MONTHS
 
 TrackPoint = tuple[float, float, int]
 """Latitude and longitude in degrees, Unix milliseconds. The same type as `geo.corridor.Fix`, which

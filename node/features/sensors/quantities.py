@@ -11,9 +11,9 @@ from enum import StrEnum
 from fractions import Fraction
 from typing import Final, NamedTuple
 
-from passby.node.features.sensors.values import AHEAD_MAX_S
-from passby.node.formats.word_tables import meanings_of, tables
-from passby.protocol.language import say
+from passby.node.features.sensors.value_parsing import AHEAD_MAX_S
+from passby.node.parsing.table_loader import meanings_of, tables
+from passby.protocol.i18n import gettext as _
 
 
 class Quantity(NamedTuple):
@@ -131,13 +131,13 @@ class Doubt(StrEnum):
     @property
     def words(self) -> str:
         return {
-            Doubt.RANGE: say("There is no such value."),
-            Doubt.UNIT: say("It was measured in a unit of something else."),
-            Doubt.JUMP: say("It changed faster than it can."),
-            Doubt.REPLAY: say("It is an old value, sent again."),
-            Doubt.AHEAD: say("It is dated in the future."),
-            Doubt.FROZEN: say("The sensor seems stuck: the value has not moved for a day."),
-            Doubt.UNSIGNED: say("The device did not sign it, as it usually does."),
+            Doubt.RANGE: _("There is no such value."),
+            Doubt.UNIT: _("It was measured in a unit of something else."),
+            Doubt.JUMP: _("It changed faster than it can."),
+            Doubt.REPLAY: _("It is an old value, sent again."),
+            Doubt.AHEAD: _("It is dated in the future."),
+            Doubt.FROZEN: _("The sensor seems stuck: the value has not moved for a day."),
+            Doubt.UNSIGNED: _("The device did not sign it, as it usually does."),
         }[self]
 
 

@@ -22,8 +22,8 @@ from typing import Any, Final
 import numpy as np
 from numpy.typing import NDArray
 
-from passby.node.features.learning.advice import SHARES, PastSales, learn_together, plan, popular
-from passby.node.features.learning.judge import (
+from passby.node.features.learning.location_prediction import Stay, judged_places, stays_of
+from passby.node.features.learning.model_selection import (
     GUESSES,
     Counts,
     Forecaster,
@@ -34,8 +34,14 @@ from passby.node.features.learning.judge import (
     spread_scored,
     teunter,
 )
-from passby.node.features.learning.next_places import Stay, judged_places, stays_of
-from passby.node.features.learning.searches import COUNT_CAP, SEASON_DAYS, noised, pooled
+from passby.node.features.learning.recommendations import (
+    SHARES,
+    PastSales,
+    learn_together,
+    plan,
+    popular,
+)
+from passby.node.features.learning.search_counts import COUNT_CAP, SEASON_DAYS, noised, pooled
 from passby.node.features.rides.track_times import TrackPoint
 from passby.node.lab.bench import learn_town
 from passby.protocol.errors import LocalError

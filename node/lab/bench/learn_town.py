@@ -27,10 +27,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from passby.geo.cells import cell_at, cell_text, topic_cell
-from passby.geo.words.meaning import listed_categories, names_in
+from passby.geo.lexicon.classify import listed_categories, names_in
 from passby.node.clock import machine_clock
 from passby.node.features.learning import train
-from passby.node.features.learning.advice import (
+from passby.node.features.learning.recommendations import (
     WEEK_DAYS,
     Hints,
     HomeHabits,
@@ -38,14 +38,14 @@ from passby.node.features.learning.advice import (
     learn_together,
 )
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
+from passby.node.home.initialize import create_home
 from passby.node.lab.bench.restart import CENTRE, DAY_MS, put_in
 from passby.protocol.entry import SALT_BYTES, Body, Record, payload_hash, sign
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Offer, Request, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 HOMES: Final = 100

@@ -37,16 +37,16 @@ import trio
 from nacl.bindings import crypto_sign_open
 
 from passby.ledger.audit import AuthorScope, audit
-from passby.ledger.batch import View
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.schema import plain_table
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.features.reports.audit_processes import audit_processes
-from passby.node.home.head_guard import NAME as GUARD_NAME
-from passby.node.home.head_guard import begin
-from passby.node.lab.bench import two_processes
-from passby.node.lab.bench.measuring import Progress, p99
+from passby.ledger.write_batch import View
+from passby.node.features.audit.parallel_replay import audit_processes
+from passby.node.home.rollback_guard import NAME as GUARD_NAME
+from passby.node.home.rollback_guard import begin
+from passby.node.lab.bench import parallel_ingest
+from passby.node.lab.bench.harness import Progress, p99
 from passby.node.storage.writer_tasks import side_by_side
 from passby.node.storage.writer_thread import SWITCH_INTERVAL_S, open_storage
 from passby.protocol.entry import (
@@ -58,11 +58,11 @@ from passby.protocol.entry import (
     read_records,
     sign,
 )
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import RUN_MAX
 from passby.protocol.payloads import Note, Offer, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 PAIRS: Final = 9
@@ -261,7 +261,7 @@ def run(progress: Progress) -> dict[str, Any]:
         "bulk_5000", workload(BULK_ENTRIES, run=RUN_MAX), BULK_GROUP, SignatureCheck.RUNS
     )
     progress("two processes, each signature verified")
-    figures |= two_processes.figures(mixed, GROUP, PAIRS)
+    figures |= parallel_ingest.figures(mixed, GROUP, PAIRS)
     progress("audit")
     figures |= _audit_figures(workload(BULK_ENTRIES, run=RUN_MAX))
     progress("own entries, synced")

@@ -20,19 +20,19 @@ from typing import Any, Final, NamedTuple
 import numpy as np
 from msgspec import structs
 
-from passby.geo.book import Book
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import cell_at
-from passby.geo.kinds import kind_of
-from passby.geo.lots import BookLot, Side
+from passby.geo.lexicon.classify import shipped_names
+from passby.geo.lexicon.name_index import ThingLine, read_lines
 from passby.geo.match import best_for
-from passby.geo.words.listed import ThingLine, read_lines
-from passby.geo.words.meaning import shipped_names
-from passby.ledger.word_index_sqlite import LotText, TextIndex
-from passby.node.lab.bench import passers_by, restart, welfare
-from passby.node.lab.bench.measuring import as_us, memory_mib, spread_us
+from passby.geo.order_book import Book
+from passby.geo.product_kinds import kind_of
+from passby.ledger.fulltext_sqlite import LotText, TextIndex
+from passby.node.lab.bench import market_efficiency, restart, route_matching
+from passby.node.lab.bench.harness import as_us, memory_mib, spread_us
 from passby.node.lab.bench.restart import products
+from passby.node.market.fulltext import ranked
 from passby.node.market.limits import TEXT_BATCH
-from passby.node.market.word_search import ranked
 from passby.protocol.price import Price
 from passby.protocol.units import Unit
 
@@ -57,12 +57,12 @@ def run(progress: Callable[[str], None], data: Path) -> dict[str, Any]:
     progress("a restart with a million lots, and wishes to a node")
     figures |= restart.figures(data)
     progress("meetings along real trips")
-    figures["passing_by"] = passers_by.figures(data)
+    figures["passing_by"] = route_matching.figures(data)
     if find_spec("scipy") is None:
         progress("not who gets what, which needs a solver: pip install '.[solver]' in a clone")
         return figures
     progress("who gets what in a town of two hundred")
-    figures |= welfare.figures(data)
+    figures |= market_efficiency.figures(data)
     return figures
 
 
@@ -258,7 +258,7 @@ def _timed(ask: Callable[[BookLot, str], object], wishes: list[tuple[BookLot, st
 
 
 def _lines() -> list[ThingLine]:
-    things = files("passby.geo.words") / "things"
+    things = files("passby.geo.lexicon") / "things"
     return [
         line
         for file in sorted(things.iterdir(), key=lambda one: one.name)

@@ -24,7 +24,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
-from passby.node.lab.bench.measuring import Progress, children, cpu_s, memory_mib, stolen_cpu_s
+from passby.node.lab.bench.harness import Progress, children, cpu_s, memory_mib, stolen_cpu_s
 from passby.node.lab.bench.mesh_load import circles, outcome
 from passby.protocol.errors import LocalError
 
@@ -64,7 +64,7 @@ def run(
         figures["ours_tried"] = tried
         figures["memory_mib_busy"] = round(mesh.memory_mib() / nodes, 1)
     figures["two_process_live"] = two_process_live(progress)
-    with _mesh("mesh_stock", nodes, processes, progress) as mesh:
+    with _mesh("mesh_baseline", nodes, processes, progress) as mesh:
         time.sleep(SETTLE_S)
         tried = mesh.climb(STOCK_PER_S, seconds)
         figures["stock"] = _held(tried)

@@ -22,9 +22,9 @@ from pathlib import Path
 from typing import Any, Final
 
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.node.lab.bench.measuring import CELL, LOT, Progress, follow
+from passby.node.lab.bench.harness import CELL, LOT, Progress, follow
 from passby.node.lab.bench.mesh_load import circles
-from passby.node.lab.demo.street import Household, free_ports
+from passby.node.lab.demo.local_cluster import Household, free_ports
 from passby.protocol.errors import LocalError
 
 ROUND_S: Final = 10.0

@@ -12,11 +12,11 @@ from typing import Any, Final, Protocol, TypeVar
 import trio
 
 from passby.geo.cells import topic_cell
-from passby.ledger.draft import Change, Draft, OpenStock
+from passby.ledger.entry_drafts import Change, Draft, OpenStock
 from passby.protocol.entry import Entry
+from passby.protocol.entry_types import EntryType
 from passby.protocol.payloads import Note, Offer, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 HOME: Final = 0x881F_B466_25FF_FFF

@@ -20,9 +20,9 @@ from typing import Any
 import trio
 
 from passby.node.clock import machine_clock
-from passby.node.home.followed import FollowedAuthors
-from passby.node.home.head_guard import NAME as GUARD_NAME
-from passby.node.home.head_guard import begin
+from passby.node.home.follow_list import FollowedAuthors
+from passby.node.home.rollback_guard import NAME as GUARD_NAME
+from passby.node.home.rollback_guard import begin
 from passby.node.lab.bench.ledger import listers, workload
 from passby.node.lab.bench.mesh_load import HOME, MeshAuthor, SaidEntry, SeenHead, serve
 from passby.node.net_libp2p import Libp2pNetwork
@@ -30,7 +30,7 @@ from passby.node.participant import Participant
 from passby.node.storage.limits import TICK_MIN_S
 from passby.node.storage.writer_tasks import Intake, PeerFrames
 from passby.node.storage.writer_thread import SWITCH_INTERVAL_S, open_storage
-from passby.node.trust.names import Identity
+from passby.node.trust.display_names import Identity
 from passby.protocol.entry import Record, encode_record
 from passby.protocol.keys import Certificate, SigningKey
 

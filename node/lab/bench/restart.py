@@ -35,20 +35,20 @@ from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.clock import machine_clock
-from passby.node.home.head_guard import NAME as GUARD_NAME
-from passby.node.home.head_guard import begin
-from passby.node.lab.bench.measuring import as_ms
-from passby.node.lab.demo.street import Household, free_ports
-from passby.node.market import saved_books
+from passby.node.home.rollback_guard import NAME as GUARD_NAME
+from passby.node.home.rollback_guard import begin
+from passby.node.lab.bench.harness import as_ms
+from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.market import book_snapshot
 from passby.node.market.market import Market
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import open_storage
 from passby.protocol.entry import SALT_BYTES, Body, Record, payload_hash, sign
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Offer, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 LOTS: Final = 1_000_000
@@ -110,7 +110,7 @@ async def _open(database: Path, books: Path, lots: int) -> float:
         market = Market(
             chains, machine_clock, cell_at(*CENTRE, RESOLUTION), database.with_name("words.db")
         )
-        found = saved_books.take_out(books)
+        found = book_snapshot.take_out(books)
         if found is not None:
             market.adopt(*found)
         nursery.start_soon(market.run)
@@ -119,7 +119,7 @@ async def _open(database: Path, books: Path, lots: int) -> float:
         ready_s = time.perf_counter() - started
         if len(market.offers) != lots:
             raise AssertionError("not every lot is in the book")
-        await saved_books.put_away(books, (market.offers, market.requests))
+        await book_snapshot.put_away(books, (market.offers, market.requests))
         nursery.cancel_scope.cancel()
     return ready_s
 

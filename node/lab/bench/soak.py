@@ -19,13 +19,13 @@ from typing import Any, Final
 
 from passby.ledger.checkpoint import sign_checkpoint
 from passby.ledger.ingest import SignatureCheck, admit
+from passby.ledger.merkle import root_at
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.tree import root_at
-from passby.node.home.files import write_private
+from passby.node.home.atomic_files import write_private
+from passby.node.lab.bench.harness import CELL, Progress, children, follow, memory_mib, open_files
 from passby.node.lab.bench.ledger import LedgerAuthor
-from passby.node.lab.bench.measuring import CELL, Progress, children, follow, memory_mib, open_files
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.entry import Record
 from passby.protocol.limits import RUN_MAX
 

@@ -20,14 +20,13 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
-from passby.ledger.chain import Head
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.sync import SyncSession
 from passby.ledger.sync_events import INSTANCE_BYTES, CanFetch, HeadChanges, Heard, Received
-from passby.node.lab.bench.ledger import workload
-from passby.node.lab.bench.measuring import (
+from passby.ledger.verdicts import Head
+from passby.node.lab.bench.harness import (
     CELL,
     LOT,
     Progress,
@@ -36,14 +35,15 @@ from passby.node.lab.bench.measuring import (
     follow,
     peak_memory_mib,
 )
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.bench.ledger import workload
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.node.network.limits import STREAM_READ_MAX
 from passby.node.storage.limits import WRITE_GROUP_RECORDS_MAX
 from passby.protocol.entry import Body, Record, encode_record, read_records, sign
 from passby.protocol.errors import LocalError
 from passby.protocol.keys import SigningKey
 from passby.protocol.limits import RUN_MAX, SEQ_MAX
-from passby.protocol.messages import FrameKind, FrameReader, places
+from passby.protocol.sync_messages import FrameKind, FrameReader, places
 
 ENTRIES: Final = 100_000
 AUTHORS: Final = 200

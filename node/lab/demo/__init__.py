@@ -18,11 +18,11 @@ from typing import Any, Final
 from passby.geo.cells import cell_at, cell_text
 from passby.node.cli.start import has_browser, show_page
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.deals import offer_with_photos
+from passby.node.lab.demo.local_cluster import Household, Tell, free_ports
 from passby.node.lab.demo.story import AMSTERDAM, DemoGuard, Story
-from passby.node.lab.demo.street import Household, Tell, free_ports
+from passby.node.lab.demo.trade_scenes import offer_with_photos
 from passby.protocol.errors import Exit, LocalError
-from passby.protocol.trade_legs import OPEN_STATES
+from passby.protocol.trade_parties import OPEN_STATES
 
 _PAGE_FIRST_S: Final = 3
 """The browser has the processor to itself, before five more nodes start."""

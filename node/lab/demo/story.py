@@ -16,9 +16,11 @@ from typing import Any, Final
 from passby.geo.cells import cell_at, cell_text, ring
 from passby.node.clock import machine_clock
 from passby.node.features.imports.readers import BadRow, Reading, read_file
-from passby.node.features.imports.readers.listed import lot_of
+from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.home.config import with_value
-from passby.node.lab.demo.deals import (
+from passby.node.lab.demo.inventory_scenes import fill_shelf, follow_bottle
+from passby.node.lab.demo.local_cluster import Household, Tell, free_ports, wait_for
+from passby.node.lab.demo.trade_scenes import (
     NoShow,
     deliver,
     leave_half_done,
@@ -26,8 +28,6 @@ from passby.node.lab.demo.deals import (
     pass_by,
     real_trip,
 )
-from passby.node.lab.demo.shelf import fill_shelf, follow_bottle
-from passby.node.lab.demo.street import Household, Tell, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 AMSTERDAM: Final = (52.375, 4.884)

@@ -16,15 +16,15 @@ import msgspec
 import trio
 
 from passby.geo.cells import cell_at, cell_text, topic_cell
-from passby.node.features.makers.contact import MakerContact, tell_of_makers
-from passby.node.features.things.own_things import OwnThings
-from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.village import Village, Villager, homes, neighbours, simulate
-from passby.node.notices.notice_book import NoticeBook
+from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.features.makers.owner_contact import MakerContact, tell_of_makers
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import Village, Villager, homes, neighbours, simulate
+from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
-from passby.protocol.product import Product
+from passby.protocol.product_description import Product
 
 HEARD_WITHIN_S: Final = 60.0
 """What is promised to whoever is awake."""
@@ -181,7 +181,7 @@ class _Recall:
 
     def _listen(self, home: Villager) -> None:
         """Note when the person of a home is told."""
-        book = NoticeBook(None, home.participant.clock)
+        book = NoticeStore(None, home.participant.clock)
         tell_of_makers(self.makers[home.name], book, home.participant.clock)
         heard = self.heard
 

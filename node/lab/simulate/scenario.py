@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import msgspec
 from msgspec import Meta
 
-from passby.node.formats.word_tables import lines_of, tables
-from passby.node.home.files import FOLLOWED_MAX
+from passby.node.home.atomic_files import FOLLOWED_MAX
+from passby.node.parsing.table_loader import lines_of, tables
 from passby.protocol.errors import UsageError
 
 if TYPE_CHECKING:

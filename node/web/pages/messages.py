@@ -6,12 +6,12 @@ from typing import Any, Final, NamedTuple
 
 from starlette.responses import Response
 
-from passby.node.web import words
-from passby.node.web.serving import SHOWN_THREADS
-from passby.node.web.thing_details import picture_of
+from passby.node.web import formatting
+from passby.node.web.http_base import SHOWN_THREADS
+from passby.node.web.lot_view import picture_of
+from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.trade_view import TradeView, trade_view
-from passby.node.web.visit import Path, Visit
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 SHOWN_SAID: Final = 200
 """Messages of one conversation, the newest."""
@@ -42,13 +42,13 @@ class Said(NamedTuple):
     lost: str = ""
 
 
-async def talk_of(visit: Visit, found: dict[str, Any]) -> list[Said]:
+async def talk_of(visit: RequestContext, found: dict[str, Any]) -> list[Said]:
     """Return the lines of a thread of the local API, the newest last."""
     said = [one for one in found["messages"] if one["kind"] not in _ELSEWHERE][-SHOWN_SAID:]
     offered = any(one["kind"] == "quote" and one["state"] == "in" for one in said)
     quotes = visit.node.talking.quotes()["quotes"] if offered else []
     can_take = {one["id"] for one in quotes}
-    other, name = found["other_name"] or say("a neighbour"), found["name"] or say("Something")
+    other, name = found["other_name"] or _("a neighbour"), found["name"] or _("Something")
     return [
         Said(
             text,
@@ -67,12 +67,12 @@ def _lost(said: dict[str, Any], trade: str | None, other: str) -> str:
     if said["state"] != "refused":
         return ""
     if trade is None and said["kind"] == "say":
-        return say(
+        return _(
             "not delivered: {who}’s node takes no questions. It may be of an earlier version; ask"
             " for the thing, and say it there.",
             who=other,
         )
-    return say("not delivered")
+    return _("not delivered")
 
 
 def line_of(said: dict[str, Any], other: str, name: str) -> str:
@@ -81,40 +81,40 @@ def line_of(said: dict[str, Any], other: str, name: str) -> str:
     if said["kind"] not in {"quote", "bid"}:
         return text
     minor = said["total_minor"]
-    price = words.money(minor, said["currency"]) if minor else say("for nothing")
+    price = formatting.money(minor, said["currency"]) if minor else _("for nothing")
     is_mine = said["state"] != "in"
     if said["kind"] == "bid":
         told = (
-            say("You would pay: {price}", price=price)
+            _("You would pay: {price}", price=price)
             if is_mine
-            else say("{who} would pay: {price}", who=other, price=price)
+            else _("{who} would pay: {price}", who=other, price=price)
         )
     elif is_mine:
-        told = say("You have this for {who}: {thing}, {price}", who=other, thing=name, price=price)
+        told = _("You have this for {who}: {thing}, {price}", who=other, thing=name, price=price)
     else:
-        told = say("{who} has this for you: {thing}, {price}", who=other, thing=name, price=price)
+        told = _("{who} has this for you: {thing}, {price}", who=other, thing=name, price=price)
     return f"{told}. {text}" if text else told
 
 
-async def messages(visit: Visit) -> Response:
+async def messages(visit: RequestContext) -> Response:
     """Show all conversations."""
     return await _shown(visit, None)
 
 
-async def thread(visit: Visit) -> Response:
+async def thread(visit: RequestContext) -> Response:
     """Show one conversation, of which nothing is unread then."""
     found = await visit.ask(visit.node.threads.read, visit.part("id"))
     return await _shown(visit, found)
 
 
-async def answer(visit: Visit) -> Response:
+async def answer(visit: RequestContext) -> Response:
     """Say something, and show the conversation."""
     text = visit.form.get("text", "")
     await visit.do(visit.node.threads.say, visit.part("id"), text=text)
     return visit.go(f"/messages/{visit.part('id')}#say")
 
 
-async def _shown(visit: Visit, opened: dict[str, Any] | None) -> Response:
+async def _shown(visit: RequestContext, opened: dict[str, Any] | None) -> Response:
     text = visit.query.get("q", "").strip() or None
     found = visit.node.threads.all(text=text, limit=SHOWN_THREADS)
     hidden = (visit.node.people.vouches()["blocked"] or ()) if found["threads"] else ()
@@ -137,7 +137,7 @@ async def _shown(visit: Visit, opened: dict[str, Any] | None) -> Response:
     )
 
 
-def _open_trade(visit: Visit, trade_id: str) -> TradeView | None:
+def _open_trade(visit: RequestContext, trade_id: str) -> TradeView | None:
     """Return a trade if it waits for this person's yes or no, also to another day."""
     found = visit.node.trading.trades(state="open")["trades"]
     views = (trade_view(one, visit.now_ms, visit.zone) for one in found if one["id"] == trade_id)
@@ -146,18 +146,16 @@ def _open_trade(visit: Visit, trade_id: str) -> TradeView | None:
     )
 
 
-def _line(visit: Visit, found: dict[str, Any]) -> dict[str, Any]:
+def _line(visit: RequestContext, found: dict[str, Any]) -> dict[str, Any]:
     """Return what a list shows of a conversation."""
-    last, name = found["last"], found["name"] or say("Something")
-    other = found["other_name"] or say("a neighbour")
+    last, name = found["last"], found["name"] or _("Something")
+    other = found["other_name"] or _("a neighbour")
     said = line_of(last, other, name) if last and last["kind"] not in _ELSEWHERE else ""
     if not said:
         said = other
     elif last["kind"] not in {"quote", "bid"}:  # these name who says it
         is_mine = last["state"] != "in"
-        said = (
-            say("You to {who}: {words}", who=other, words=said) if is_mine else f"{other}: {said}"
-        )
+        said = _("You to {who}: {words}", who=other, words=said) if is_mine else f"{other}: {said}"
     return {
         "id": found["id"],
         "path": f"/messages/{found['id']}",
@@ -168,7 +166,7 @@ def _line(visit: Visit, found: dict[str, Any]) -> dict[str, Any]:
         "other_key": found["other"],
         "picture": picture_of(found),
         "said": said,
-        "when": words.ago(last["at_ms"], visit.now_ms, visit.zone) if last else "",
+        "when": formatting.ago(last["at_ms"], visit.now_ms, visit.zone) if last else "",
         "unread": found["unread"],
     }
 

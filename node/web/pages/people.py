@@ -7,16 +7,17 @@ from typing import Any, Final, NamedTuple
 
 from starlette.responses import Response
 
-from passby.node.formats.json_value import Json
+from passby.node.parsing.json_value import Json
 from passby.node.trust.invite_link import Invite, shown_seal
 from passby.node.web import qr_code
-from passby.node.web.houses import STREET_MAX
-from passby.node.web.serving import SHOWN_NEAR
-from passby.node.web.thing_details import judged, thing_view, trust_of
-from passby.node.web.visit import Path, Visit
-from passby.node.web.words import ago, moment
+from passby.node.web.avatars import STREET_MAX
+from passby.node.web.formatting import ago, moment
+from passby.node.web.http_base import SHOWN_NEAR
+from passby.node.web.lot_view import judged, thing_view, trust_of
+from passby.node.web.request_context import Path, RequestContext
 from passby.protocol.errors import LocalError, RefusedError, UsageError
-from passby.protocol.language import say, say_number
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
 
 SHOWN_PEOPLE: Final = 12
 """People of one kind on a page, such as the trusted ones: each is judged anew for it."""
@@ -38,7 +39,7 @@ class SignedLine(NamedTuple):
     when: str
 
 
-async def said(visit: Visit) -> Response:
+async def said(visit: RequestContext) -> Response:
     """Show what a device has signed, the newest first."""
     author, before = visit.part("author"), visit.query.get("before", "")
     log = visit.node.entries.log(
@@ -50,7 +51,7 @@ async def said(visit: Visit) -> Response:
     return await visit.page(
         "said",
         author=whose,
-        name=(entries[0]["author_name"] if entries else None) or say("a neighbour"),
+        name=(entries[0]["author_name"] if entries else None) or _("a neighbour"),
         is_me=whose == visit.node.health.identity()["author"],
         lines=[
             SignedLine(
@@ -68,26 +69,26 @@ async def said(visit: Visit) -> Response:
 class SignedSubjects:
     """Finds what an entry is about."""
 
-    def __init__(self, visit: Visit) -> None:
+    def __init__(self, visit: RequestContext) -> None:
         self._visit = visit
         self._found: dict[str, Json] = {}
 
     async def thing(self, entry: Json) -> str:
         """Return the name of the thing that an entry offers, wants, or is about."""
-        for _ in range(_REFS_FOLLOWED + 1):
+        for __ in range(_REFS_FOLLOWED + 1):
             if name := (entry["payload"] or {}).get("name"):
                 return str(name)
             if not entry["refs"]:
                 break
             entry = self._entry(entry["refs"][0])
-        return say("something")
+        return _("something")
 
     async def person(self, author: str) -> str:
         try:
             known = self._visit.node.entries.log(author=author, limit=1)
         except LocalError:
-            return say("a neighbour")
-        return str(known["entries"][0]["author_name"] or say("a neighbour"))
+            return _("a neighbour")
+        return str(known["entries"][0]["author_name"] or _("a neighbour"))
 
     def _entry(self, entry: str) -> Json:
         if entry not in self._found:
@@ -106,47 +107,45 @@ async def _heading(names: SignedSubjects, entry: Json) -> str:
     facts = entry["facts"]
     match entry["type_name"]:
         case "genesis":
-            return say("Began here")
+            return _("Began here")
         case "name":
-            return say("Is called {name} now", name=(entry["payload"] or {}).get("name") or "?")
+            return _("Is called {name} now", name=(entry["payload"] or {}).get("name") or "?")
         case "mailbox":
-            return say("Said who keeps messages")
+            return _("Said who keeps messages")
         case "statement":
-            return say("Said something of a device")
+            return _("Said something of a device")
         case "vouch":
             who = await names.person(facts[0])
-            return (
-                say("Trusts {who}", who=who) if facts[1] else say("No longer trusts {who}", who=who)
-            )
+            return _("Trusts {who}", who=who) if facts[1] else _("No longer trusts {who}", who=who)
         case "thing" | "mint" | "maker_notice":
-            return say("Said something of a thing")
+            return _("Said something of a thing")
         case kind:
             thing = await names.thing(entry)
     if kind == "receipt":
         is_money = facts[0] != 1
         return (
-            say("Got the money for {thing}", thing=thing)
+            _("Got the money for {thing}", thing=thing)
             if is_money
-            else say("Got {thing}", thing=thing)
+            else _("Got {thing}", thing=thing)
         )
     if kind == "rating":
-        return say("Rated {thing}: {stars} of 5 stars", thing=thing, stars=facts[0])
+        return _("Rated {thing}: {stars} of 5 stars", thing=thing, stars=facts[0])
     known = {
-        "offer": say("Offered {thing}", thing=thing),
-        "request": say("Looked for {thing}", thing=thing),
-        "adjust": say("Changed how much there is of {thing}", thing=thing),
-        "close": say("Took {thing} down", thing=thing),
-        "withdraw": say("Looked for {thing} no longer", thing=thing),
-        "propose": say("Asked for {thing}", thing=thing),
-        "reserve": say("Set {thing} aside", thing=thing),
-        "confirm": say("Settled when and how: {thing}", thing=thing),
-        "commit": say("Gave the last yes to {thing}", thing=thing),
-        "handover": say("Handed {thing} over", thing=thing),
-        "release": say("Set {thing} aside no longer", thing=thing),
-        "cancel": say("Called {thing} off", thing=thing),
-        "flag": say("Reported {thing}", thing=thing),
+        "offer": _("Offered {thing}", thing=thing),
+        "request": _("Looked for {thing}", thing=thing),
+        "adjust": _("Changed how much there is of {thing}", thing=thing),
+        "close": _("Took {thing} down", thing=thing),
+        "withdraw": _("Looked for {thing} no longer", thing=thing),
+        "propose": _("Asked for {thing}", thing=thing),
+        "reserve": _("Set {thing} aside", thing=thing),
+        "confirm": _("Settled when and how: {thing}", thing=thing),
+        "commit": _("Gave the last yes to {thing}", thing=thing),
+        "handover": _("Handed {thing} over", thing=thing),
+        "release": _("Set {thing} aside no longer", thing=thing),
+        "cancel": _("Called {thing} off", thing=thing),
+        "flag": _("Reported {thing}", thing=thing),
     }
-    return known.get(kind, say("Said something that this version does not know"))
+    return known.get(kind, _("Said something that this version does not know"))
 
 
 _HOUSE: Final = 16
@@ -161,7 +160,7 @@ class KnownPerson(NamedTuple):
     why: str
 
 
-async def people(visit: Visit) -> Response:
+async def people(visit: RequestContext) -> Response:
     """Show the people around."""
     vouches = visit.node.people.vouches()
     heads = visit.node.entries.heads()["heads"]
@@ -195,20 +194,20 @@ async def people(visit: Visit) -> Response:
     )
 
 
-async def seal(visit: Visit) -> Response:
+async def seal(visit: RequestContext) -> Response:
     """Take a seal that somebody shows, whose own host may hold it back."""
     shown = shown_seal(visit.form.get("seal", ""))
     await visit.ask(visit.node.entries.state, statement=shown.raw.hex())
     return visit.go(f"/person/{shown.device.hex()}/said")
 
 
-async def person(visit: Visit) -> Response:
+async def person(visit: RequestContext) -> Response:
     """Show somebody: how one comes to trust them, what they offer, what others say."""
     try:
         known = visit.node.people.reputation(author=visit.part("author"))
     except LocalError:
-        message = say("Nothing is known of this neighbour yet.")
-        raise RefusedError(message, say("Look again in a minute.")) from None
+        message = _("Nothing is known of this neighbour yet.")
+        raise RefusedError(message, _("Look again in a minute.")) from None
     author = known["author"]
     me = visit.node.health.identity()
     vouches = visit.node.people.vouches()
@@ -223,7 +222,7 @@ async def person(visit: Visit) -> Response:
         "person",
         here=f"/person/{author}",
         author=author,
-        name=known["name"] or say("a neighbour"),
+        name=known["name"] or _("a neighbour"),
         houses=trust_of(known, me["author"]),
         judged=judged(known),
         known=known,
@@ -236,7 +235,7 @@ async def person(visit: Visit) -> Response:
     )
 
 
-async def change(visit: Visit) -> Response:
+async def change(visit: RequestContext) -> Response:
     """Trust somebody or no longer, hide them or show them again."""
     author, step = visit.part("author"), visit.part("step")
     match step:
@@ -248,11 +247,11 @@ async def change(visit: Visit) -> Response:
         case "show":
             await visit.ask(visit.node.peering.change, who=author, blocks=False)
         case _:
-            raise UsageError(say("There is no such page here."))
+            raise UsageError(_("There is no such page here."))
     return visit.go("/people" if step in {"hide", "show"} else f"/person/{author}")
 
 
-async def _hide(visit: Visit, author: str) -> None:
+async def _hide(visit: RequestContext, author: str) -> None:
     """Hear no more of somebody: no to what they have asked for, and no word for them to others."""
     for trade in visit.node.trading.trades(state="open")["trades"]:
         if trade["taker"] == author and trade["state"] == "PROPOSED":
@@ -271,64 +270,64 @@ def _halves(street: list[str]) -> list[str]:
     return [",".join(street[:middle]), ",".join(street[middle:])]
 
 
-def _last_heard(visit: Visit, head: dict[str, Any]) -> str:
-    return say("last heard of {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
+def _last_heard(visit: RequestContext, head: dict[str, Any]) -> str:
+    return _("last heard of {when}", when=ago(head["at_ms"], visit.now_ms, visit.zone))
 
 
-def _person(visit: Visit, one: dict[str, Any]) -> KnownPerson:
+def _person(visit: RequestContext, one: dict[str, Any]) -> KnownPerson:
     try:
         known = visit.node.people.reputation(author=one["author"])
     except LocalError:  # a neighbour of this minute, whose record is still on its way
-        return KnownPerson(one["author"], say("a neighbour"), say("has just come"))
-    return KnownPerson(one["author"], known["name"] or say("a neighbour"), _why(known))
+        return KnownPerson(one["author"], _("a neighbour"), _("has just come"))
+    return KnownPerson(one["author"], known["name"] or _("a neighbour"), _why(known))
 
 
 def _why(known: dict[str, Any]) -> str:
     """Return why somebody is trusted, in half a sentence."""
     if known["frozen"]:
-        return say("is proven to have cheated")
+        return _("is proven to have cheated")
     with_you = sum(one["trades"] for one in known["partners"] if one["you"])
     if with_you:
-        return say_number(with_you, "{number} trade with you", "{number} trades with you")
+        return gettext_plural(with_you, "{number} trade with you", "{number} trades with you")
     between = [one for one in known["through"] if one["author"] != known["author"]]
     if not between:
-        return say("you know each other")
+        return _("you know each other")
     friend = between[-1]
-    name = friend["name"] or say("a neighbour")
+    name = friend["name"] or _("a neighbour")
     trades = sum(one["trades"] for one in known["partners"] if one["author"] == friend["author"])
     if trades:
-        return say_number(
+        return gettext_plural(
             trades, "{number} trade with {name}", "{number} trades with {name}", name=name
         )
-    return say("{name} trusts them", name=name)
+    return _("{name} trusts them", name=name)
 
 
 def _mark(mark: dict[str, Any]) -> str:
     """Return in words what did not go as agreed, and how often."""
     match mark["kind"]:
         case "late":
-            said = say_number(
+            said = gettext_plural(
                 mark["count"], "{number} loan came back late", "{number} loans came back late"
             )
         case "nobody_came":
-            said = say_number(
+            said = gettext_plural(
                 mark["count"], "{number} time nobody came", "{number} times nobody came"
             )
         case _:
-            said = say_number(
+            said = gettext_plural(
                 mark["count"],
                 "{number} time less came than was said",
                 "{number} times less came than was said",
             )
     if mark["put_right"]:
-        return say("{said}; {number} put right since", said=said, number=mark["put_right"])
+        return _("{said}; {number} put right since", said=said, number=mark["put_right"])
     return said
 
 
 # Bring a neighbour in, or go where one has invited you; and the bar for the states.
 
 
-async def invite(visit: Visit) -> Response:
+async def invite(visit: RequestContext) -> Response:
     """Show a link and a code, each good for one neighbour."""
     made = await _invitation(visit)
     peers = visit.node.peering.peers()["peers"]
@@ -341,32 +340,34 @@ async def invite(visit: Visit) -> Response:
         code=qr_code.drawn(made.get("scanned", made["link"]), error="l"),
         newest=max(known, key=lambda peer: peer["since_ms"], default=None),
         is_first=not peers,
-        other_ways=await visit.beside("invite-ways"),
+        other_ways=await visit.render_slot("invite-ways"),
     )
 
 
-async def code(visit: Visit) -> Response:
+async def code(visit: RequestContext) -> Response:
     """Show the code alone, for pages that have no link."""
     made = await _invitation(visit)
     svg = qr_code.as_svg(made.get("scanned", made["link"]))
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
-async def join(visit: Visit) -> Response:
+async def join(visit: RequestContext) -> Response:
     """Go where somebody has invited this person."""
     await visit.ask(visit.node.people.join, address=Invite.link_in(visit.form.get("address", "")))
     return visit.go("/people")
 
 
-async def state(visit: Visit) -> Response:
+async def state(visit: RequestContext) -> Response:
     """Show the bar for the states alone."""
     visit.states.forget()
     return await visit.page("states")
 
 
-async def _invitation(visit: Visit) -> dict[str, Any]:
+async def _invitation(visit: RequestContext) -> dict[str, Any]:
     """Return a new invite; as a feature makes it, it has a page and a message, too."""
-    return next(iter(await visit.told("invite")), None) or await visit.node.people.new_invite()
+    return (
+        next(iter(await visit.collect_slot("invite")), None) or await visit.node.people.new_invite()
+    )
 
 
 PATHS: Final[list[Path]] = [

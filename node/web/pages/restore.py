@@ -8,20 +8,20 @@ from typing import Final
 import trio
 from starlette.responses import Response
 
-from passby.geo.lots import Side
+from passby.geo.book_lots import Side
 from passby.node.clock import machine_clock
-from passby.node.home.folder import Home
-from passby.node.home.passes import Passes
+from passby.node.home.browser_sessions import BrowserSessions
+from passby.node.home.data_directory import Home
 from passby.node.home.restore import prepare
 from passby.node.network.known_peers import to_call
-from passby.node.web.brought_copy import BroughtCopy, opened, typed_words
+from passby.node.web.backup_upload import UploadedBackup, opened, typed_words
+from passby.node.web.http_base import RESTORE
+from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.security import keep_pass
-from passby.node.web.serving import RESTORE
-from passby.node.web.visit import Path, Visit
 from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SigningKey, root_from_words
-from passby.protocol.language import say
-from passby.protocol.statements import Seal
+from passby.protocol.root_statements import Revocation
 
 NEWEST_AWAITED_S: Final = 8
 """For so long a page waits to hear from a neighbour what a lost device did last."""
@@ -29,13 +29,13 @@ _LOOK_EVERY_S: Final = 0.1
 _RESTORING: Final = trio.Lock()
 
 
-async def ask_for_copy(visit: Visit) -> Response:
+async def ask_for_copy(visit: RequestContext) -> Response:
     """Ask for a copy and its words, and say what becomes of this home."""
     _refuse_for_guests(visit)
     return _not_kept(await visit.page("restore", has_words=bool(_kept_words(visit))))
 
 
-async def restore(visit: Visit) -> Response:
+async def restore(visit: RequestContext) -> Response:
     """Have the node begin anew as the home of a copy, and let this browser in there."""
     _refuse_for_guests(visit)
     brought = await opened(visit.copy, visit.form, _kept_words(visit))
@@ -51,7 +51,7 @@ async def restore(visit: Visit) -> Response:
             prepare, home, backup, brought.root, visit.now_ms, brought.unwritten
         )
         visit.node.start_again()
-        given = Passes(new.passes_path, machine_clock).give(
+        given = BrowserSessions(new.passes_path, machine_clock).give(
             name=visit.holder.name, user=visit.holder.user
         )
         is_secure = visit.request.scope["scheme"] == "https"
@@ -59,7 +59,7 @@ async def restore(visit: Visit) -> Response:
     return _not_kept(response)
 
 
-def _is_left_here(visit: Visit, brought: BroughtCopy) -> bool:
+def _is_left_here(visit: RequestContext, brought: UploadedBackup) -> bool:
     """Tell whether offers and trades stay behind on this device, and not on that of the copy."""
     node, of = visit.node.participant, brought.backup.device
     if brought.root.public.hex() != visit.node.health.identity()["root"]:
@@ -68,22 +68,22 @@ def _is_left_here(visit: Visit, brought: BroughtCopy) -> bool:
     return of == node.chains.author or of in node.chains.sealed or is_busy
 
 
-def _refuse_if_hosted(visit: Visit) -> None:
+def _refuse_if_hosted(visit: RequestContext) -> None:
     """Ask no guest for the 24 words in a form: their host would read them."""
     if visit.is_hosted:
-        raise UsageError(say("There is no such page here."))
+        raise UsageError(_("There is no such page here."))
 
 
-def _refuse_for_guests(visit: Visit) -> None:
+def _refuse_for_guests(visit: RequestContext) -> None:
     _refuse_if_hosted(visit)
     if visit.node.settings.guests != "off":
         raise RefusedError(
-            say("Guests live on this node, so no copy can take its place."),
-            say("Bring it back on another computer."),
+            _("Guests live on this node, so no copy can take its place."),
+            _("Bring it back on another computer."),
         )
 
 
-async def lost(visit: Visit) -> Response:
+async def lost(visit: RequestContext) -> Response:
     """Show what another device of this person has left, and ask whether it is lost.
 
     Who has just restored a copy brings the words along, in the form alone.
@@ -99,13 +99,13 @@ async def lost(visit: Visit) -> Response:
     return _not_kept(await visit.page("lost", left=left, words=words, asks_for_words=asks))
 
 
-def _may_hear_more(visit: Visit, device: str) -> bool:
+def _may_hear_more(visit: RequestContext, device: str) -> bool:
     left = visit.node.losses.left(device)
     knows_anybody = visit.node.settings.bootstrap or visit.node.health.status()["peers"]
     return bool(knows_anybody) and not (left["newest"] or left["sealed"])
 
 
-async def take_over(visit: Visit) -> Response:
+async def take_over(visit: RequestContext) -> Response:
     """Block a lost device as it was shown, and list again what it had on offer."""
     _refuse_if_hosted(visit)
     left = visit.node.losses.left(visit.part("device"))
@@ -113,27 +113,27 @@ async def take_over(visit: Visit) -> Response:
         root = _own_root(visit)
         if visit.form.get("entries") != str(left["entries"]):
             raise RefusedError(
-                say("That computer has done more than this page showed."),
-                say("Look at it again: is it really lost?"),
+                _("That computer has done more than this page showed."),
+                _("Look at it again: is it really lost?"),
             )
         last = visit.node.entries.log(author=left["device"], limit=1)["entries"]
         if not last:
             raise RefusedError("That device has written nothing.", "There is nothing to take over.")
         seq, entry = last[0]["seq"], bytes.fromhex(last[0]["id"])
-        seal = Seal.issue(root, bytes.fromhex(left["device"]), seq, entry, visit.now_ms)
+        seal = Revocation.issue(root, bytes.fromhex(left["device"]), seq, entry, visit.now_ms)
         await visit.ask(visit.node.entries.state, statement=seal.raw.hex())
     done = await visit.ask(visit.node.losses.take_over, left["device"])
     return await visit.page("taken_over", done=done)
 
 
-def _own_root(visit: Visit) -> SigningKey:
+def _own_root(visit: RequestContext) -> SigningKey:
     root = root_from_words(typed_words(visit.form.get("words", "").strip() or _kept_words(visit)))
     if root.public.hex() != visit.node.health.identity()["root"]:
         raise UsageError("These words are of another person than this device.")
     return root
 
 
-def _kept_words(visit: Visit) -> str:
+def _kept_words(visit: RequestContext) -> str:
     """Return the 24 words if they are not on paper yet, and so are here; else ""."""
     own = visit.node.own_home
     return " ".join(own.show_words()["words"]) if own.words()["kept"] else ""

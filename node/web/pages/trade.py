@@ -8,13 +8,14 @@ from urllib.parse import quote, urlencode
 
 from starlette.responses import Response
 
-from passby.node.formats.gtin import epc_picture
-from passby.node.formats.times import parse_until
-from passby.node.web import qr_code, words
+from passby.node.parsing.gtin import epc_picture
+from passby.node.parsing.times import parse_until
+from passby.node.web import formatting, qr_code
 from passby.node.web.forms import COMPARED, trade_in
+from passby.node.web.http_base import SHOWN_THREADS
+from passby.node.web.lot_view import WitnessIndicator, lamp_for
 from passby.node.web.pages.messages import talk_of
-from passby.node.web.serving import SHOWN_THREADS
-from passby.node.web.thing_details import Lamp, lamp_for
+from passby.node.web.request_context import Path, RequestContext
 from passby.node.web.trade_view import (
     TradeView,
     hands_of,
@@ -23,9 +24,8 @@ from passby.node.web.trade_view import (
     parties_of,
     trade_view,
 )
-from passby.node.web.visit import Path, Visit
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 DAYS_SHOWN: Final = 6
 """Days to choose from for another hand-over: of each the name alone says which it is."""
@@ -52,7 +52,7 @@ _DIGITS_MAX: Final = 15
 """No amount has more."""
 
 
-async def trade(visit: Visit) -> Response:
+async def trade(visit: RequestContext) -> Response:
     """Show a trade."""
     found = await visit.node.trading.agreed_trade(visit.part("id"))
     view = _view(visit, found)
@@ -68,7 +68,7 @@ async def trade(visit: Visit) -> Response:
         "trade",
         here=view.path,
         trade=view,
-        got=await visit.beside("trade", trade=found),
+        got=await visit.render_slot("trade", trade=found),
         lamp=await _lamp(visit, found, view),
         talk=await talk_of(visit, await talk_in(visit, found, view)),
         doors=_doors(found, places) if view.is_out or (view.is_open and not has_come) else [],
@@ -86,14 +86,14 @@ async def trade(visit: Visit) -> Response:
         lacks_account=view.turn is not None
         and view.turn.kind == "paid"
         and not any(one["kind"] == "payment" for one in found["talk"]),
-        brought=await visit.beside("trade-end", trade=found),
+        brought=await visit.render_slot("trade-end", trade=found),
         can_rate=found["fulfilled"] and not mine,
         mine=mine[0] if mine else None,
         theirs=[one for one in found["ratings"] if one["author"] in view.other_keys],
     )
 
 
-async def words_page(visit: Visit) -> Response:
+async def words_page(visit: RequestContext) -> Response:
     """Show the four words of the door: only while the button is held, or to who has no script."""
     found = await visit.node.trading.agreed_trade(visit.part("id"))
     code = (
@@ -103,10 +103,10 @@ async def words_page(visit: Visit) -> Response:
     return await visit.page("trade_words", shown=shown, trade=_view(visit, found))
 
 
-async def step(visit: Visit) -> Response:
+async def step(visit: RequestContext) -> Response:
     """Do what a form of the trade's page asks for, and show how it stands."""
     if visit.part("step") not in _DONE:
-        raise UsageError(say("There is no such page here."))
+        raise UsageError(_("There is no such page here."))
     taken, fields = _DONE[visit.part("step")]
     body: dict[str, Any] = {key: visit.form[key] for key in fields if visit.form.get(key)}
     trade_id = visit.part("id")
@@ -149,18 +149,18 @@ class Transfer(NamedTuple):
 def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
     """Return what a page shows of one of a trade's `payments`."""
     name, iban, money = told["name"], told["iban"], (told["total_minor"], told["currency"])
-    found = Transfer(name, words.money(*money), told["text"] or "")
+    found = Transfer(name, formatting.money(*money), told["text"] or "")
     if not iban:
         return found
     reference = f"passby {trade_id[:12]}"
-    amount = f"{told['currency']}:{words.plain_money(*money, point='.')}"
+    amount = f"{told['currency']}:{formatting.plain_money(*money, point='.')}"
     asked = urlencode({"receiver-name": name, "message": reference}, quote_via=quote)
     found = found._replace(
         fields=(
-            (say("Account"), iban),
-            (say("Sum"), words.plain_money(*money)),
-            (say("Name"), name),
-            (say("Reference"), reference),
+            (_("Account"), iban),
+            (_("Sum"), formatting.plain_money(*money)),
+            (_("Name"), name),
+            (_("Reference"), reference),
         ),
         link=f"payto://iban/{iban}?amount={amount}&{asked}",
     )
@@ -173,11 +173,11 @@ def _transfer(told: dict[str, Any], trade_id: str) -> Transfer:
 def _whole(typed: str) -> int:
     """Return a number that a form has sent."""
     if not (typed.isascii() and typed.isdecimal() and len(typed) <= _DIGITS_MAX):
-        raise UsageError(say("“{typed}” is no whole number.", typed=typed))
+        raise UsageError(_("“{typed}” is no whole number.", typed=typed))
     return int(typed)
 
 
-async def _another_day(visit: Visit, trade_id: str) -> None:
+async def _another_day(visit: RequestContext, trade_id: str) -> None:
     """Ask for the moment that was typed, or say yes to the one that is asked for."""
     body = trade_in(visit.form)
     if typed := visit.form.get("when", "").strip():
@@ -193,30 +193,32 @@ def _doors(found: dict[str, Any], places: list[dict[str, Any]]) -> list[dict[str
     for (is_heard, other), one in newest.items():
         if is_brought and one["author"] in hands[: holder_at(found)]:
             continue  # the thing has left this place
-        who = one["other_name"] or say("a neighbour")
+        who = one["other_name"] or _("a neighbour")
         if not is_heard:
-            says = say("{who} comes to:", who=who)
+            says = _("{who} comes to:", who=who)
         elif not is_brought:
-            says = say("Come to:")
+            says = _("Come to:")
         elif other == found["taker"]:
-            says = say("Bring it to {who}:", who=who)
+            says = _("Bring it to {who}:", who=who)
         else:
-            says = say("Fetch it from {who}:", who=who)
+            says = _("Fetch it from {who}:", who=who)
         shown.append({"says": says, "text": one["text"]})
     return shown
 
 
-async def _lamp(visit: Visit, found: dict[str, Any], view: TradeView) -> Lamp | None:
+async def _lamp(
+    visit: RequestContext, found: dict[str, Any], view: TradeView
+) -> WitnessIndicator | None:
     """Return the lamp for whoever still has to pay, or deals with somebody who has cheated."""
     goods = found["legs"][0]
     is_to_pay = bool(goods["total_minor"]) and not goods["paid"]
     if found["role"] != "taker" or not view.is_open or not (is_to_pay or found["warnings"]):
         return None
-    name = goods["lister_name"] or say("a neighbour")
+    name = goods["lister_name"] or _("a neighbour")
     return await lamp_for(visit, found["id"], goods["lister"], name)
 
 
-async def talk_in(visit: Visit, found: dict[str, Any], view: TradeView) -> dict[str, Any]:
+async def talk_in(visit: RequestContext, found: dict[str, Any], view: TradeView) -> dict[str, Any]:
     """Return all that both have said about the thing, which is read then."""
     lot = found["legs"][0]["first"]
     threads = visit.node.threads.all(text=lot, limit=SHOWN_THREADS)["threads"]
@@ -232,14 +234,14 @@ async def talk_in(visit: Visit, found: dict[str, Any], view: TradeView) -> dict[
     }
 
 
-def _days(visit: Visit) -> list[dict[str, str]]:
+def _days(visit: RequestContext) -> list[dict[str, str]]:
     """Return the next days, to choose another one by a tap."""
     now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
     days = [now + timedelta(days=number) for number in range(1, DAYS_SHOWN + 1)]
-    return [{"value": f"{day:%Y-%m-%d}", "name": words.day(day, now)} for day in days]
+    return [{"value": f"{day:%Y-%m-%d}", "name": formatting.day(day, now)} for day in days]
 
 
-def _view(visit: Visit, found: dict[str, Any]) -> TradeView:
+def _view(visit: RequestContext, found: dict[str, Any]) -> TradeView:
     return trade_view(found, visit.now_ms, visit.zone)
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from passby.geo.words.meaning import called
-from passby.node.features.learning.words import kind_words
-from passby.node.language.catalogue import catalogue
-from passby.protocol.language import speaking
+from passby.geo.lexicon.classify import called
+from passby.node.features.learning.report_text import kind_words
+from passby.node.i18n.catalogue import catalogue
+from passby.protocol.i18n import use_catalogue
 
 
 @pytest.mark.parametrize(
@@ -28,5 +28,5 @@ def test_a_thing_has_its_name_in_each_language(thing: str, language: str, name: 
 
 def test_a_kind_is_told_in_the_language_that_is_spoken() -> None:
     assert kind_words("food/honey") == "honey"
-    with speaking(catalogue("de")):
+    with use_catalogue(catalogue("de")):
         assert [kind_words(kind) for kind in ("food/honey", "~dowel jig")] == ["Honig", "dowel jig"]

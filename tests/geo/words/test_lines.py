@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from passby.geo.words.listed import read_lines
-from passby.geo.words.meaning import SAME, shipped_names
+from passby.geo.lexicon.classify import SAME, shipped_names
+from passby.geo.lexicon.name_index import read_lines
 from passby.protocol.errors import UsageError
 
 

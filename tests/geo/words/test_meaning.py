@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from passby.geo.words.meaning import SAME, SURE, Meaning, shipped_names
-from passby.node.lab.bench import meaning
+from passby.geo.lexicon.classify import SAME, SURE, Meaning, shipped_names
+from passby.node.lab.bench import name_classification
 
 
 @pytest.mark.parametrize(
@@ -104,7 +104,7 @@ def test_a_name_that_says_nothing_means_nothing(name: str) -> None:
 
 
 def test_everyday_things_are_found_and_near_ones_are_not() -> None:
-    figures = meaning.run(lambda _: None, Path(__file__).with_name("more_things.json"))
+    figures = name_classification.run(lambda _: None, Path(__file__).with_name("more_things.json"))
     print(json.dumps(figures))
     assert figures["recall_at_5"] >= 0.85
     assert figures["precision"] >= 0.98

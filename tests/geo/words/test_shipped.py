@@ -8,10 +8,10 @@ from importlib.resources import files
 
 import pytest
 
-from passby.geo.words.listed import LANGUAGES, ThingLine, read_lines
-from passby.geo.words.spelling import Spelt, stem, words
+from passby.geo.lexicon.name_index import LANGUAGES, ThingLine, read_lines
+from passby.geo.lexicon.stemming import Spelt, stem, words
 
-_FOLDER = files("passby.geo.words")
+_FOLDER = files("passby.geo.lexicon")
 SHARED_MAX = 0.03
 """Part of the names that two things may share: "pan" is a pot and a bread."""
 

@@ -22,7 +22,7 @@ from tests.node.web.asking import entered
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import ChangedError, LocalError
 from passby.protocol.keys import Certificate, SigningKey
 

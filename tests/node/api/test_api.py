@@ -17,10 +17,10 @@ from tests.node.api.page import ROUTES
 
 from passby.geo.cells import cell_at, cell_text
 from passby.ledger.store_sqlite import SqliteReader
-from passby.node.api.asked import API_BODY_MAX
+from passby.node.api.routing import API_BODY_MAX
 from passby.node.events import EVENT_READERS_MAX
 from passby.node.home.backup import MAGIC
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.node.market.limits import API_LOTS_MAX
 from passby.protocol.errors import Exit, LocalError, RefusedError
 from passby.protocol.keys import SigningKey

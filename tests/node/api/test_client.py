@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from passby.node.api.client import BrokenOffError, Client
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError, RefusedError
 
 OK = b"HTTP/1.1 200 \r\n"

@@ -9,11 +9,11 @@ from tests.node.features.things.facts_server import NUTELLA, facts_server
 from tests.node.networks import MemoryMaker
 from tests.node.street import street
 
-from passby.node.features.things.codes import FoodFacts, ProductCodes, ProductFacts
-from passby.node.features.things.documents import ThingDocuments
+from passby.node.features.items.documents import ThingDocuments
+from passby.node.features.items.qr_links import FoodFacts, ProductCodes, ProductFacts
+from passby.node.home.atomic_files import PrivateFile
 from passby.node.home.config import Config
-from passby.node.home.files import PrivateFile
-from passby.node.pictures.pictures import Pictures
+from passby.node.pictures.exchange import Pictures
 from passby.node.pictures.store import PictureStore
 
 

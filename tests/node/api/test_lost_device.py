@@ -10,10 +10,10 @@ import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Street, street
 
-from passby.geo.lots import Side
-from passby.node.api.own_home import LostDeviceApi
+from passby.geo.book_lots import Side
+from passby.node.api.admin import LostDeviceApi
 from passby.node.market.offer_entries import first_id
-from passby.node.market.repeats import left_behind
+from passby.node.market.recurring_offers import left_behind
 
 
 @pytest.fixture

@@ -21,7 +21,7 @@ from tests.node.api.page import (
     spans,
 )
 
-from passby.node.api.asked import BodyHandler, routes
+from passby.node.api.routing import BodyHandler, routes
 from passby.node.api.trades import TradesApi
 from passby.node.market.listing import Listing
 from passby.protocol.errors import UsageError

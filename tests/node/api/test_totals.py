@@ -9,7 +9,7 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.features.money.totals import TotalsApi
+from passby.node.features.finances.totals import TotalsApi
 from passby.protocol.trade import TradeState
 
 DAY_MS = 24 * 3_600_000

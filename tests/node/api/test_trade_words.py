@@ -9,7 +9,7 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import street
 
 from passby.node.cli.trades import evidence_lines
-from passby.node.features.reports.receipt import receipt
+from passby.node.features.data_export.trade_receipt import receipt
 from passby.protocol.trade import TradeState
 
 

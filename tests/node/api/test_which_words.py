@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.api.which_words import Candidate, known, named_by, question, telling_words
+from passby.node.api.resolve_matching import Candidate, known, named_by, question, telling_words
 
 SOFA = Candidate("ab12cd34", "offer", "Sofa", "Anna", "40.00 EUR")
 COVER = Candidate("1234abcd", "offer", "Sofa cover", "Anna", "5.00 EUR")

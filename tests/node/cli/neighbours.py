@@ -17,7 +17,7 @@ import pytest
 from tests.shell import run_passby
 
 from passby.node.cli import run
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 Capture = pytest.CaptureFixture[str]

@@ -14,7 +14,7 @@ from tests.node.cli.neighbours import Capture, Neighbour, join, until
 from tests.shell import run_passby
 
 from passby.node.api.client import Client
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 
 class Again(Neighbour):

@@ -13,7 +13,7 @@ import pytest
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
+from passby.node.home.initialize import create_home
 
 UID = 10001
 PASSBY = [sys.executable, "-m", "passby.node.cli"]

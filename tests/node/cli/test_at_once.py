@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.node.cli.neighbours import Capture, awake, finds, join, told, until
 
 from passby.node.api.client import Client
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 
 def test_the_next_command_finds_what_the_last_one_promised(tmp_path: Path, capsys: Capture) -> None:

@@ -15,17 +15,17 @@ from tests.ledger.authors import Author
 from tests.ledger.people import Person, state
 from tests.protocol.chains import Deal, Party
 
-from passby.ledger.chain import Head
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
+from passby.ledger.verdicts import Head
 from passby.node.cli import run
-from passby.node.features.reports import audit_processes as audit_processes_module
-from passby.node.features.reports.audit_processes import AuditProcesses, audit_processes
-from passby.node.home.folder import Home
-from passby.node.home.head_guard import HeadGuard, machine_id
+from passby.node.features.audit import parallel_replay as audit_processes_module
+from passby.node.features.audit.parallel_replay import AuditProcesses, audit_processes
+from passby.node.home.data_directory import Home
+from passby.node.home.rollback_guard import RollbackGuard, machine_id
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.payloads import Named, encode_payload
-from passby.protocol.types import EntryType
 
 Capture = pytest.CaptureFixture[str]
 ITEM = b"i" * 32
@@ -111,7 +111,7 @@ def test_a_large_ledger_is_audited_by_several_processes_with_the_same_result(
         started.append(count)
         return audit_processes(path, count)
 
-    monkeypatch.setattr("passby.node.features.reports.commands.AUDIT_SHARE_MIN", 1)
+    monkeypatch.setattr("passby.node.features.audit.commands.AUDIT_SHARE_MIN", 1)
     monkeypatch.setattr("os.cpu_count", lambda: 2)
     monkeypatch.setattr(audit_processes_module, "audit_processes", counted)
     assert (town.run("audit", "--all", "--json"), said(capsys)) == (code, alone)
@@ -212,7 +212,7 @@ def test_an_own_chain_that_ends_before_its_last_entry_is_incomplete(
 ) -> None:
     home = Home.open(town.path)
     own = home.ledger_key().public
-    guard = HeadGuard(town.path / "head.guard", machine_id())
+    guard = RollbackGuard(town.path / "head.guard", machine_id())
     guard.write(Head(7, b"h" * 32, 0))
     guard.close()
     assert town.run("audit", "--json") == 3

@@ -13,7 +13,7 @@ import click
 import pytest
 
 from passby.node.cli import COMMANDS, DAILY, MEANT, Commands, passby, run
-from passby.node.cli.command import Command, CommandGroup, Session
+from passby.node.cli.framework import Command, CommandGroup, Session
 
 DOCS = Path(__file__).parents[3] / "docs" / "COMMANDS.md"
 WANTED = (
@@ -145,7 +145,7 @@ def test_status_imports_nothing_that_takes_long() -> None:
     code = (
         "import sys\nfrom passby.node.cli import run\n"
         "run(['--home', '/nowhere/at/all', 'status'])\n"
-        "import passby.node.api.client, passby.node.cli.daemon, passby.node.cli.show\n"
+        "import passby.node.api.client, passby.node.cli.daemon, passby.node.cli.formatting\n"
         "print(*sys.modules, sep='\\n')"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

@@ -10,7 +10,7 @@ from tests.node.cli.neighbours import Capture, Neighbour, until
 from tests.node.cli.test_after_a_loss import Again, begun, end
 
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.node.home.head_guard import NAME, HeadGuard
+from passby.node.home.rollback_guard import NAME, RollbackGuard
 
 SAW = ("offer", "Saw", "--category", "tools", "--price", "5EUR")
 
@@ -55,7 +55,7 @@ def test_a_home_on_another_machine_goes_on_once_a_neighbour_knows_nothing_newer(
         reader = SqliteReader.open(anna.path / "passby.db")
         ((_, head),) = reader.heads()
         reader.close()
-        guard = HeadGuard(anna.path / NAME, "another-machine")
+        guard = RollbackGuard(anna.path / NAME, "another-machine")
         for _ in range(2):
             guard.write(head)
         guard.close()

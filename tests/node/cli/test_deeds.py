@@ -9,13 +9,13 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.cli import heard_line, line_of
-from passby.node.cli.instead import MeantLineError
-from passby.node.formats.moments import Now
-from passby.node.formats.word_tables import words
-from passby.node.reading.nearest_deed import nearest_deed
-from passby.node.reading.said import words_of
-from passby.node.reading.when import tells_time
+from passby.node.cli import interpret, line_of
+from passby.node.cli.aliases import CommandSuggestionError
+from passby.node.nlu.keyword_intents import nearest_deed
+from passby.node.nlu.time_slots import tells_time
+from passby.node.nlu.tokenizer import words_of
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.table_loader import words
 
 TABLE = Path(__file__).with_name("deeds.txt").read_text("utf-8").splitlines()
 SENTENCES = [tuple(line.split(" => ")) for line in TABLE if " => " in line]
@@ -31,7 +31,7 @@ JOINING = words("""
 def tuesday_morning(monkeypatch: pytest.MonkeyPatch) -> None:
     """Have "at 6" mean this evening, whenever the tests run."""
     now = Now(1_766_395_200_000, ZoneInfo("Europe/Amsterdam"))
-    monkeypatch.setattr(heard_line, "_now", lambda: now)
+    monkeypatch.setattr(interpret, "_now", lambda: now)
 
 
 def names(line: str) -> set[str]:
@@ -48,7 +48,7 @@ def meant(said: str) -> tuple[str, bool]:
     """Return the line that a sentence means, and whether it is only shown to be copied."""
     try:
         return " ".join(line_of(said.split())), False
-    except MeantLineError as shown:
+    except CommandSuggestionError as shown:
         return " ".join(shown.line), True
 
 

@@ -11,7 +11,7 @@ from threading import enumerate as running_threads
 import pytest
 
 from passby.node.cli import start
-from passby.node.home.passes import remove_opening_page, write_opening_page
+from passby.node.home.browser_sessions import remove_opening_page, write_opening_page
 from passby.protocol.errors import LocalError
 
 LINK = "http://127.0.0.1:4480/enter/key"

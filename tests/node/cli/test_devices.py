@@ -17,19 +17,19 @@ import pytest
 from tests.shell import run_passby
 
 from passby.geo.cells import cell_at, topic_cell
-from passby.ledger.draft import Draft, compose
+from passby.ledger.device_status import certificate_in
+from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
-from passby.ledger.standing import certificate_in
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
 from passby.node.cli import run
 from passby.node.clock import machine_clock
 from passby.node.home.config import Config
-from passby.node.home.folder import Home
-from passby.node.trust.names import Identity
+from passby.node.home.data_directory import Home
+from passby.node.trust.display_names import Identity
+from passby.protocol.entry_types import AT_MS_MAX, EntryType
 from passby.protocol.keys import Certificate, root_from_words
-from passby.protocol.statements import Heal
-from passby.protocol.types import AT_MS_MAX, EntryType
+from passby.protocol.root_statements import ForkResolution
 
 Capture = pytest.CaptureFixture[str]
 
@@ -329,6 +329,6 @@ def test_a_heal_that_would_be_void_is_refused(phone: Device, tmp_path: Path) -> 
     )
     root = root_from_words((tmp_path / "words").read_text())
     store = SqliteStore(phone.home.database_path)
-    store.add_statement(Heal.issue(root, phone.home.ledger_key().public, 2, b"x" * 32, 1))
+    store.add_statement(ForkResolution.issue(root, phone.home.ledger_key().public, 2, b"x" * 32, 1))
     store.close()
     assert "repaired before" in phone.refuses(4, "device", "heal", me[:8], *words)

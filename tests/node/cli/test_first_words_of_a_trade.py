@@ -99,7 +99,7 @@ def test_the_price_that_somebody_would_pay_is_accepted_with_a_yes(
 
 def test_sentences_are_understood_as_steps(pair: Pair, capsys: Capture) -> None:
     from passby.node.cli import COMMANDS
-    from passby.node.reading.said_commands import line_meant
+    from passby.node.nlu.phrase_commands import line_meant
 
     for said, line in {
         "Bo paid": "receive --money Bo",

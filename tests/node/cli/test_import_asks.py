@@ -16,13 +16,13 @@ from PIL import Image
 from tests.node.cli.neighbours import Capture, Neighbour
 
 from passby.node.cli import run
-from passby.node.cli.command import Session
-from passby.node.cli.files import taken_photos
-from passby.node.features.imports import STOCK_ROWS_MAX
-from passby.node.features.imports.readers.grid import GridRow
+from passby.node.cli.file_arguments import taken_photos
+from passby.node.cli.framework import Session
+from passby.node.features.imports.api import STOCK_ROWS_MAX
+from passby.node.features.imports.readers.cell_grid import GridRow
 from passby.node.features.imports.readers.rows import RowReader
 from passby.node.features.imports.upload import BATCH
-from passby.node.features.sensors.sensors import SensorSaid
+from passby.node.features.sensors.registry import SensorSaid
 from passby.protocol.keys import SigningKey
 
 BANK = "Datum;Naam;Rekening;Af Bij;Bedrag (EUR)\n20261201;Employer;NL00BANK0123456789;Bij;2500,00\n"

@@ -14,7 +14,7 @@ import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, until
 
 from passby.ledger.store_sqlite import SqliteReader
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 ROWS = 1200
 

@@ -11,7 +11,7 @@ from tests.node.cli.neighbours import Capture, Neighbour, join, until
 from tests.node.cli.test_after_a_loss import Again, begun, end, typed
 from tests.node.cli.test_two_devices import Phone
 
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 
 def key_of(home: Neighbour) -> str:

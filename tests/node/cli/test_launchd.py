@@ -12,8 +12,8 @@ import pytest
 from passby.node.cli import run
 from passby.node.features.autostart import commands as autostart
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import create_home
 from passby.protocol.errors import Exit
 
 LAUNCHCTL = """#!/bin/sh

@@ -15,9 +15,9 @@ from tests.node.cli.neighbours import Capture, Neighbour, Pair, awake, join, unt
 
 from passby.node.cli import run
 from passby.node.home.backup import Backup
-from passby.node.home.create import create_home_for
-from passby.node.home.folder import Home
-from passby.node.home.followed import FollowedAuthors
+from passby.node.home.data_directory import Home
+from passby.node.home.follow_list import FollowedAuthors
+from passby.node.home.initialize import create_home_for
 from passby.node.network.blocklist import Block, Blocklist
 from passby.node.network.known_peers import KnownPeers
 from passby.protocol.keys import SigningKey

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, until
 
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 
 @pytest.fixture(scope="module")

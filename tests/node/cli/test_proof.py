@@ -11,7 +11,7 @@ from tests.protocol.chains import Deal, Party
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.cli import run
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.entry import Record
 
 Capture = pytest.CaptureFixture[str]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from passby.node.cli.show import hour, now_ms, until, window
+from passby.node.cli.formatting import hour, now_ms, until, window
 
 HOUR_MS = 3_600_000
 

@@ -9,7 +9,7 @@ import pytest
 from tests.node.cli.neighbours import Capture, Pair, at_terminal, finds, joined, told, until
 
 from passby.node.cli import run
-from passby.node.cli.command import Session
+from passby.node.cli.framework import Session
 
 
 @pytest.fixture(scope="module")

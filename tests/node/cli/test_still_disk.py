@@ -14,7 +14,7 @@ from tests.ledger.authors import Author
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
+from passby.node.home.initialize import create_home
 
 STILL = 'mount --bind "$0" "$0" && mount -o remount,ro,bind "$0" && ! touch "$0/x" && "$@"'
 

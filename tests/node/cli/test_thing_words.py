@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.features.things.commands import thing_command, things_line
-from passby.node.features.things.happened_commands import measured
+from passby.node.features.items.commands import thing_command, things_line
+from passby.node.features.items.event_commands import measured
 
 GUESSES = {
     "new bike": "add bike",

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, Pair, join, refused, told, until
 
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 
 def history(one: Neighbour, capsys: Capture, name: str) -> list[str]:

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from tests.node.cli.neighbours import Capture, Neighbour, join, until
 
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.keys import Certificate
 
 Three = tuple[Neighbour, Neighbour, Neighbour]

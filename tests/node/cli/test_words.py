@@ -12,7 +12,7 @@ from pathlib import Path
 from tests.node.cli.neighbours import Capture
 
 from passby.node.cli import run
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 
 
 def test_words_wait_in_the_home_until_two_of_them_are_typed_from_paper(

@@ -20,8 +20,8 @@ import pytest
 from passby.geo.cells import cell_at, cell_text
 from passby.node.api.client import Client
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.lab.demo.street import wait_for
+from passby.node.home.initialize import create_home
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.market.limits import API_LOTS_MAX
 from passby.protocol.errors import Exit, LocalError
 

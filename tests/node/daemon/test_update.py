@@ -17,8 +17,8 @@ from tests.node.web.asking import ask, entered
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.kept_code import sources
-from passby.node.lab.demo import street
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo import local_cluster
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.node.web.pages import PATHS
 
 
@@ -49,7 +49,9 @@ class Installed:
 @pytest.fixture
 def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Installed:
     found = Installed(tmp_path)
-    monkeypatch.setattr(street, "Popen", subprocess.Popen)  # a fork has more of passby loaded
+    monkeypatch.setattr(
+        local_cluster, "Popen", subprocess.Popen
+    )  # a fork has more of passby loaded
     monkeypatch.setenv("PYTHONPATH", str(found.folder))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     return found

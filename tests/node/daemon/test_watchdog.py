@@ -20,7 +20,7 @@ from tests.node.daemon.test_daemon import Daemon
 from passby.node.cli import run
 from passby.node.daemon.watchdog import keep_up
 from passby.node.features.autostart.units import system_unit_text, unit_name, unit_text
-from passby.node.home.runs import DAY_MS, RUNS_KEPT, WITHOUT_A_WORD, DaemonRuns
+from passby.node.home.crash_log import DAY_MS, RUNS_KEPT, WITHOUT_A_WORD, DaemonRuns
 from passby.protocol.errors import Exit
 
 

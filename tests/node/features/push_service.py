@@ -14,7 +14,7 @@ import http_ece
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from passby.node.features.phones.phones import BrowserKeys, PushAddress
+from passby.node.features.push.subscriptions import BrowserKeys, PushAddress
 
 
 class Pushed(NamedTuple):

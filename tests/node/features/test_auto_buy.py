@@ -12,19 +12,19 @@ from msgspec import structs
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
-from passby.node.features.things.known import ThingJudge
-from passby.node.features.wishes.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
-from passby.node.features.wishes.auto_buy import AutoBuy
-from passby.node.features.wishes.wishes import Wish, Wishes
+from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.saved_searches.auctions import QUEUE_ANSWER_S, QUEUE_REOPENS_S
+from passby.node.features.saved_searches.auto_buy import AutoBuy
+from passby.node.features.saved_searches.watcher import Wish, Wishes
 from passby.node.market.listing import read_listed
-from passby.node.market.meanings import Meanings
+from passby.node.market.name_classifier import NameClassifier
 from passby.node.participant import Private
-from passby.node.storage.held_trades import terms_in
-from passby.node.trade.rules import parse_rules
+from passby.node.storage.trade_queries import terms_in
+from passby.node.trade.auto_accept import parse_rules
+from passby.protocol.direct_messages import MessageKind, QueueTotals, Quote, Seek, Status, compose
 from passby.protocol.errors import ConfigError
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
-from passby.protocol.product import Product
-from passby.protocol.talk import MessageKind, QueueTotals, Quote, Seek, Status, compose
+from passby.protocol.product_description import Product
 from passby.protocol.trade import Trade, TradeState
 
 TEA: dict[str, Any] = {
@@ -182,7 +182,7 @@ async def test_a_wish_does_not_buy_what_has_changed_since_it_was_found(
 
 
 def test_a_rule_for_a_category_is_one_for_what_is_surely_called_so() -> None:
-    meanings = Meanings()
+    meanings = NameClassifier()
     assert meanings.is_surely_in("Zorgle", "food/jam", "food")
     assert meanings.is_surely_in("Marmelade", "other", "food")
     assert meanings.is_surely_in("Leiter", "other", "tools/ladder")

@@ -10,7 +10,7 @@ from tests.node.market.test_own_offers import DAY_MS, NOW_MS, Household
 
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.api.lots import LotsApi, LotsJson
-from passby.node.features.away.absence import Absence
+from passby.node.features.vacation_mode.absences import Absence
 from passby.protocol.errors import RefusedError, UsageError
 
 STORED: Final = (

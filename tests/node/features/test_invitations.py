@@ -14,10 +14,10 @@ from tests.node.host.guest_browser import move_in
 from tests.node.web.asking import Answer, ask
 from tests.node.web.browsers import Browser, listed, words
 
-from passby.node.features.invitations.packages import Packages
+from passby.node.features.invitations.installer_packages import Packages
 from passby.node.features.invitations.pages import DOWNLOADS_PER_HOUR
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.trust.invite_link import Invite
 from passby.node.version import own_version
 from passby.protocol.errors import RefusedError

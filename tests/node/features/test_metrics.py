@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
-from passby.node.features.street.metrics import Monitored, openmetrics
+from passby.node.features.community_node.metrics import Monitored, openmetrics
 
 
 def test_a_monitor_reads_the_figures() -> None:

@@ -20,14 +20,14 @@ from tests.node.networks import eventually
 
 from passby.node.api.service import Service
 from passby.node.clock import machine_clock
-from passby.node.features.phones import PushMessages
-from passby.node.features.phones import phones as phones_module
-from passby.node.features.phones.phones import PUSH_TRIES_MAX, Phones, post, service_of
+from passby.node.features.push import subscriptions as phones_module
+from passby.node.features.push.api import PushFeature
+from passby.node.features.push.subscriptions import PUSH_TRIES_MAX, Phones, post, service_of
+from passby.node.home.browser_sessions import BrowserSessions
 from passby.node.home.config import Config
-from passby.node.home.passes import Passes
-from passby.node.network.web_place import WebAnswer
-from passby.node.notices.notice_book import Notice, NoticeBook, notice_id
-from passby.node.notices.teller import Teller
+from passby.node.network.http_client import HttpResponse
+from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id
+from passby.node.notifications.notifier import Notifier
 from passby.protocol.errors import LocalError, UsageError
 
 HOUR_MS = 3_600_000
@@ -41,7 +41,7 @@ class Home:
         self.config = Config(
             name="Anna", cell="881969c9b7fffff", notify="off", push_services=(service.origin,)
         )
-        self.passes = Passes(folder / "passes.json", self.clock)
+        self.passes = BrowserSessions(folder / "passes.json", self.clock)
         self.results = Counter[str]()
         self.path = folder / "phones.json"
         self.phones = self.opened()
@@ -53,10 +53,10 @@ class Home:
         """Return the phones as the disk has them."""
         return Phones(self.path, self.passes, lambda: self.config, self.clock, self.results)
 
-    def teller(self) -> Teller:
+    def teller(self) -> Notifier:
         """Return what tells the person, with the ways that the feature adds."""
-        book = NoticeBook(None, machine_clock)
-        teller = Teller(book, self.path.parent, lambda: self.config)
+        book = NoticeStore(None, machine_clock)
+        teller = Notifier(book, self.path.parent, lambda: self.config)
         node = SimpleNamespace(
             home=self.path.parent,
             passes=self.passes,
@@ -67,7 +67,7 @@ class Home:
             notices=book,
             tasks={},
         )
-        self.phones = PushMessages(cast("Service", node))._phones
+        self.phones = PushFeature(cast("Service", node))._phones
         return teller
 
     def let_in(self, browser: PushedBrowser, language: str = "en") -> str:
@@ -244,7 +244,7 @@ async def test_a_service_that_was_away_is_no_fault_once_its_phone_is_told(
     assert teller.check()[0]
 
 
-def _away(*_: object) -> WebAnswer:
+def _away(*_: object) -> HttpResponse:
     raise LocalError("Nobody there.")
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.reminders import Reminders
-from passby.node.notices.notice_book import NoticeBook
+from passby.node.features.reminders.api import Reminders
+from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.errors import UsageError
 
 HOUR_MS = 3_600_000
@@ -15,7 +15,7 @@ HOUR_MS = 3_600_000
 
 async def test_a_reminder_is_told_once_also_after_a_night_without_the_node(tmp_path: Path) -> None:
     now_ms = [10 * HOUR_MS]
-    book = NoticeBook(tmp_path / "news.json", lambda: now_ms[0])
+    book = NoticeStore(tmp_path / "news.json", lambda: now_ms[0])
     kept = Reminders(tmp_path / "reminders.json", book, lambda: now_ms[0])
     later = kept.add("water the plants", 30 * HOUR_MS)
     kept.add("bring back the ladder", 12 * HOUR_MS)

@@ -9,13 +9,13 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
+from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at, centre_of, resolution_of
-from passby.geo.lots import Side
 from passby.node.clock import machine_clock
 from passby.node.features.rides.ride import Ride
 from passby.node.features.rides.ride_listings import RideListings
 from passby.node.market.listing import Listing, read_listed
-from passby.node.storage.held_trades import offer_of
+from passby.node.storage.trade_queries import offer_of
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.limits import TOPIC_RESOLUTION
 from passby.protocol.payloads import Request, decode_payload

@@ -10,20 +10,20 @@ import msgspec
 import pytest
 
 from passby.geo.cells import cell_at, topic_cell
-from passby.ledger.draft import Draft, OpenStock
+from passby.ledger.entry_drafts import Draft, OpenStock
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.features.rides.ride import Ride, Vehicle
-from passby.node.features.rides.rides import RIDES_MAX, Rides, Stop
-from passby.node.lab.simulate.network import MemoryWorld
+from passby.node.features.rides.ride_planner import RIDES_MAX, Rides, Stop
+from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
 from passby.node.trade.quotes import MeetingPlace
-from passby.node.trust.names import Identity
+from passby.node.trust.display_names import Identity
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.payloads import Offer, Window, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 EPOCH_MS = 1_800_000_000_000

@@ -10,11 +10,16 @@ import trio
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Street, street
 
-from passby.node.features.street import flags as taken_down
-from passby.node.features.street.flags import TakenDown, TakenDownOffer, flag, flags_of
+from passby.node.features.community_node import offer_reports as taken_down
+from passby.node.features.community_node.offer_reports import (
+    TakenDown,
+    TakenDownOffer,
+    flag,
+    flags_of,
+)
 from passby.node.trust.limits import WITNESS_CHAINS_MAX
+from passby.protocol.entry_types import FlagReason
 from passby.protocol.errors import RefusedError
-from passby.protocol.types import FlagReason
 
 
 @pytest.fixture

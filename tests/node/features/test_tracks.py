@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from passby.geo.corridor import recorded
+from passby.geo.route_corridor import recorded
 from passby.node.features.rides.tracks import laid, moving, parted, read_trips
-from passby.node.lab.demo.deals import real_trip
+from passby.node.lab.demo.trade_scenes import real_trip
 from passby.protocol.errors import UsageError
 
 AMSTERDAM = (52.375, 4.884)

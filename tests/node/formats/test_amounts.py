@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.amounts import (
+from passby.node.parsing.amounts import (
     AmbiguousMeasure,
     Measure,
     TypedAmount,
@@ -17,8 +17,8 @@ from passby.node.formats.amounts import (
     parse_amount,
     show_amount,
 )
-from passby.node.formats.gtin import parse_gtin, product_gtin
-from passby.node.formats.prices import (
+from passby.node.parsing.gtin import parse_gtin, product_gtin
+from passby.node.parsing.prices import (
     DECIMALS,
     TypedPrice,
     parse_price,
@@ -345,10 +345,10 @@ def test_what_is_no_product_code_is_refused(text: str) -> None:
 
 def test_reading_words_loads_nothing_heavy() -> None:
     code = (
-        "import sys, passby.node.formats.amounts, passby.node.formats.prices\n"
-        "import passby.node.formats.times, passby.node.formats.gtin\n"
+        "import sys, passby.node.parsing.amounts, passby.node.parsing.prices\n"
+        "import passby.node.parsing.times, passby.node.parsing.gtin\n"
         "import passby.node.features.imports.readers\n"
-        "from passby.node.formats.prices import parse_price\n"
+        "from passby.node.parsing.prices import parse_price\n"
         "parse_price('4EUR')\n"
         "print(sorted({'numpy', 'libp2p', 'h3', 'trio', 'iso4217'} & set(sys.modules)))"
     )

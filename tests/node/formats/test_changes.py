@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.changes import LotFacts, TypedChange, read_change
-from passby.node.formats.readings import TwoReadings
-from passby.node.formats.times import to_ms
+from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.offer_edits import LotFacts, TypedChange, read_change
+from passby.node.parsing.times import to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.price import Price
 from passby.protocol.units import Unit

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.amount_words import CONTAINERS
-from passby.node.formats.amounts import TypedAmount, parse_amount, show_amount
+from passby.node.parsing.amount_words import CONTAINERS
+from passby.node.parsing.amounts import TypedAmount, parse_amount, show_amount
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 

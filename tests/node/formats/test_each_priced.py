@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.formats.said_lot import each_priced
+from passby.node.parsing.sentence_to_lot import each_priced
 
 
 @pytest.mark.parametrize(

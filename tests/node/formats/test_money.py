@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.prices import TypedPrice, parse_price, show_money, show_price
-from passby.node.formats.readings import TwoReadings, habits_of
+from passby.node.parsing.ambiguity import TwoReadings, habits_of
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.prices import TypedPrice, parse_price, show_money, show_price
 from passby.protocol.errors import UsageError
 from passby.protocol.price import Price
 from passby.protocol.units import Unit

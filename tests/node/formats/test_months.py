@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from passby.node.cli import show
-from passby.node.formats.months import MONTH_S, months_in, months_later, months_said
-from passby.node.formats.sentence_parts import every_said
+from passby.node.cli import formatting
+from passby.node.parsing.months import MONTH_S, months_in, months_later, months_said
+from passby.node.parsing.sentence_parts import every_said
 
 
 @pytest.mark.parametrize(
@@ -21,8 +21,8 @@ def test_a_month_is_told_from_other_lengths(said: str, months: int) -> None:
 
 def test_four_weeks_and_31_days_are_no_month() -> None:
     assert [months_in(days * 86_400) for days in (28, 30, 31)] == [0, 0, 0]
-    assert (show.every(MONTH_S), every_said(MONTH_S)) == ("1 month", "every month")
-    assert (show.every(3 * MONTH_S), show.every(31 * 86_400)) == ("3 months", "31 days")
+    assert (formatting.every(MONTH_S), every_said(MONTH_S)) == ("1 month", "every month")
+    assert (formatting.every(3 * MONTH_S), formatting.every(31 * 86_400)) == ("3 months", "31 days")
 
 
 def test_a_short_month_cuts_the_day_and_the_next_one_has_it_again() -> None:

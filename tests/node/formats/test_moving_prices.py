@@ -6,10 +6,10 @@ from datetime import UTC
 
 import pytest
 
-from passby.node.cli import show
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.prices import parse_terms
+from passby.node.cli import formatting
 from passby.node.market.listing import draft_of, read_listed
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.prices import parse_terms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer, decode_payload
 from passby.protocol.price import Price
@@ -99,8 +99,10 @@ def test_knots_that_do_not_rise_are_refused() -> None:
 
 
 def test_people_see_the_price_now_and_where_it_goes(monkeypatch: pytest.MonkeyPatch) -> None:
-    now_ms = show.now_ms()
+    now_ms = formatting.now_ms()
     knots = [[now_ms - DAY_MS, 400], [now_ms + DAY_MS, 0]]
-    monkeypatch.setattr(show, "now_ms", lambda: now_ms)
-    shown = show.price({"minor": 400, "per_amount": 1, "currency": "EUR", "knots": knots}, "H87")
+    monkeypatch.setattr(formatting, "now_ms", lambda: now_ms)
+    shown = formatting.price(
+        {"minor": 400, "per_amount": 1, "currency": "EUR", "knots": knots}, "H87"
+    )
     assert shown.startswith("2.00 EUR each, free in ")

@@ -7,11 +7,11 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.formats.amounts import show_amount
-from passby.node.formats.prices import TypedPrice, show_money
-from passby.node.formats.said_lot import name_for_all
-from passby.node.formats.sentence import read_sentence
-from passby.node.formats.times import to_ms
+from passby.node.parsing.amounts import show_amount
+from passby.node.parsing.offer_sentence import read_sentence
+from passby.node.parsing.prices import TypedPrice, show_money
+from passby.node.parsing.sentence_to_lot import name_for_all
+from passby.node.parsing.times import to_ms
 
 TZ = ZoneInfo("Europe/Amsterdam")
 NOW = to_ms(datetime(2026, 12, 21, 10, tzinfo=TZ))

@@ -7,8 +7,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.formats.periods import parse_period
-from passby.node.formats.times import from_ms, to_ms
+from passby.node.parsing.periods import parse_period
+from passby.node.parsing.times import from_ms, to_ms
 from passby.protocol.errors import UsageError
 
 AMSTERDAM = ZoneInfo("Europe/Amsterdam")

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from passby.node.formats.said_thing import name_and_notes, read_said_thing
+from passby.node.parsing.item_description import name_and_notes, read_said_thing
 from passby.protocol.errors import UsageError
 
 NOW_MS = round(datetime(2026, 6, 1, tzinfo=UTC).timestamp() * 1000)

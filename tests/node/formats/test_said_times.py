@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.readings import TwoReadings
-from passby.node.formats.times import (
+from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.times import (
     local_zone,
     parse_moment,
     parse_until,

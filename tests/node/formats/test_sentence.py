@@ -11,10 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.prices import TypedPrice
-from passby.node.formats.readings import TwoReadings, habits_of
-from passby.node.formats.sentence import ONE, Sentence, read_sentence
-from passby.node.formats.times import show_moment, to_ms
+from passby.node.parsing.ambiguity import TwoReadings, habits_of
+from passby.node.parsing.offer_sentence import ONE, Sentence, read_sentence
+from passby.node.parsing.prices import TypedPrice
+from passby.node.parsing.times import show_moment, to_ms
 from passby.protocol.errors import UsageError
 
 TZ = ZoneInfo("Europe/Amsterdam")

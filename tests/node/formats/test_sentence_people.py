@@ -7,10 +7,10 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.readings import TwoReadings
-from passby.node.formats.sentence import Sentence, read_sentence
-from passby.node.formats.times import show_moment, to_ms
+from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.offer_sentence import Sentence, read_sentence
+from passby.node.parsing.times import show_moment, to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 

@@ -7,8 +7,8 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.node.cli.questions import on_that_day
-from passby.node.formats.instants import from_ms, to_ms
+from passby.node.cli.trade_prompts import on_that_day
+from passby.node.parsing.epoch_ms import from_ms, to_ms
 
 TZ = ZoneInfo("Europe/Amsterdam")
 EVENING = to_ms(datetime(2026, 12, 24, 18, tzinfo=TZ))

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.formats.times import (
+from passby.node.parsing.times import (
     local_zone,
     parse_moment,
     parse_until,

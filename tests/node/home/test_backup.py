@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 from tests.shell import run_passby
 
-from passby.ledger.batch import ListedRow, NoteChanges
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.features.things.kept_maps import KeptMaps
+from passby.ledger.write_batch import ListedRow, NoteChanges
+from passby.node.features.items.persistent_maps import KeptMaps
 from passby.node.home import backup
+from passby.node.home.atomic_files import write_private
 from passby.node.home.backup import Backup, ListedFile
 from passby.node.home.config import Config, render
-from passby.node.home.create import create_home
-from passby.node.home.files import write_private
+from passby.node.home.initialize import create_home
 from passby.protocol.keys import root_from_words
 
 NOW_MS = 1_700_000_000_000

@@ -11,7 +11,7 @@ import pytest
 from tests.ledger.authors import NOW_MS
 from tests.protocol.chains import Party
 
-from passby.ledger.lives_sqlite import (
+from passby.ledger.item_events_sqlite import (
     KeptLife,
     LifeChange,
     LifeStore,
@@ -19,16 +19,16 @@ from passby.ledger.lives_sqlite import (
     copy_lives,
     read_copied,
 )
-from passby.node.features.things.lives import lives_aside, open_lives
+from passby.node.features.items.item_index import lives_aside, open_lives
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
-from passby.node.home.copied_things import copied_things
-from passby.node.home.create import create_home
+from passby.node.home.initialize import create_home
+from passby.node.home.item_transfer import copied_things
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, RemoteError
+from passby.protocol.item_events import Happened, live, next_step
 from passby.protocol.keys import root_from_words
-from passby.protocol.life import Happened, live, next_step
-from passby.protocol.product import Detail, Product
-from passby.protocol.types import EntryType
+from passby.protocol.product_description import Detail, Product
 
 NO_NOTES = b"\x80"
 SCHEMAS = Path(__file__).parents[2] / "ledger" / "schemas"

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.home.damaged_file import all_aside, set_aside
-from passby.node.home.files import PRIVATE_FILE_MAX, PrivateFile
+from passby.node.home.atomic_files import PRIVATE_FILE_MAX, PrivateFile
+from passby.node.home.corrupt_files import all_aside, set_aside
 from passby.protocol.errors import ConfigError, LocalError
 
 Names = tuple[str, ...]

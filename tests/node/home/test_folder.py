@@ -12,8 +12,8 @@ import platformdirs
 import pytest
 
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.home.folder import SOCKET_PATH_MAX, Home, default_path
+from passby.node.home.data_directory import SOCKET_PATH_MAX, Home, default_path
+from passby.node.home.initialize import create_home
 from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError, RefusedError
 from passby.protocol.keys import Certificate, root_from_words
 
@@ -208,7 +208,7 @@ def test_looking_whether_a_daemon_runs_does_not_keep_one_from_starting(home: Hom
     with home.lock():
         pass
     looking = (
-        "import sys; from pathlib import Path; from passby.node.home.folder import Home\n"
+        "import sys; from pathlib import Path; from passby.node.home.data_directory import Home\n"
         "print('go', flush=True)\nwhile True: Home(Path(sys.argv[1])).daemon_pid()"
     )
     with subprocess.Popen(
@@ -224,7 +224,7 @@ def test_looking_whether_a_daemon_runs_does_not_keep_one_from_starting(home: Hom
 
 def test_a_killed_daemon_leaves_the_home_free(home: Home) -> None:
     holding = (
-        "import sys, signal; from pathlib import Path; from passby.node.home.folder import Home\n"
+        "import sys, signal; from pathlib import Path; from passby.node.home.data_directory import Home\n"
         "with Home(Path(sys.argv[1])).lock(): print('held', flush=True); signal.pause()"
     )
     with subprocess.Popen(

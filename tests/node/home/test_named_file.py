@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from passby.node.home.atomic_files import place_to_write, whole_file
 from passby.node.home.backup import MAGIC, write_backup
-from passby.node.home.files import place_to_write, whole_file
 from passby.protocol.errors import LocalError, RefusedError
 
 NOBODY = 65_534
@@ -90,7 +90,7 @@ def test_the_name_is_on_disk_too_when_a_backup_is_done(tmp_path: Path) -> None:
 def test_standard_output_may_be_named() -> None:
     code = (
         "from pathlib import Path\n"
-        "from passby.node.home.files import whole_file\n"
+        "from passby.node.home.atomic_files import whole_file\n"
         "with whole_file(Path('/dev/stdout')) as file: file.write(b'said')"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, check=True)

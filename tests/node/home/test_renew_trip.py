@@ -13,11 +13,11 @@ from tests.node.street import HOME, street
 
 from passby.geo.cells import cell_text
 from passby.node.cli import run
-from passby.node.cli.command import Session
 from passby.node.cli.daemon import renew_if_due
+from passby.node.cli.framework import Session
 from passby.node.home.config import Config
-from passby.node.home.create import bindings, create_home_for, finish, renew
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import bindings, create_home_for, finish, renew
 from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 
@@ -101,7 +101,7 @@ def test_a_crash_at_either_rename_leaves_a_home(
         return rename(path, target)
 
     # Those that write files whole are not meant.
-    monkeypatch.setattr("passby.node.home.create.Path.rename", breaks)
+    monkeypatch.setattr("passby.node.home.initialize.Path.rename", breaks)
     with pytest.raises(KeyboardInterrupt):
         renew(home, NOW_MS)
     monkeypatch.undo()

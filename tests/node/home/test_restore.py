@@ -12,10 +12,10 @@ import pytest
 
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import create_home
 from passby.node.home.restore import prepare, take_prepared
-from passby.node.web.brought_copy import opened, typed_words
+from passby.node.web.backup_upload import opened, typed_words
 from passby.protocol.errors import DamagedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey, root_from_words
 

@@ -15,9 +15,9 @@ from tests.node.web.browsers import CELL
 from tests.shell import run_passby
 
 from passby.node.api.client import Client
-from passby.node.features.guests.guests import Guests
+from passby.node.features.guest_hosting.guest_store import Guests
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 

@@ -13,10 +13,10 @@ from tests.node.web.asking import Answer, ask
 
 from passby.node.clock import machine_clock
 from passby.node.home.backup import MAGIC
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.trust.invite_link import seal_link
 from passby.protocol.keys import Certificate, root_from_words, root_words
-from passby.protocol.statements import Seal
+from passby.protocol.root_statements import Revocation
 
 
 class MovedIn(NamedTuple):
@@ -76,7 +76,7 @@ def come_back(link: str, words: str) -> MovedIn:
 
     last = wait_for("the newest that was written there", left)
     old, entry = bytes.fromhex(known["device"]), bytes.fromhex(last["id"])
-    seal = Seal.issue(root, old, last["seq"], entry, machine_clock())
+    seal = Revocation.issue(root, old, last["seq"], entry, machine_clock())
     assert moved.post("/node/devices/seal", seal=seal_link(seal)).status < 400
     return moved
 

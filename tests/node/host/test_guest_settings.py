@@ -10,8 +10,7 @@ from msgspec.structs import replace as replace_setting
 from tests.shell import run_passby
 
 from passby.node.clock import machine_clock
-from passby.node.features.guests.first_page import let_come
-from passby.node.features.guests.guests import (
+from passby.node.features.guest_hosting.guest_store import (
     _CHOSEN,
     _HELD,
     Guests,
@@ -19,7 +18,7 @@ from passby.node.features.guests.guests import (
     hold_settings,
     moved_out,
 )
-from passby.node.features.guests.limits import (
+from passby.node.features.guest_hosting.limits import (
     COMING_FOR_MS,
     COMING_MAX,
     GUESTS_MAX,
@@ -28,9 +27,10 @@ from passby.node.features.guests.limits import (
     check_load,
     check_space,
 )
+from passby.node.features.guest_hosting.signup import let_come
 from passby.node.home.backup import Backup
 from passby.node.home.config import KEYS, Config, render
-from passby.node.home.create import create_home, create_home_for
+from passby.node.home.initialize import create_home, create_home_for
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.keys import Certificate, root_from_words, root_words
 
@@ -100,7 +100,7 @@ def test_few_come_at_a_time_whom_nobody_has_invited(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     roomy = MachineRoom(load=0, memory=2**40, disk=2**40)
-    monkeypatch.setattr("passby.node.features.guests.first_page.room_at", lambda _: roomy)
+    monkeypatch.setattr("passby.node.features.guest_hosting.signup.room_at", lambda _: roomy)
     guests = Guests(tmp_path)
     kept = guests.invite("Eva", 1)
     links = [let_come(guests, " Eva ", 1) for _ in range(COMING_MAX)]

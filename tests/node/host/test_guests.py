@@ -17,7 +17,7 @@ from tests.node.web.browsers import CELL, Browser, seen
 
 from passby.node.api.client import Client
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 

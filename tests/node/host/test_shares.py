@@ -22,9 +22,9 @@ from tests.node.host.guest_browser import MovedIn, move_in
 from tests.node.web.asking import Answer, ask
 from tests.shell import run_passby
 
-from passby.node.features.guests.limits import GUEST_OFFERS_MAX, STRANGERS_AT_ONCE
-from passby.node.features.guests.way_in import _TAKES_ROOM
-from passby.node.lab.demo.street import wait_for
+from passby.node.features.guest_hosting.gateway import _TAKES_ROOM
+from passby.node.features.guest_hosting.limits import GUEST_OFFERS_MAX, STRANGERS_AT_ONCE
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.web.app import PHOTOS_HANDED_IN_MAX
 from passby.node.web.pages import PATHS
 from passby.protocol.limits import PICTURES_MAX

@@ -12,12 +12,12 @@ import trio.testing
 from starlette.applications import Starlette
 
 from passby.node.clock import machine_clock
-from passby.node.features.guests.first_page import FirstPage, let_come
-from passby.node.features.guests.guests import Guests, guest_config
-from passby.node.features.guests.limits import MachineRoom
-from passby.node.features.guests.pass_on import PassesOfGuests
+from passby.node.features.guest_hosting.guest_store import Guests, guest_config
+from passby.node.features.guest_hosting.limits import MachineRoom
+from passby.node.features.guest_hosting.reverse_proxy import PassesOfGuests
+from passby.node.features.guest_hosting.signup import SignupPage, let_come
 from passby.node.home.config import Config
-from passby.node.web.serving import make_environment
+from passby.node.web.http_base import make_environment
 from passby.protocol.keys import Certificate, root_from_words, root_words
 
 ROOT = root_from_words(root_words(bytes(32)))
@@ -32,7 +32,7 @@ def test_whoever_says_the_name_of_an_invited_guest_does_not_end_that_link(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, invited: str, typed: str
 ) -> None:
     roomy = MachineRoom(load=0, memory=2**40, disk=2**40)
-    monkeypatch.setattr("passby.node.features.guests.first_page.room_at", lambda _: roomy)
+    monkeypatch.setattr("passby.node.features.guest_hosting.signup.room_at", lambda _: roomy)
     guests = Guests(tmp_path)
     key = guests.invite(invited, 1)
     assert let_come(guests, typed, 1)
@@ -68,7 +68,7 @@ async def test_one_backup_is_held_in_memory_for_each_link(tmp_path: Path) -> Non
     guests, now_ms = Guests(tmp_path), machine_clock()
     key = guests.invite("Eva", now_ms)
     (eva,) = guests.invited(now_ms)
-    app = Starlette(routes=FirstPage(guests, "", make_environment()).routes())
+    app = Starlette(routes=SignupPage(guests, "", make_environment()).routes())
     proof = Certificate.issue(ROOT, eva.device(), now_ms).raw.hex()
     scope = {
         "type": "http",

@@ -27,14 +27,14 @@ from tests.node.web.asking import Answer
 from tests.node.web.crawl import Visitor, everybody_knows
 from tests.node.web.read_page import Form, Page, route
 
-from passby.geo.words.meaning import called, names_in
+from passby.geo.lexicon.classify import called, names_in
 from passby.node.cli import passby
-from passby.node.cli.program import run
-from passby.node.formats.word_tables import lines_of, tables
+from passby.node.cli.root_group import run
 from passby.node.home.config import KEYS
-from passby.node.lab.demo.street import Household, wait_for
-from passby.node.language.catalogue import MARKED, catalogue
-from passby.protocol.language import speaking
+from passby.node.i18n.catalogue import MARKED, catalogue
+from passby.node.lab.demo.local_cluster import Household, wait_for
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.protocol.i18n import use_catalogue
 
 TABLES: Final = tables(__file__)
 _NO_LANGUAGE: Final = re.compile(
@@ -119,7 +119,7 @@ class Street:
         self.homes, self.folder = homes, folder
         for home in homes:
             home.post("/v1/settings", {"key": "language", "value": MARKED})
-        with speaking(catalogue(MARKED)):  # as their pages and commands ask
+        with use_catalogue(catalogue(MARKED)):  # as their pages and commands ask
             every_state.fill(homes, folder)
         (folder / "lager.csv").write_text("name,amount,price\nSofa,1,4 EUR\n")
         anna = homes[0]

@@ -12,9 +12,10 @@ from string import Formatter
 import pytest
 from scripts import texts
 
-from passby.node.language.catalogue import catalogue, of_system
+from passby.node.i18n.catalogue import catalogue, of_system
 from passby.protocol.errors import RefusedError
-from passby.protocol.language import say, say_number, speaking, spoken_tag
+from passby.protocol.i18n import current_language, gettext_plural, use_catalogue
+from passby.protocol.i18n import gettext as _
 
 GERMAN = texts.LOCALE / "de" / "LC_MESSAGES" / "passby.po"
 
@@ -45,12 +46,12 @@ UNREADABLE = "{path} cannot be read: {error}."
 
 
 def test_a_text_comes_in_the_language_that_is_spoken() -> None:
-    with speaking(catalogue("de-AT")):
-        assert spoken_tag() == "de"
-        assert say(UNREADABLE, path="{x}", error=1) != "{x} cannot be read: 1."
-        assert say("") == ""
-    assert say(UNREADABLE, path="{x}", error=1) == "{x} cannot be read: 1."
-    assert [say_number(n, "{number} chain", "{number} chains") for n in (1, 2000)] == [
+    with use_catalogue(catalogue("de-AT")):
+        assert current_language() == "de"
+        assert _(UNREADABLE, path="{x}", error=1) != "{x} cannot be read: 1."
+        assert _("") == ""
+    assert _(UNREADABLE, path="{x}", error=1) == "{x} cannot be read: 1."
+    assert [gettext_plural(n, "{number} chain", "{number} chains") for n in (1, 2000)] == [
         "1 chain",
         "2,000 chains",
     ]
@@ -58,7 +59,7 @@ def test_a_text_comes_in_the_language_that_is_spoken() -> None:
 
 def test_what_is_refused_is_said_in_that_language_wherever_it_is_shown() -> None:
     text = "Nothing is left of this."
-    with speaking(catalogue("de")):
+    with use_catalogue(catalogue("de")):
         refusal = RefusedError(text, "Take less.")
     assert (refusal.message, refusal.hint) == ("Davon ist nichts mehr da.", "Nimm weniger.")
 

@@ -12,13 +12,14 @@ from scripts import texts
 from tests.node.language import in_german
 from tests.node.language.in_german import TABLES, Street, english_in, once_each
 
-from passby.node.cli import show
-from passby.node.formats.amounts import TypedAmount, parse_amount
-from passby.node.formats.in_language import show_amount
+from passby.node.cli import formatting
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.language.catalogue import MARKED, HomeLanguage, catalogue
-from passby.protocol.language import say, say_number, speaking
+from passby.node.home.initialize import create_home
+from passby.node.i18n.catalogue import MARKED, HomeLanguage, catalogue
+from passby.node.parsing.amounts import TypedAmount, parse_amount
+from passby.node.parsing.localised import show_amount
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural, use_catalogue
 from passby.protocol.units import Unit
 
 
@@ -29,8 +30,8 @@ def street(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Street]:
 
 
 def test_english_is_seen_however_it_comes_into_a_text() -> None:
-    with speaking(catalogue(MARKED)):
-        assert english_in(say("Anna is no text of ours")) == [
+    with use_catalogue(catalogue(MARKED)):
+        assert english_in(_("Anna is no text of ours")) == [
             "Anna",
             "is",
             "no",
@@ -38,11 +39,11 @@ def test_english_is_seen_however_it_comes_into_a_text() -> None:
             "of",
             "ours",
         ]
-        assert english_in(say("in {span}", span="3 days")) == ["days"]
-        assert english_in(say("Save") + ", promised") == ["promised"]
-        assert english_in(say_number(2, "{number} moon", "{number} moons")) == ["moons"]
-        assert english_in(f"passby trade list  {say('Save')} or not") == ["or", "not"]
-        assert english_in(say("in {span}", span=show.span(3 * 86_400))) == []
+        assert english_in(_("in {span}", span="3 days")) == ["days"]
+        assert english_in(_("Save") + ", promised") == ["promised"]
+        assert english_in(gettext_plural(2, "{number} moon", "{number} moons")) == ["moons"]
+        assert english_in(f"passby trade list  {_('Save')} or not") == ["or", "not"]
+        assert english_in(_("in {span}", span=formatting.span(3 * 86_400))) == []
 
 
 def test_no_command_and_no_page_says_anything_in_english(street: Street) -> None:
@@ -89,17 +90,17 @@ def test_a_span_is_said_in_the_language_of_the_home_as_that_changes(
     seconds: int, english: str, german: str
 ) -> None:
     spoken = HomeLanguage("en")
-    with speaking(spoken):
-        assert show.span(seconds) == english
+    with use_catalogue(spoken):
+        assert formatting.span(seconds) == english
         spoken.become("de")
-        assert show.span(seconds) == german
+        assert formatting.span(seconds) == german
 
 
 @pytest.mark.parametrize(
     "amount", [(1, Unit.PIECE), (3, Unit.PIECE), (1, Unit.SEAT), (2, Unit.SEAT)]
 )
 def test_an_amount_in_german_can_be_typed_as_it_is_shown(amount: tuple[int, Unit]) -> None:
-    with speaking(catalogue("de")):
+    with use_catalogue(catalogue("de")):
         shown = show_amount(TypedAmount(*amount))
     assert re.fullmatch(r"\d (Stück|Platz|Plätze)", shown)
     assert tuple(parse_amount(shown)) == amount

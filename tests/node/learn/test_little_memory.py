@@ -6,8 +6,8 @@ from pathlib import Path
 
 import numpy as np
 
-from passby.node.features.learning.history import COLUMNS, DAY_MS, History, MarketDeed
-from passby.node.features.learning.learned import learn
+from passby.node.features.learning.market_history import COLUMNS, DAY_MS, History, MarketDeed
+from passby.node.features.learning.trained_models import learn
 
 
 def test_a_wish_counts_once_a_day_also_from_the_file(tmp_path: Path) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from passby.node.features.learning.searches import COUNT_CAP, noised, pooled
+from passby.node.features.learning.search_counts import COUNT_CAP, noised, pooled
 
 HOMES, CATEGORIES = 40, 20
 

@@ -10,12 +10,12 @@ import trio
 from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.ledger.draft import Draft
+from passby.ledger.entry_drafts import Draft
 from passby.node.market.listing import close
 from passby.node.trust.reputation import Rating, rate, ratings_of
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.trade import TradeState
-from passby.protocol.types import EntryType
 
 WISH = {"side": "request", "amount": 473}
 

@@ -18,10 +18,11 @@ from passby.geo.cells import cell_at
 from passby.node.cli.lots import offer_command, request_command
 from passby.node.features.imports.export_lots import schemaorg, table
 from passby.node.features.imports.readers import LotDraft, Reading, read_file
-from passby.node.features.imports.readers.listed import lot_of
-from passby.node.formats.lot_fields import FIELDS
+from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import UNSAID, Listing, draft_of, read_listed
 from passby.node.market.offer_entries import as_told, listing_of
+from passby.node.parsing.lot_fields import FIELDS
+from passby.protocol.entry_types import EntryType
 from passby.protocol.payloads import (
     Carriage,
     Condition,
@@ -33,7 +34,6 @@ from passby.protocol.payloads import (
     encode_payload,
 )
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 NOW_MS: Final = 1_800_000_000_000

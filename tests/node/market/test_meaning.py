@@ -11,11 +11,11 @@ from tests.geo.lots_made import HOME
 from tests.node.networks import Libp2pMaker, MemoryMaker, eventually
 from tests.node.street import street
 
-from passby.geo.book import Book
-from passby.geo.lots import BookLot, Side
-from passby.node.features.wishes.wishes import Wishes
+from passby.geo.book_lots import BookLot, Side
+from passby.geo.order_book import Book
+from passby.node.features.saved_searches.watcher import Wishes
 from passby.node.market.listing import read_listed
-from passby.node.market.meanings import Meanings, Naming
+from passby.node.market.name_classifier import NameClassifier, Naming
 from passby.protocol.payloads import Request
 from passby.protocol.price import Price
 
@@ -87,11 +87,11 @@ async def test_a_corrected_category_is_learnt_at_home() -> None:
 
 def test_what_was_learnt_is_kept_and_tells_the_list_from_before(tmp_path: Path) -> None:
     path = tmp_path / "names.json"
-    meanings = Meanings(path)
+    meanings = NameClassifier(path)
     before = meanings.version()
     assert not meanings.learn("Step ladder", "attic/zorgles")
-    assert Meanings(path).category("step ladder") == "attic/zorgles"
-    assert Meanings(path).version() == meanings.version() != before
+    assert NameClassifier(path).category("step ladder") == "attic/zorgles"
+    assert NameClassifier(path).version() == meanings.version() != before
     # Where it is put says nothing of what it is.
     said = {"name": "Step ladder", "category": "attic/zorgles", "unit": "H87", "amount": 1}
     ladder = msgspec.convert(said | {"price": Price(0, 1, "EUR"), "cell": HOME}, Request)
@@ -104,7 +104,7 @@ def test_what_was_learnt_before_opens_whole_whatever_its_signs_and_length(tmp_pa
     lines = ("tools/drill: Zorgle 3000", f"garden: {advert}", "tools: , | ,", "garden: Plimtak")
     path.write_bytes(msgspec.json.encode(lines))
     path.chmod(0o600)
-    meanings = Meanings(path)
+    meanings = NameClassifier(path)
     assert meanings.lines() == lines
     assert meanings.names.meaning("Zorgle 3000, hardly used").thing == "tools/drill"
     assert meanings.names.meaning("oak").thing == "plants/oak"
@@ -133,7 +133,7 @@ async def test_of_many_lots_at_once_the_names_are_read_beside_and_then_told_of()
         known = [await ann.list(**PIECE, name=name) for name in ("Step ladder", "Drill") * 50]
         node = ann.participant
         book, told = Book(Side.OFFER), list[BookLot]()
-        naming = Naming(Meanings(), node.chains, is_alone=False, tell=told.append)
+        naming = Naming(NameClassifier(), node.chains, is_alone=False, tell=told.append)
         for lot_id in known:
             lot = node.market.offers.get(lot_id)
             assert lot is not None

@@ -11,24 +11,24 @@ import pytest
 import trio
 import trio.testing
 
+from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at, cell_text
-from passby.geo.lots import Side
-from passby.ledger.draft import Draft, ReserveStock, Resolve
+from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
+from passby.ledger.lot_views import said_in
 from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.views import said_in
-from passby.node.home.files import PrivateFile
-from passby.node.home.head_guard import RestoredError
-from passby.node.lab.simulate.network import MemoryWorld
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.rollback_guard import RestoredError
+from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.market.offer_entries import OwnOfferNotes, listing_of
 from passby.node.market.own_offers import PAUSE_CHECK_S, OwnOffers
-from passby.node.market.repeats import Repeat
+from passby.node.market.recurring_offers import Repeat
 from passby.node.participant import Participant
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trust.names import Identity
+from passby.node.trust.display_names import Identity
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import ConfigError, LocalError, RefusedError, UsageError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.payloads import Offer
-from passby.protocol.types import EntryType
 
 NOW_MS = 1_800_000_000_000
 DAY_MS = 86_400_000

@@ -8,11 +8,11 @@ from itertools import pairwise
 import pytest
 from tests.node.market.test_own_offers import DAY_MS, Household
 
+from passby.ledger.lot_views import said_in
 from passby.ledger.store_sqlite import MemoryStore
-from passby.ledger.views import said_in
-from passby.node.formats.months import MONTH_S
-from passby.node.formats.times import local_zone
 from passby.node.market.listing import close
+from passby.node.parsing.months import MONTH_S
+from passby.node.parsing.times import local_zone
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.payloads import Offer
 

@@ -18,22 +18,22 @@ from tests.node.overload import fall_behind
 from tests.node.street import BRAKE_FLUID
 from trio.testing import MockClock
 
-from passby.geo.book import Book
+from passby.geo.book_lots import BookLot, Side
 from passby.geo.cells import cell_at, topic_cell
-from passby.geo.lots import BookLot, Side
+from passby.geo.order_book import Book
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.node.lab.demo.street import Household, free_ports, wait_for
-from passby.node.market import saved_books
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.node.market import book_snapshot
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.market import Market
 from passby.node.storage.chains import Chains
 from passby.node.storage.writer_thread import InlineStorage
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
 from passby.protocol.payloads import Offer, Request, encode_payload
 from passby.protocol.price import Price
-from passby.protocol.types import EntryType
 from passby.protocol.units import Unit
 
 HERE = cell_at(52.375, 4.884, 8)
@@ -308,8 +308,8 @@ async def test_books_of_another_ledger_become_those_of_this_one(tmp_path: Path) 
                 price=Price(1, 1, "EUR"), cell=HERE,
             )
         )  # fmt: skip
-    await saved_books.put_away(path, strange)
-    found = saved_books.take_out(path)
+    await book_snapshot.put_away(path, strange)
+    found = book_snapshot.take_out(path)
     assert found is not None
     assert len(found[0]) == 10
     market.adopt(*found)

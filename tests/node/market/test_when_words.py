@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.features.sensors.when_words import as_toml, read_when
-from passby.node.market.when_rules import READY, WhenRule, kilometres_in
-from passby.node.trade.rules import parse_rules
+from passby.node.features.sensors.rule_parser import as_toml, read_when
+from passby.node.market.inventory_rules import READY, WhenRule, kilometres_in
+from passby.node.trade.auto_accept import parse_rules
 from passby.protocol.errors import UsageError
 
 SAID = {

@@ -9,10 +9,10 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import BRAKE_FLUID, HOME, Household, street
 
+from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at
-from passby.geo.lots import Side
-from passby.ledger.views import said_in
-from passby.node.market import word_search as search_module
+from passby.ledger.lot_views import said_in
+from passby.node.market import fulltext as search_module
 from passby.node.market.listing import close, draft_of, read_listed
 
 NEARBY, FARTHER = cell_at(52.378, 4.884), cell_at(52.39, 4.89)

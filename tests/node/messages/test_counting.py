@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, cast
 import trio
 from trio.testing import MockClock
 
-from passby.node.features.makers.maker_answers import (
+from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.makers.anonymous_replies import (
     COUNT_EPSILON,
     COUNT_GATHER_S,
     Counting,
@@ -19,11 +20,10 @@ from passby.node.features.makers.maker_answers import (
     noise,
     noise_variance,
 )
-from passby.node.features.things.kept_maps import KeptMaps
 from passby.protocol.maker_notice import CountReport, NoticeStatus
 
 if TYPE_CHECKING:
-    from passby.node.features.makers.maker_notices import NoticeSet, Spreading
+    from passby.node.features.makers.notice_replication import NoticeSet, Spreading
 
 HOMES = 40_000
 

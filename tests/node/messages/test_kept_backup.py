@@ -10,18 +10,16 @@ import trio
 from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.features.mailbox.mailbox_server import MailboxUsers
-from passby.node.messages.backup_keeper import (
+from passby.node.features.mailbox.server import MailboxUsers
+from passby.node.messages.backup_host import (
     BACKUP_PROTOCOL,
     BACKUPS_OF_PERSON_MAX,
     BackupKeeper,
     BackupStore,
 )
 from passby.node.messages.daily_backup import DailyBackup, fetch_backup, leave_backup
-from passby.node.network.request import ask, read_framed
-from passby.protocol.codec import encode_uvarint
-from passby.protocol.errors import Code, RemoteError
-from passby.protocol.kept_backup import (
+from passby.node.network.rpc import ask, read_framed
+from passby.protocol.backup_messages import (
     NONCE_BYTES,
     FetchBackup,
     KeepBackup,
@@ -29,6 +27,8 @@ from passby.protocol.kept_backup import (
     fetching_backup,
     parse_fetched,
 )
+from passby.protocol.codec import encode_uvarint
+from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.limits import KEPT_BACKUP_MAX
 

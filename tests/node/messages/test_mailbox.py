@@ -10,12 +10,12 @@ from tests.node.networks import Libp2pMaker, Maker, MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
-from passby.node.features.mailbox.mailbox_server import MailboxUsers
+from passby.node.features.mailbox.server import MailboxUsers
 from passby.node.messages import messenger
 from passby.node.messages.message_store import MAIL_OWNERS_MAX
 from passby.node.participant import Private
+from passby.protocol.direct_messages import MessageKind, MessageText, Status
 from passby.protocol.errors import RefusedError
-from passby.protocol.talk import MessageKind, MessageText, Status
 from passby.protocol.trade import TradeState
 
 MAKERS: list[type[MemoryMaker] | type[Libp2pMaker]] = [MemoryMaker, Libp2pMaker]

@@ -7,11 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.makers import maker_notices
-from passby.node.features.makers.maker_notices import NoticeSet
-from passby.node.features.things.kept_maps import KeptMaps
-from passby.node.home.damaged_file import runs_on
+from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.makers import notice_replication
+from passby.node.features.makers.notice_replication import NoticeSet
+from passby.node.home.corrupt_files import runs_on
 from passby.protocol.entry import Body, Record, payload_hash, sign
+from passby.protocol.entry_types import EntryType
 from passby.protocol.keys import SigningKey
 from passby.protocol.maker_notice import (
     MakerNotice,
@@ -20,7 +21,6 @@ from passby.protocol.maker_notice import (
     encode_maker_notice,
     signed_notice,
 )
-from passby.protocol.types import EntryType
 
 NOW_MS = 1_800_000_000_000
 HOUR_MS = 3_600_000
@@ -78,7 +78,7 @@ def test_a_maker_replaces_its_own_notices_and_nobody_else_s() -> None:
 
 
 def test_a_maker_keeps_its_newest_notices(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(maker_notices, "NOTICES_OF_MAKER_MAX", 2)
+    monkeypatch.setattr(notice_replication, "NOTICES_OF_MAKER_MAX", 2)
     notices, _ = opened()
     notices.add([notice(VOLT, age) for age in (5, 1, 3)], "ann")
     assert sorted(texts(notices)) == ["1 hours ago", "3 hours ago"]
@@ -89,7 +89,7 @@ def test_a_maker_keeps_its_newest_notices(monkeypatch: pytest.MonkeyPatch) -> No
 def test_who_brings_most_of_unknown_makers_loses_them_first(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(maker_notices, "NOTICES_OF_UNKNOWN_MAX", 3)
+    monkeypatch.setattr(notice_replication, "NOTICES_OF_UNKNOWN_MAX", 3)
     notices, _ = opened()
     notices.add([notice(VOLT, 30)], "ann")
     notices.add([notice(POTTER, 20)], "ben")

@@ -12,17 +12,15 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi
-from passby.node.home import files
-from passby.node.home.files import PrivateFile, write_private
+from passby.node.home import atomic_files
+from passby.node.home.atomic_files import PrivateFile, write_private
 from passby.node.messages import message_store
 from passby.node.messages.message_filter import TALK_ABOUT_MAX, TALK_STRANGERS_MAX
 from passby.node.messages.message_store import TALK_FOR_S, MessageLine
 from passby.node.messages.messenger import TALK_PROTOCOL
-from passby.node.network.request import ask
+from passby.node.network.rpc import ask
 from passby.node.participant import Private
-from passby.protocol.errors import LocalError, RefusedError, UsageError
-from passby.protocol.keys import SigningKey
-from passby.protocol.talk import (
+from passby.protocol.direct_messages import (
     Bid,
     Message,
     MessageKind,
@@ -33,6 +31,8 @@ from passby.protocol.talk import (
     parse_status,
     seal_message,
 )
+from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.keys import SigningKey
 from passby.protocol.trade import TradeState
 
 
@@ -301,7 +301,7 @@ async def test_the_node_moves_on_while_its_messages_are_written_and_none_leaves_
         assert may_go_on.wait(30)
         write_private(path, data)
 
-    monkeypatch.setattr(files, "replace_private", slow)
+    monkeypatch.setattr(atomic_files, "replace_private", slow)
     try:
         lane.nursery.start_soon(MessagesApi(ben.participant).say, trade, "At six?")
         await eventually(reached.is_set)
@@ -316,7 +316,7 @@ async def test_the_node_moves_on_while_its_messages_are_written_and_none_leaves_
 async def test_a_message_costs_a_line_and_not_the_whole_file_and_old_lines_go_in_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(files, "PRIVATE_FILE_MAX", 20_000)
+    monkeypatch.setattr(atomic_files, "PRIVATE_FILE_MAX", 20_000)
     ann, path = SigningKey(b"a" * 32), tmp_path / "talk.json"
     kept = message_store.MessageStore(path)
     kept.keep(kept_words(ann, 0, 0), "waiting")

@@ -11,12 +11,12 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.messages import MessagesApi, ThreadsApi
-from passby.node.formats.json_value import Json
 from passby.node.messages.message_filter import QUESTIONS_WAITING_MAX
 from passby.node.network.blocklist import Block
+from passby.node.parsing.json_value import Json
 from passby.node.participant import Private
+from passby.protocol.direct_messages import MessageKind, MessageText, Status, compose, seal_message
 from passby.protocol.errors import RefusedError
-from passby.protocol.talk import MessageKind, MessageText, Status, compose, seal_message
 from passby.protocol.trade import TradeState
 
 

@@ -8,7 +8,7 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.ledger.draft import Draft
+from passby.ledger.entry_drafts import Draft
 from passby.ledger.ingest import SignatureCheck
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError

@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from passby.node.net_libp2p import Libp2pNetwork
-from passby.node.network.interface import NobodyAnswersError
+from passby.node.network.interface import DialError
 
 
 class NoSuchName(trio.abc.HostnameResolver):
@@ -25,7 +25,7 @@ async def test_a_name_that_no_name_server_has_leads_to_the_neighbour(kind: str) 
     async with a.run(), b.run():
         named = b.addresses()[0].replace("/ip4/127.0.0.1/", f"/{kind}/localhost/")
         trio.socket.set_custom_hostname_resolver(NoSuchName())
-        with pytest.raises(NobodyAnswersError):
+        with pytest.raises(DialError):
             await a.connect(named)
         trio.socket.set_custom_hostname_resolver(None)
         await a.connect(named)

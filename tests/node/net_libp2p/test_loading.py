@@ -7,12 +7,12 @@ import sys
 
 PROGRAM = """
 import logging, sys
-from passby.node.daemon.small_process import loading_little
+from passby.node.daemon.memory_tuning import loading_little
 
 with loading_little():
     import passby.node.daemon.main
 from libp2p.crypto.ed25519 import create_new_key_pair
-from passby.node.net_libp2p.guards import new_host
+from passby.node.net_libp2p.hardening import new_host
 
 import numpy
 

@@ -14,10 +14,10 @@ from tests.node.networks import Ear, eventually
 
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.net_libp2p.circuit import RelayStream
-from passby.node.net_libp2p.punch import DCUTR
+from passby.node.net_libp2p.hole_punch import DCUTR
 from passby.node.network.interface import PeerConnected
+from passby.protocol.discovery_messages import SeenAddress
 from passby.protocol.errors import RemoteError
-from passby.protocol.whereabouts import SeenAddress
 
 
 @asynccontextmanager
@@ -83,7 +83,7 @@ async def test_a_peer_chooses_no_address_that_is_dialled(monkeypatch: pytest.Mon
     async def no_punching(*_args: object) -> None:
         await trio.lowlevel.checkpoint()
 
-    monkeypatch.setattr("passby.node.net_libp2p.punch.Puncher.begin", no_punching)
+    monkeypatch.setattr("passby.node.net_libp2p.hole_punch.Puncher.begin", no_punching)
     async with called() as (_relay, callee, caller):
         dial = caller._puncher.port.dial
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 import trio.testing
 
-from passby.node.net_libp2p.library import QuickLock, QuickSemaphore, QuickTrio, read_ahead
+from passby.node.net_libp2p.patches import QuickLock, QuickSemaphore, QuickTrio, read_ahead
 from passby.node.network.limits import STREAM_READ_MAX
 
 

@@ -25,7 +25,7 @@ from passby.node.net_libp2p.relay import HOP, RELAY_CIRCUIT_BYTES
 from passby.node.network.blocklist import Block
 from passby.node.network.interface import PeerId, Stream
 from passby.node.participant import NETWORK_ID
-from passby.node.trust.joining import InviteAnswer
+from passby.node.trust.invite_redemption import InviteAnswer
 from passby.protocol.codec import encode_uvarint
 from passby.protocol.errors import LocalError, RemoteError, UsageError
 from passby.protocol.trade import TradeState

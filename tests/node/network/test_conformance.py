@@ -13,7 +13,7 @@ from tests.node.networks import Ear, Libp2pMaker, Maker, MemoryMaker, echo, even
 
 from passby.node.network import limits
 from passby.node.network.blocklist import Block
-from passby.node.network.gate import SCORE_CUT
+from passby.node.network.connection_gate import SCORE_CUT
 from passby.node.network.interface import (
     GossipVerdict,
     NetEvent,

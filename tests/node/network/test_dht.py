@@ -28,8 +28,8 @@ from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.interface import Network, Stream
 from passby.node.network.known_peers import KnownPeers
 from passby.protocol.codec import encode, encode_uvarint
+from passby.protocol.discovery_messages import DAY_MS, TableKind, cell_key, peer_key, table_distance
 from passby.protocol.errors import RemoteError
-from passby.protocol.whereabouts import DAY_MS, TableKind, cell_key, peer_key, table_distance
 
 NETWORK_ID = bytes(32)
 HERE = topic_cell(cell_at(52.375, 4.884))

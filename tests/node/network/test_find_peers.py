@@ -33,9 +33,9 @@ from passby.node.network.peer_exchange import (
 from passby.node.network.reachability import REACH_PROTOCOL, Reachability, ReachResult
 from passby.node.network.subnets import ip_in, read_ip
 from passby.protocol.codec import encode, encode_uvarint
+from passby.protocol.discovery_messages import ReachStatus
 from passby.protocol.errors import LocalError, RemoteError
 from passby.protocol.limits import EXCHANGE_TOLD_MAX, FRAME_MAX
-from passby.protocol.whereabouts import ReachStatus
 
 HERE = topic_cell(cell_at(52.375, 4.884))
 FAR = topic_cell(cell_at(-33.87, 151.21))

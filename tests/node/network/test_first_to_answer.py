@@ -9,7 +9,7 @@ import trio
 from trio.testing import MockClock
 
 from passby.node.network.interface import Network
-from passby.node.network.request import connect_first
+from passby.node.network.rpc import connect_first
 from passby.protocol.errors import LocalError
 
 DEAD, HOME, OUTSIDE = (

@@ -15,7 +15,7 @@ from tests.node.networks import eventually
 
 from passby.node.net_libp2p import Libp2pNetwork
 from passby.node.network.blocklist import BLOCKED_MAX, BLOCKED_PEERS_MAX, Block, Blocklist
-from passby.node.network.gate import (
+from passby.node.network.connection_gate import (
     BAN_FIRST_S,
     BAN_MAX_S,
     BAN_REMEMBERED_S,

@@ -21,7 +21,7 @@ from passby.node.features.discovery.mdns import (
     connect_found,
     read_advertisement,
 )
-from passby.node.lab.simulate.network import MemoryWorld
+from passby.node.lab.simulate.memory_network import MemoryWorld
 
 ANN = "12D3KooWMbbPVGsZYh3ChQjue712NHHGNybRRXwnuSpezYjGbCDS"
 BOB = "12D3KooWCugzopk9fYBy1pvYVi94Qr2y9PL4CjSpYZUaXir3YWb7"

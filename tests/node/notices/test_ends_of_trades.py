@@ -7,18 +7,18 @@ from tests.node.street import Household, street
 from tests.node.trade.test_after_the_yes import bring_back, handed, lent
 
 from passby.node.clock import machine_clock
-from passby.node.notices.news import News
-from passby.node.notices.notice_book import NoticeBook
+from passby.node.notifications.from_events import News
+from passby.node.notifications.notice_store import NoticeStore
 from passby.protocol.trade import TradeState
 
 
-def news_of(household: Household) -> NoticeBook:
-    book = NoticeBook(None, machine_clock)
+def news_of(household: Household) -> NoticeStore:
+    book = NoticeStore(None, machine_clock)
     News(household.participant, book)
     return book
 
 
-def ends(book: NoticeBook) -> list[str]:
+def ends(book: NoticeStore) -> list[str]:
     return [one.text for one in book.latest() if one.kind == "reminder"]
 
 

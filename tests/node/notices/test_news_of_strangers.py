@@ -7,9 +7,9 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import street
 
 from passby.node.clock import machine_clock
-from passby.node.notices.news import News
-from passby.node.notices.notice_book import NoticeBook
-from passby.protocol.talk import Bid, MessageBody, MessageKind, MessageText
+from passby.node.notifications.from_events import News
+from passby.node.notifications.notice_store import NoticeStore
+from passby.protocol.direct_messages import Bid, MessageBody, MessageKind, MessageText
 
 
 @pytest.mark.parametrize(
@@ -24,7 +24,7 @@ async def test_made_up_money_and_times_are_told_as_they_are(
 ) -> None:
     async with street(MemoryMaker()) as lane:
         ann, ben = await lane.settle("ann", "ben")
-        book = NoticeBook(None, machine_clock)
+        book = NoticeStore(None, machine_clock)
         News(ann.participant, book)
         lot = await ann.list()
         await eventually(lambda: ben.has_lot(lot))

@@ -22,17 +22,17 @@ from tests.node.networks import eventually
 
 from passby.node.clock import machine_clock
 from passby.node.home.config import Config
-from passby.node.notices import teller as ways
-from passby.node.notices.notice_book import (
+from passby.node.notifications import notifier as ways
+from passby.node.notifications.notice_store import (
     NOTICES_KEPT_MAX,
     Notice,
-    NoticeBook,
+    NoticeStore,
     in_one,
     notice_id,
     shortened,
     told_as,
 )
-from passby.node.notices.teller import Teller, is_within
+from passby.node.notifications.notifier import Notifier, is_within
 
 NASTY = '--help $(touch gone) `id` "; rm -r x" <b>&amp; \\n %s'
 SCRIPT = """#!{python}
@@ -97,7 +97,7 @@ async def test_a_command_that_fails_is_named_and_holds_nothing_up(
 ) -> None:
     if fault == "took over":
         monkeypatch.setattr(ways, "COMMAND_WITHIN_S", 0.1)
-    teller = Teller(NoticeBook(None, machine_clock), tmp_path, lambda: config(command))
+    teller = Notifier(NoticeStore(None, machine_clock), tmp_path, lambda: config(command))
     assert teller.check() == (True, "by your command")
     assert fault in (await teller.tell([notice("Hello")]))["command"]
     is_right, detail = teller.check()
@@ -111,8 +111,8 @@ async def test_several_are_told_in_one_and_none_twice_also_after_a_restart(
     path = tmp_path / "news.json"
     first = notice("Bo asks for “Ladder”.", "ask")
     for wanted in (1, 2):
-        book = NoticeBook(path, machine_clock)
-        teller = Teller(book, tmp_path, lambda: config(f"'{script}'"), pause_s=0)
+        book = NoticeStore(path, machine_clock)
+        teller = Notifier(book, tmp_path, lambda: config(f"'{script}'"), pause_s=0)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(teller.run)
             book.add(first)
@@ -122,12 +122,12 @@ async def test_several_are_told_in_one_and_none_twice_also_after_a_restart(
             nursery.cancel_scope.cancel()
     texts = [text for _, text, _ in heard(tmp_path)]
     assert texts == ["Bo asks for “Ladder”. 3 new messages.", "3 new messages."]
-    assert len(NoticeBook(path, machine_clock).latest()) == 7
+    assert len(NoticeStore(path, machine_clock).latest()) == 7
 
 
 @pytest.mark.parametrize("before", [0, 2])
 async def test_what_comes_while_somebody_reads_the_news_stays_new(before: int) -> None:
-    book = NoticeBook(None, machine_clock)
+    book = NoticeStore(None, machine_clock)
     for number in range(before):
         book.add(notice(f"Shown {number}"))
     shown = [one.id for one in book.latest()]
@@ -138,12 +138,12 @@ async def test_what_comes_while_somebody_reads_the_news_stays_new(before: int) -
 
 
 async def test_who_has_looked_or_wants_silence_is_not_told(tmp_path: Path, script: Path) -> None:
-    book = NoticeBook(None, machine_clock)
+    book = NoticeStore(None, machine_clock)
     book.add(notice("Seen"))
     assert [one.text for one in book.unseen()] == ["Seen"]
     await book.see()
     assert book.unseen() == await book.take() == []
-    silent = Teller(book, tmp_path, lambda: config(f"'{script}'", notify="off"))
+    silent = Notifier(book, tmp_path, lambda: config(f"'{script}'", notify="off"))
     assert await silent.tell([notice("Hush")]) == {}
     assert heard(tmp_path) == []
 
@@ -159,7 +159,7 @@ def test_quiet_hours_may_go_over_midnight(hours: str, quiet: str) -> None:
 
 
 def test_who_causes_many_notices_pushes_out_their_own() -> None:
-    book = NoticeBook(None, machine_clock)
+    book = NoticeStore(None, machine_clock)
     book.add(notice("Hello", who="ca"))
     for number in range(NOTICES_KEPT_MAX + 5):
         book.add(notice(str(number), "ask"))
@@ -168,7 +168,7 @@ def test_who_causes_many_notices_pushes_out_their_own() -> None:
 
 
 def test_what_is_erased_is_in_no_notice_and_comes_not_again() -> None:
-    book = NoticeBook(None, machine_clock)
+    book = NoticeStore(None, machine_clock)
     one = notice("Bo asks for “Ladder”.", "ask")
     book.add(one)
     book.forget("b0", "00")
@@ -275,14 +275,14 @@ async def test_notices_stay_on_gnome_while_the_node_runs_and_that_of_a_command_f
 async def test_a_node_that_starts_before_the_desktop_tells_it_what_came_meanwhile(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("passby.node.notices.teller.DESKTOP_LOOK_S", 0.05)
-    monkeypatch.setattr("passby.node.notices.teller.GATHER_S", 0)
+    monkeypatch.setattr("passby.node.notifications.notifier.DESKTOP_LOOK_S", 0.05)
+    monkeypatch.setattr("passby.node.notifications.notifier.GATHER_S", 0)
     # All that a user's systemd is sure to give a unit of default.target.
     monkeypatch.delenv("DBUS_SESSION_BUS_ADDRESS")
     monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
     monkeypatch.setenv("MANAGERPID", "1000")
-    book = NoticeBook(None, machine_clock)
-    teller = Teller(book, tmp_path, lambda: config(None), pause_s=0)
+    book = NoticeStore(None, machine_clock)
+    teller = Notifier(book, tmp_path, lambda: config(None), pause_s=0)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(teller.run)
         book.add(notice("Early"))

@@ -14,9 +14,9 @@ from tests.node.networks import MemoryMaker
 from tests.node.street import Household, TurnedClock, street
 
 from passby.node.network.interface import Stream
-from passby.node.network.request import read_framed
+from passby.node.network.rpc import read_framed
 from passby.node.pictures import store as store_module
-from passby.node.pictures.pictures import (
+from passby.node.pictures.exchange import (
     PICTURE_KEPT_S,
     PICTURE_PROTOCOL,
     SHRUNK,

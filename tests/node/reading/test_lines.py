@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from tests.node.reading.test_reader import NOW
 
-from passby.node.formats.word_tables import words
-from passby.node.reading.lines import line_of
-from passby.node.reading.reader import KnownHere, read
-from passby.node.reading.reading import Question, ReadSentence
+from passby.node.nlu.parse_result import Question, ReadSentence
+from passby.node.nlu.parser import KnownHere, read
+from passby.node.nlu.to_argv import line_of
+from passby.node.parsing.table_loader import words
 
 BINDING = words("""
     buy bid quote accept later cancel nobody_came handover receive return paid got_paid refund

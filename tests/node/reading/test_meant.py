@@ -10,11 +10,11 @@ import pytest
 from tests.node.reading.test_reader import CLEAR, NOW
 
 from passby.node.cli import line_of
-from passby.node.cli.instead import MeantLineError, OpenSentenceError
-from passby.node.cli.show import every
-from passby.node.reading.meant import meant
-from passby.node.reading.reader import KnownHere, ReadSentence, read
-from passby.node.reading.said_commands import _phrases
+from passby.node.cli.aliases import CommandSuggestionError, OpenSentenceError
+from passby.node.cli.formatting import every
+from passby.node.nlu.dispatch import meant
+from passby.node.nlu.parser import KnownHere, ReadSentence, read
+from passby.node.nlu.phrase_commands import _phrases
 from passby.protocol.errors import LocalError
 
 NOWHERE = Path("/nowhere")
@@ -63,7 +63,7 @@ def test_a_line_has_each_value_that_was_said(said: str, line: str | None) -> Non
 def test_a_part_for_which_a_line_has_no_place_is_asked_about(said: str) -> None:
     with pytest.raises(LocalError) as asked:
         line_of(said.split(), NOWHERE)
-    assert isinstance(asked.value, OpenSentenceError | MeantLineError)
+    assert isinstance(asked.value, OpenSentenceError | CommandSuggestionError)
 
 
 @pytest.mark.parametrize(

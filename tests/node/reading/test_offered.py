@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from tests.node.reading.test_reader import NOW, SAID, ZONE
 
-from passby.node.formats.sentence import read_sentence
-from passby.node.reading.offered import counted, offer_text
-from passby.node.reading.reader import read
-from passby.node.reading.reading import ReadSentence
+from passby.node.nlu.canonical_sentence import counted, offer_text
+from passby.node.nlu.parse_result import ReadSentence
+from passby.node.nlu.parser import read
+from passby.node.parsing.offer_sentence import read_sentence
 from passby.protocol.units import Unit
 
 DEEDS = {"sell", "give", "lend", "request", "borrow"}

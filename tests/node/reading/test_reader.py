@@ -13,9 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.shell import run_passby
 
-from passby.node.formats.instants import to_ms
-from passby.node.formats.moments import Now
-from passby.node.reading.reader import KnownHere, Question, ReadSentence, read
+from passby.node.nlu.parser import KnownHere, Question, ReadSentence, read
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.epoch_ms import to_ms
 
 ZONE = ZoneInfo("Europe/Amsterdam")
 NOW = Now(to_ms(datetime(2026, 12, 22, 10, tzinfo=ZONE)), ZONE)  # a Tuesday

@@ -9,17 +9,17 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from passby.geo.words.meaning import shipped_names
+from passby.geo.lexicon.classify import shipped_names
 from passby.node.cli import COMMANDS, UNLISTED
-from passby.node.formats.instants import to_ms
-from passby.node.formats.moments import Now
-from passby.node.reading.choices import Situation
-from passby.node.reading.clause import without_code
-from passby.node.reading.meant import meant
-from passby.node.reading.plain_meaning import beside
-from passby.node.reading.reader import KnownHere
-from passby.node.reading.steps import steps_in
-from passby.node.reading.subjects import STEPS_OF_LOTS, Subject
+from passby.node.nlu.action_ranking import Situation
+from passby.node.nlu.clause import without_code
+from passby.node.nlu.context_free_choice import beside
+from passby.node.nlu.dialogue_context import STEPS_OF_LOTS, Subject
+from passby.node.nlu.dispatch import meant
+from passby.node.nlu.multi_action import steps_in
+from passby.node.nlu.parser import KnownHere
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.epoch_ms import to_ms
 
 ZONE = ZoneInfo("Europe/Amsterdam")
 NOW = Now(to_ms(datetime(2026, 12, 22, 10, tzinfo=ZONE)), ZONE)  # a Tuesday

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from tests.node.reading.test_reader import NOW
 
-from passby.node.reading.when import when
+from passby.node.nlu.time_slots import when
 
 
 @pytest.mark.parametrize(

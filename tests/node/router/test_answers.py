@@ -7,7 +7,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 import pytest
 from tests.fuzz.router import ADDRESS_GIVEN, FOUND, PCP_GIVEN, PORT_GIVEN, ROUTER
 
-from passby.node.features.discovery.ports import (
+from passby.node.features.discovery.port_mapping import (
     UNSUPPORTED_VERSION,
     NatPmpPort,
     PcpAnswer,
@@ -18,7 +18,13 @@ from passby.node.features.discovery.ports import (
     parse_port_answer,
 )
 from passby.node.features.discovery.upnp import read_location
-from passby.node.network.opened_ports import AskedBy, NotOpened, OpenedPort, WantedPort, read_opened
+from passby.node.network.port_mapping_state import (
+    AskedBy,
+    NotOpened,
+    OpenedPort,
+    WantedPort,
+    read_opened,
+)
 from passby.node.network.subnets import Router, passing_in, routes_v4_in, routes_v6_in
 from passby.protocol.errors import RemoteError
 

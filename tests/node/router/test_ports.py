@@ -8,9 +8,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from passby.node.features.discovery import ports
-from passby.node.features.discovery.ports import PortState, RouterPorts
-from passby.node.network.opened_ports import AskedBy, NotOpened, OpenedPort, WantedPort
+from passby.node.features.discovery import port_mapping
+from passby.node.features.discovery.port_mapping import PortState, RouterPorts
+from passby.node.network.port_mapping_state import AskedBy, NotOpened, OpenedPort, WantedPort
 from passby.node.network.subnets import Router
 
 OUTER = IPv4Address("80.1.0.2")
@@ -33,8 +33,8 @@ class Asked:
         self.given_back: list[OpenedPort] = []
         self.keeper = RouterPorts(list, bytes(32), lambda: round(trio.current_time() * 1000))
         monkeypatch.setattr(self.keeper, "_look", self._look)
-        monkeypatch.setattr(ports, "open_port", self._open)
-        monkeypatch.setattr(ports, "give_back", self._give_back)
+        monkeypatch.setattr(port_mapping, "open_port", self._open)
+        monkeypatch.setattr(port_mapping, "give_back", self._give_back)
 
     async def _look(self) -> list[WantedPort]:
         return self.wanted

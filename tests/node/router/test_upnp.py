@@ -11,7 +11,7 @@ from ipaddress import ip_address
 import pytest
 
 from passby.node.features.discovery.upnp import UPNP_TEXT_MAX, _open
-from passby.node.network.opened_ports import NotOpened, WantedPort
+from passby.node.network.port_mapping_state import NotOpened, WantedPort
 from passby.node.network.subnets import Router
 
 HERE = ip_address("127.0.0.1")

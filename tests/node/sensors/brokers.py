@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.lab.demo.shelf import Mosquitto, mosquitto_program
+from passby.node.lab.demo.inventory_scenes import Mosquitto, mosquitto_program
 
 __all__ = ["Mosquitto", "mosquitto"]
 

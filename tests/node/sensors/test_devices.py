@@ -17,13 +17,13 @@ from tests.node.networks import eventually
 from tests.node.sensors.brokers import Mosquitto, mosquitto
 
 from passby.node.clock import machine_clock
+from passby.node.features.items.inventory import OwnThings
 from passby.node.features.sensors import commands
 from passby.node.features.sensors.home_assistant import ShownThings
 from passby.node.features.sensors.mqtt import REFUSED_AGAIN_S, Broker
-from passby.node.features.sensors.sensors import Sensors, SensorSaid
+from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.registry import Sensors, SensorSaid
 from passby.node.features.sensors.sources import SensorSources
-from passby.node.features.sensors.topics import Topics
-from passby.node.features.things.own_things import OwnThings
 from passby.node.storage.chains import Chains
 
 JAR = "zigbee2mqtt/jar#level"

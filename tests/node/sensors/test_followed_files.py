@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from passby.node.features.sensors.rule_parser import add_when
 from passby.node.features.sensors.sources import FileLines
-from passby.node.features.sensors.when_words import add_when
-from passby.node.trade.rules import read_rules
+from passby.node.trade.auto_accept import read_rules
 
 
 def written(path: Path, text: str, at_s: int) -> None:

@@ -13,8 +13,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.node.sensors.shapes import NOW_MS, SHAPES, Shape
 
-from passby.node.features.sensors.topics import Told, Topics
-from passby.node.features.sensors.values import FoundSensor, NoReading, PositionFix, SensorReading
+from passby.node.features.sensors.mqtt_topics import Told, Topics
+from passby.node.features.sensors.value_parsing import (
+    FoundSensor,
+    NoReading,
+    PositionFix,
+    SensorReading,
+)
 
 FIELD_NAMES = (
     *("temperature", "level", "contact", "last_seen", "StatusSNS", "Time", "TempUnit", "signed"),

@@ -14,7 +14,7 @@ from passby.ledger.audit_chain import Severity
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.reader_sqlite import SqliteReader
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.features.reports.audit_processes import audit_processes
+from passby.node.features.audit.parallel_replay import audit_processes
 from passby.protocol.entry import Record
 
 

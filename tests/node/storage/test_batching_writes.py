@@ -10,7 +10,7 @@ import trio
 import trio.testing
 from tests.ledger.authors import CELL, UNTIL_MS, Author
 
-from passby.ledger.draft import Change, Draft
+from passby.ledger.entry_drafts import Change, Draft
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
 from passby.ledger.sync_events import Received
@@ -20,11 +20,11 @@ from passby.node.storage.chains import Chains
 from passby.node.storage.limits import BULK_MIN, TICK_MIN_S
 from passby.node.storage.writer_tasks import Intake, Judged
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.sync.neighbour import IncomingFrames
+from passby.node.sync.peer_session import IncomingFrames
 from passby.protocol.entry import Record, encode_record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, LocalError, RefusedError
 from passby.protocol.keys import SigningKey
-from passby.protocol.types import EntryType
 
 OWN = SigningKey(bytes(range(32)))
 GENESIS = Draft(EntryType.GENESIS, facts=(bytes(32),))

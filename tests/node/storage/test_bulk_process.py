@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 import trio
 
-from passby.ledger.frames import Digest
+from passby.ledger.frame_ingest import Digest
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import SqliteStore
-from passby.node.home.head_guard import NAME as GUARD_NAME
-from passby.node.home.head_guard import begin
+from passby.node.home.rollback_guard import NAME as GUARD_NAME
+from passby.node.home.rollback_guard import begin
 from passby.node.lab.bench.ledger import workload
-from passby.node.storage import bulk_process, writer
-from passby.node.storage.bulk_process import BulkProcess
+from passby.node.storage import bulk_ingest_process, writer
+from passby.node.storage.bulk_ingest_process import BulkProcess
 from passby.node.storage.limits import BULK_MIN
 from passby.node.storage.writer import BulkWriterGoneError, NoAppendGuard, Writer
 from passby.node.storage.writer_tasks import PeerFrames
@@ -210,7 +210,7 @@ def test_an_answer_that_never_comes_is_not_waited_for(
     path: Path, records: list[Record], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     helper = up(path)
-    monkeypatch.setattr(bulk_process, "BULK_ANSWER_S", 0.05)
+    monkeypatch.setattr(bulk_ingest_process, "BULK_ANSWER_S", 0.05)
     assert helper.pid is not None
     os.kill(helper.pid, signal.SIGSTOP)
     with pytest.raises(BulkWriterGoneError):

@@ -8,11 +8,11 @@ import trio
 from tests.ledger.authors import NOW_MS
 from tests.ledger.people import Person
 
+from passby.ledger.fraud_proof import Proof, prove_evidence
 from passby.ledger.ingest import SignatureCheck
-from passby.ledger.proof import Proof, prove_evidence
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.clock import virtual_clock
-from passby.node.home.head_guard import begin
+from passby.node.home.rollback_guard import begin
 from passby.node.storage.chains import Chains
 from passby.node.storage.limits import TICK_MIN_S
 from passby.node.storage.writer_tasks import Intake

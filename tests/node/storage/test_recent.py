@@ -9,11 +9,11 @@ from tests.ledger.authors import Author
 from tests.node.overload import fall_behind
 from tests.node.street import HOME
 
-from passby.ledger.frames import Places
+from passby.ledger.frame_ingest import Places
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
 from passby.node.clock import virtual_clock
-from passby.node.market.backlog import BOOKS_LATEST_S
+from passby.node.market.indexing_backlog import BOOKS_LATEST_S
 from passby.node.market.limits import BOOKS_REST_S
 from passby.node.market.market import Market
 from passby.node.storage.callbacks import RECENT_BYTES_MAX, Recent

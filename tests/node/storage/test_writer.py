@@ -7,16 +7,16 @@ from collections.abc import Iterable, Sequence
 import pytest
 from tests.ledger.authors import NOW_MS, Author, named
 
-from passby.ledger.batch import Batch, View
-from passby.ledger.draft import Draft, compose
+from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.write_batch import Batch, View
 from passby.node.storage.writer import NoAppendGuard, Writer
 from passby.node.storage.writer_tasks import Admission, Intake, OwnAppend, PeerFrames
 from passby.protocol.entry import Record, encode_record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import Code, DamagedError, LocalError, RefusedError
 from passby.protocol.keys import SigningKey
-from passby.protocol.types import EntryType
 
 KEY = SigningKey(named("own"))
 

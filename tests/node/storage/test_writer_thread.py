@@ -13,12 +13,12 @@ import pytest
 import trio
 from tests.ledger.authors import CELL, NOW_MS, UNTIL_MS, Author, named
 
-from passby.ledger.batch import View
-from passby.ledger.chain import Append, Duplicate, Head
-from passby.ledger.draft import Draft, OpenStock, ReserveStock, compose
+from passby.ledger.entry_drafts import Draft, OpenStock, ReserveStock, compose
 from passby.ledger.ingest import SignatureCheck
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.node.home.head_guard import HeadGuard, begin, machine_id
+from passby.ledger.verdicts import Append, Duplicate, Head
+from passby.ledger.write_batch import View
+from passby.node.home.rollback_guard import RollbackGuard, begin, machine_id
 from passby.node.storage.writer import AppendGuard, NoAppendGuard, Writer
 from passby.node.storage.writer_tasks import Admission, OwnAppend
 from passby.node.storage.writer_thread import (
@@ -28,9 +28,9 @@ from passby.node.storage.writer_thread import (
     open_storage,
 )
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import DamagedError, LocalError, RefusedError, RemoteError
 from passby.protocol.keys import SigningKey
-from passby.protocol.types import EntryType
 
 KEY = SigningKey(named("own"))
 OWN = KEY.public
@@ -357,9 +357,9 @@ def test_a_clock_that_is_set_after_the_start_makes_no_copy_of_a_home(
     home: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As of a small machine without a battery: it starts with the time at which it was last on."""
-    clock = "passby.node.home.head_guard._now_ms"
+    clock = "passby.node.home.rollback_guard._now_ms"
     monkeypatch.setattr(clock, lambda: NOW_MS - 3_600_000)
-    guard = HeadGuard(home.parent / "head.guard", "m")
+    guard = RollbackGuard(home.parent / "head.guard", "m")
     monkeypatch.setattr(clock, lambda: NOW_MS)
     guard.came(Head(5, named("given back"), NOW_MS - 600_000))
     with pytest.raises(RefusedError, match="A copy of this home is in use"):
@@ -472,12 +472,12 @@ async def test_a_guard_that_is_all_garbage_refuses(home: Path) -> None:
 
 def test_another_entry_at_the_guarded_seq_refuses(home: Path) -> None:
     path = home.parent / "head.guard"
-    guard = HeadGuard(path, "m")
+    guard = RollbackGuard(path, "m")
     guard.write(Head(4, named("written"), NOW_MS))
     guard.close()
     with pytest.raises(RefusedError, match="is another than the one written"):
-        HeadGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("found"))
-    HeadGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("written"))
+        RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("found"))
+    RollbackGuard(path, "m").check(Head(9, named("head"), NOW_MS), lambda _: named("written"))
 
 
 def test_a_guard_that_cannot_be_written_fails_the_append_and_says_it_is_saved(
@@ -512,7 +512,7 @@ def test_the_machine_s_name_stays_the_same_and_is_not_told() -> None:
 def test_a_guard_that_is_synced_later_keeps_its_last_synced_slot(tmp_path: Path) -> None:
     path = tmp_path / "head.guard"
     begin(path, "m")
-    guard = HeadGuard(path, "m", syncs=False)
+    guard = RollbackGuard(path, "m", syncs=False)
     for synced in (0, 3, 6):
         for seq in range(synced + 1, synced + 4):
             guard.write(Head(seq, named("written"), NOW_MS))

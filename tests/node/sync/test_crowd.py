@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from passby.ledger.store import Footprint
+from passby.ledger.store_types import Footprint
 from passby.node.sync.quotas import CHAIN_WEIGHT_MIN, NEWCOMER_MS, Crowd
 
 CELL, OTHER = 7, 8

@@ -11,8 +11,8 @@ from tests.node.street import AWAY, HOME, Household, Street, street
 from passby.geo.cells import cell_at, cell_text, topic_cell, topics_around
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.home.followed import FollowedAuthors
+from passby.node.home.follow_list import FollowedAuthors
+from passby.node.home.initialize import create_home
 from passby.protocol.keys import SigningKey, root_from_words
 from passby.protocol.trade import TradeState
 

@@ -18,7 +18,7 @@ from passby.node.storage.batching import HEADS_EVERY_S
 from passby.node.sync import replication
 from passby.protocol.errors import Code
 from passby.protocol.limits import SEQ_MAX
-from passby.protocol.messages import Feature, FrameKind, frame
+from passby.protocol.sync_messages import Feature, FrameKind, frame
 
 
 async def strangers(here: Street) -> list[Household]:

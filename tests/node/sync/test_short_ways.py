@@ -15,7 +15,7 @@ from passby.ledger.sync import SyncSession
 from passby.node.storage.batching import HEADS_EVERY_S
 from passby.protocol.errors import Code
 from passby.protocol.limits import SCOPE_AUTHORS_MAX, SEQ_MAX
-from passby.protocol.messages import Feature, FrameKind, Hops, Scope, encode_message, frame
+from passby.protocol.sync_messages import Feature, FrameKind, Hops, Scope, encode_message, frame
 
 A, B, C = (bytes([number]) * 32 for number in (1, 2, 3))
 

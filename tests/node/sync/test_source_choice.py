@@ -11,7 +11,7 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, street
 
 from passby.ledger.sync_events import Wanted
-from passby.node.lab.simulate.network_stream import MemoryStream, NetworkFaults
+from passby.node.lab.simulate.memory_stream import MemoryStream, NetworkFaults
 from passby.node.network.interface import PeerId
 from passby.node.storage.limits import SYNC_STALL_S
 

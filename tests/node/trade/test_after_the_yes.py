@@ -14,9 +14,9 @@ from passby.ledger.audit import audit
 from passby.node.api.lots import LotsApi, LotsJson
 from passby.node.api.people import PeopleApi
 from passby.node.api.trade_json import awaits_person, shown_trade
-from passby.node.api.trade_words import late_loans
-from passby.node.cli.command import Session
-from passby.node.cli.trade_lines import trade_row
+from passby.node.api.trade_text import late_loans
+from passby.node.cli.framework import Session
+from passby.node.cli.render_trades import trade_row
 from passby.node.cli.trade_state import counted_marks, late_facts
 from passby.node.cli.trades import tell
 from passby.protocol.errors import RefusedError

@@ -13,10 +13,10 @@ from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.ledger.ingest import SignatureCheck
 from passby.node.market.listing import close
-from passby.node.trade.bad_news import ENDINGS_KEPT_MAX, ENDINGS_SHOWN_MS
+from passby.node.trade.failure_notices import ENDINGS_KEPT_MAX, ENDINGS_SHOWN_MS
 from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
 from passby.protocol.trade import TradeState
-from passby.protocol.types import EntryType
 
 DAY_MS = 24 * 3_600_000
 DRILL = BRAKE_FLUID | {

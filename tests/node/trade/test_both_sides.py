@@ -13,8 +13,8 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.api.trade_json import shown_trade
-from passby.node.cli.command import Session
-from passby.node.cli.trade_lines import trade_row
+from passby.node.cli.framework import Session
+from passby.node.cli.render_trades import trade_row
 from passby.node.participant import Private
 from passby.protocol.trade import TradeState
 

@@ -11,10 +11,10 @@ from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.api.messages import MessagesApi
 from passby.node.market.listing import close
-from passby.node.storage.held_trades import terms_in
+from passby.node.storage.trade_queries import terms_in
+from passby.protocol.direct_messages import Bid, Message, MessageKind, Quote, Status, compose
 from passby.protocol.entry import Record
 from passby.protocol.errors import RefusedError, UsageError
-from passby.protocol.talk import Bid, Message, MessageKind, Quote, Status, compose
 from passby.protocol.trade import TradeState
 
 WISH = {"side": "request", "amount": 473}

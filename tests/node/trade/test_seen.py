@@ -16,12 +16,12 @@ from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.api.messages import MessagesApi
-from passby.node.api.seen import seen_in_trade
+from passby.node.api.terms_snapshot import seen_in_trade
 from passby.node.api.trades import StepBody, TradesApi
 from passby.node.api.witnesses import WitnessesApi
-from passby.node.storage.held_trades import offer_of, terms_in
-from passby.node.trade.seen import Seen, as_seen, check_seen, seen_of
-from passby.node.trade.yes_for_less import ForLessError
+from passby.node.storage.trade_queries import offer_of, terms_in
+from passby.node.trade.accept_lowered_price import LoweredPriceError
+from passby.node.trade.terms_check import Seen, as_seen, check_seen, seen_of
 from passby.protocol.errors import ChangedError, RefusedError
 from passby.protocol.trade import Trade, TradeState
 
@@ -291,7 +291,7 @@ class Haste:
         now_minor = await self.change(lot)
         try:
             await ann.participant.desk.accept(trade.id)
-        except ForLessError:
+        except LoweredPriceError:
             if self.is_the_same(trade):  # else Ben has to say yes to that himself
                 instead = ann.participant.yes_for_less.instead_of
                 await eventually(lambda: instead(trade) is not None)

@@ -10,7 +10,7 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
 from passby.node.api.trade_json import awaits_person, shown_trade
-from passby.node.cli.command import Session
+from passby.node.cli.framework import Session
 from passby.node.cli.trades import tell
 from passby.node.clock import machine_clock
 from passby.node.trade.swaps import swaps

@@ -11,15 +11,15 @@ from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import MINUTE_MS, Household, Street, street
 
 from passby.node.api.trade_json import shown_trade
-from passby.node.cli.command import Session
+from passby.node.cli.framework import Session
 from passby.node.cli.trades import tell
-from passby.node.features.reports.receipt import receipt
-from passby.node.storage.held_trades import owed_minor
-from passby.node.trade.acceptance import HANDOVER_WITHIN_S
+from passby.node.features.data_export.trade_receipt import receipt
+from passby.node.storage.trade_queries import owed_minor
+from passby.node.trade.proposal_checks import HANDOVER_WITHIN_S
 from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.limits import DISPUTE_WITHIN_S
 from passby.protocol.trade import TradeState
-from passby.protocol.trade_legs import custody_of
+from passby.protocol.trade_parties import custody_of
 
 HOUR_MS = 60 * MINUTE_MS
 SEATS: dict[str, Any] = {
@@ -302,7 +302,7 @@ async def test_a_gift_that_asks_for_a_swap_is_not_had_for_nothing(
     with pytest.raises(RefusedError, match="no gift"):
         await propose(jam, 1)
     with monkeypatch.context() as lax:  # as somebody's own client would
-        lax.setattr("passby.node.trade.desk.is_swapped_only", lambda _price, _swap: False)
+        lax.setattr("passby.node.trade.trade_service.is_swapped_only", lambda _price, _swap: False)
         taken = await propose(jam, 1)
     await ann.sees(taken.id, TradeState.PROPOSED)
     with pytest.raises(RefusedError, match="nothing is given"):

@@ -13,8 +13,8 @@ from passby.geo.cells import cell_at, cell_text
 from passby.node.api.messages import MessagesApi
 from passby.node.api.trades import StepBody, TradesApi
 from passby.node.api.witnesses import WitnessesApi
-from passby.node.storage.held_trades import terms_in
-from passby.node.trade.yes_for_less import ForLessError
+from passby.node.storage.trade_queries import terms_in
+from passby.node.trade.accept_lowered_price import LoweredPriceError
 from passby.protocol.errors import RefusedError
 from passby.protocol.trade import TradeState
 
@@ -53,7 +53,7 @@ async def test_a_yes_after_a_lower_price_is_to_the_lower_price(lane: Street) -> 
     lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300})
     await eventually(lambda: ben.has_lot(lot))
     for _ in range(2):  # a second tap says nothing new
-        with pytest.raises(ForLessError):
+        with pytest.raises(LoweredPriceError):
             await ann.participant.desk.accept(before)
     await eventually(lambda: agreed(ann) == agreed(ben) == [1300])
     taken_back = await ben.sees(before, TradeState.CANCELLED)
@@ -67,7 +67,7 @@ async def test_a_yes_from_a_page_that_is_still_open_changes_nothing(lane: Street
     ann, ben = await lane.settle("ann", "ben")
     lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300})
     await eventually(lambda: ben.has_lot(lot))
-    with pytest.raises(ForLessError):
+    with pytest.raises(LoweredPriceError):
         await ann.participant.desk.accept(before)
     await eventually(lambda: agreed(ann) == [1300])
     await ann.sees(before, TradeState.CANCELLED)
@@ -95,7 +95,7 @@ async def test_who_was_away_pays_the_lower_price_too(lane: Street) -> None:
     await ann.sees(before.id, TradeState.PROPOSED)
     await ben.stop()
     await ann.participant.own_offers.change(lot, {"price": {**PRICE, "minor": 1300}})
-    with pytest.raises(ForLessError):
+    with pytest.raises(LoweredPriceError):
         await ann.participant.desk.accept(before.id)
     await ben.start()
     await ben.join(ann)
@@ -113,7 +113,7 @@ async def test_if_it_is_elsewhere_by_then_a_person_decides(lane: Street) -> None
     ann, ben = await lane.settle("ann", "ben")
     place = cell_text(cell_at(52.36, 4.91))
     lot, before = await asked(ann, ben, price={**PRICE, "minor": 1300}, cell=place)
-    with pytest.raises(ForLessError):
+    with pytest.raises(LoweredPriceError):
         await ann.participant.desk.accept(before)
     await eventually(
         lambda: any(one.body.text is None for one in ben.participant.quotes.open())  # type: ignore[union-attr]

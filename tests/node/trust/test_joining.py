@@ -14,7 +14,7 @@ from tests.node.street import BRAKE_FLUID, Household, Street, street
 
 from passby.node.market.listing import draft_of, read_listed
 from passby.node.trust.invite_link import SCHEME, Invite
-from passby.node.trust.joining import INVITE_FOR_S, InviteAnswer
+from passby.node.trust.invite_redemption import INVITE_FOR_S, InviteAnswer
 from passby.protocol.errors import LocalError, UsageError
 
 

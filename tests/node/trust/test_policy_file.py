@@ -8,7 +8,7 @@ import pytest
 
 from passby.ledger.checkpoint import WitnessKey
 from passby.ledger.limits import POLICY_MAX
-from passby.ledger.policy import parse_policy
+from passby.ledger.witness_policy import parse_policy
 from passby.node.trust.policy_file import read_policy
 from passby.protocol.errors import ConfigError
 from passby.protocol.keys import SigningKey

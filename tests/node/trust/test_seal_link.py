@@ -9,7 +9,7 @@ import pytest
 
 from passby.node.trust.invite_link import seal_link, shown_seal
 from passby.protocol.errors import UsageError
-from passby.protocol.statements import Seal, parse_statement
+from passby.protocol.root_statements import Revocation, parse_statement
 
 VECTORS = Path(__file__).parents[2] / "vectors" / "statements.json"
 
@@ -17,7 +17,7 @@ VECTORS = Path(__file__).parents[2] / "vectors" / "statements.json"
 def test_a_seal_is_read_from_whatever_text_its_link_stands_in() -> None:
     certificates = json.loads(VECTORS.read_text())["sets"]
     seal = parse_statement(bytes.fromhex(certificates[1]["statements"][0]))
-    assert isinstance(seal, Seal)
+    assert isinstance(seal, Revocation)
     link = seal_link(seal)
     assert shown_seal(f"Please: {link}\n") == seal
     other = "passby://seal/" + link[-20:]

@@ -13,8 +13,8 @@ from passby.ledger.store_sqlite import SqliteStore
 from passby.ledger.witness import EMPTY, AddCheckpoint, Cosign, CosignedTree, witness
 from passby.node.home.backup import Backup
 from passby.node.home.config import Config
-from passby.node.home.create import create_home
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import create_home
 from passby.node.trust.witness_key import WitnessGuard, witness_seed
 from passby.protocol.errors import DamagedError
 from passby.protocol.keys import SigningKey, root_from_words

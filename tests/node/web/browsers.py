@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 from tests.node.web.asking import Answer, ask, entered
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 CELL: Final = cell_text(cell_at(52.375, 4.884))
 

@@ -10,7 +10,7 @@ import pytest
 from tests.node.web.browsers import CELL, Browser
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, free_ports
+from passby.node.lab.demo.local_cluster import Household, free_ports
 
 
 @pytest.fixture(scope="module")

@@ -23,11 +23,11 @@ from tests.node.web.asking import Answer, ask, entered
 from tests.node.web.every_state import fill, neighbours
 from tests.node.web.read_page import Field, Form, Page, examples, route, same_on
 
-from passby.node.home.create import UnwrittenWords
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.home.initialize import UnwrittenWords
+from passby.node.lab.demo.local_cluster import Household, wait_for
 from passby.node.trust.invite_link import seal_link
 from passby.protocol.errors import LocalError
-from passby.protocol.statements import Seal, parse_statement
+from passby.protocol.root_statements import Revocation, parse_statement
 
 VECTORS: Final = Path(__file__).parents[2] / "vectors"
 ENGLISH: Final = re.compile(r"\b(?:the|you|your|and|with|this|there|nothing|are|have|of|what)\b")
@@ -283,7 +283,7 @@ def everybody_knows(homes: list[Household], folder: Path) -> Knows:
     """Return what people know whom a page gives no example: codes of others, their town."""
     vectors = json.loads((VECTORS / "statements.json").read_text())["sets"]
     seal = parse_statement(bytes.fromhex(vectors[1]["statements"][0]))
-    assert isinstance(seal, Seal)
+    assert isinstance(seal, Revocation)
     plain = {
         "seal": seal_link(seal),
         "pay_to": "NL91ABNA0417164300",

@@ -13,7 +13,7 @@ from typing import Any, Final, NamedTuple
 from tests.node.web.browsers import CELL
 
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 DAY_MS: Final = 24 * 3600 * 1000

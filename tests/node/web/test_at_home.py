@@ -8,9 +8,9 @@ from tests.node.pictures.test_codes import ean, photo
 from tests.node.web.asking import asked_again_at
 from tests.node.web.browsers import Browser, listed, seen, words
 
-from passby.node.features.things.life_moments import OfferHistory
-from passby.node.lab.demo.street import wait_for
-from passby.node.web.serving import make_environment
+from passby.node.features.items.timeline import OfferHistory
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.web.http_base import make_environment
 
 
 def added(browser: Browser, what: str, **more: str) -> str:

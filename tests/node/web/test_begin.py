@@ -15,8 +15,8 @@ import pytest
 from tests.node.web.asking import ask, entered
 from tests.shell import run_passby
 
-from passby.node.home.folder import Home
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.home.data_directory import Home
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
 _HERE = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
 

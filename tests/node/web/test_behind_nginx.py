@@ -19,7 +19,7 @@ from tests.node.web.own_certificate import write_certificate
 
 from passby.node.clock import machine_clock
 from passby.node.home.config import with_value
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
 NAME = "home.test"
 SETUPS = {

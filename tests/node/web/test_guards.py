@@ -15,13 +15,13 @@ import pytest
 from tests.node.web.asking import ask, entered
 
 from passby.geo.cells import cell_at, cell_text
+from passby.node.home.browser_sessions import LINK_VALID_MS, PASS_VALID_MS, BrowserSessions
 from passby.node.home.config import with_value
-from passby.node.home.passes import LINK_VALID_MS, PASS_VALID_MS, Passes
-from passby.node.lab.demo.street import Household, free_ports
-from passby.node.web.phone_rights import may
+from passby.node.lab.demo.local_cluster import Household, free_ports
+from passby.node.web.request_context import forwarded
 from passby.node.web.security import PageNames, hosts_of, is_called, is_here
 from passby.node.web.server import address_at_home
-from passby.node.web.visit import forwarded
+from passby.node.web.session_scopes import may
 from passby.protocol.errors import RefusedError
 
 
@@ -128,18 +128,18 @@ def test_a_pass_of_an_earlier_passby_is_of_whoever_comes_with_it_first(tmp_path:
     digest = blake2b(value.encode(), digest_size=32).hexdigest()
     kept = {"id": "acc88289", "digest": digest, "name": "", "scope": "whole", "given_ms": now_ms}
     path.write_text(json.dumps([kept]))
-    passes, browser, other = Passes(path, lambda: now_ms), 10001, 65534
+    passes, browser, other = BrowserSessions(path, lambda: now_ms), 10001, 65534
     held = passes.holder(value, user=browser)  # of a node in a container, say
     assert held is not None
     passes.open_page(held, browser)
-    passes = Passes(path, lambda: now_ms)
+    passes = BrowserSessions(path, lambda: now_ms)
     assert passes.holder(value, user=browser) is not None
     assert passes.holder(value, user=other) is None
 
 
 def test_a_full_disk_keeps_nobody_out(tmp_path: Path) -> None:
     (tmp_path / "home").mkdir()
-    passes = Passes(tmp_path / "home" / "passes.json", lambda: 0)
+    passes = BrowserSessions(tmp_path / "home" / "passes.json", lambda: 0)
     passes.address = "127.0.0.1:4480"
     value = passes.give()
     (tmp_path / "home").rename(tmp_path / "away")  # nothing can be written there now
@@ -157,7 +157,7 @@ def test_a_browser_that_comes_is_given_its_pass_anew(anna: Household) -> None:
 
 def test_a_pass_ends_after_a_year_in_which_its_browser_did_not_come(tmp_path: Path) -> None:
     now_ms = 1
-    passes = Passes(tmp_path / "passes.json", lambda: now_ms)
+    passes = BrowserSessions(tmp_path / "passes.json", lambda: now_ms)
     passes.address = "127.0.0.1:4480"
     value = passes.enter(passes.link().rpartition("/")[2])
     assert value is not None
@@ -222,7 +222,7 @@ def test_who_may_only_look_sees_what_any_neighbour_sees() -> None:
 
 
 def test_a_whole_pass_counts_on_this_machine_only() -> None:
-    passes = Passes(None, lambda: 0)
+    passes = BrowserSessions(None, lambda: 0)
     passes.address = "127.0.0.1:4480"
     key = passes.link().rpartition("/")[2]
     assert passes.enter(key, is_here=False) is None

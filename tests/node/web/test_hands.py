@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.node.web.browsers import CELL, Browser, listed, seen
 
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 
 
 def _picture(browser: Browser, trade: str) -> str:

@@ -9,13 +9,13 @@ from pathlib import Path
 from tests.node.web.browsers import CELL, Browser, listed, seen
 
 from passby.geo.cells import cell_at, topic_cell
-from passby.ledger.draft import Draft, compose
+from passby.ledger.entry_drafts import Draft, compose
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import SqliteStore
 from passby.node.clock import machine_clock
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.protocol.entry_types import EntryType
 from passby.protocol.limits import AT_MS_MAX
-from passby.protocol.types import EntryType
 
 
 def _fork(holder: Household, of: Household) -> None:

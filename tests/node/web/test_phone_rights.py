@@ -11,10 +11,10 @@ from tests.node.web.asking import ask, entered
 from tests.node.web.browsers import Browser, listed, seen, words
 
 from passby.node.feature import features
-from passby.node.home.passes import Scope
-from passby.node.lab.demo.street import wait_for
+from passby.node.home.browser_sessions import Scope
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.node.web.pages import PATHS
-from passby.node.web.phone_rights import may, rights
+from passby.node.web.session_scopes import may, rights
 
 SEEN_BY: Final[dict[str, tuple[Scope, ...]]] = {
     "Ladder": ("look", "door", "whole"),

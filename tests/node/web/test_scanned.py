@@ -9,8 +9,8 @@ import pytest
 from tests.node.web.asking import Answer, ask
 from tests.node.web.browsers import Browser, words
 
-from passby.node.features.things.pages import SCANS_AT_ONCE
-from passby.node.lab.demo.street import Household
+from passby.node.features.items.pages import SCANS_AT_ONCE
+from passby.node.lab.demo.local_cluster import Household
 from passby.node.web import qr_code
 
 GTIN = "04006381333931"

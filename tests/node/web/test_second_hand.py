@@ -6,9 +6,9 @@ from typing import Any
 
 from tests.node.web.browsers import Browser, seen
 
-from passby.node.formats.periods import parse_period
-from passby.node.formats.times import local_zone
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
+from passby.node.parsing.periods import parse_period
+from passby.node.parsing.times import local_zone
 
 GTIN = "4012345678901"
 

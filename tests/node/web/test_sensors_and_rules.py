@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.node.web.browsers import Browser, words
 from tests.node.web.test_at_home import added
 
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
 
 
 def says(file: Path, *readings: tuple[str, str, float, float]) -> None:

@@ -15,7 +15,7 @@ from tests.node.web.with_words import living
 from tests.shell import run_passby
 
 from passby.node.home.backup import Backup
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 
 
 @pytest.fixture(scope="module")

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from tests.node.web.browsers import Browser, listed, seen
 
-from passby.ledger.store import id8
-from passby.node.lab.demo.street import wait_for
+from passby.ledger.store_types import id8
+from passby.node.lab.demo.local_cluster import wait_for
 from passby.protocol.entry import entry_id
 from passby.protocol.keys import SIGNATURE_BYTES
 

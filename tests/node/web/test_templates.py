@@ -13,7 +13,7 @@ import pytest
 from jinja2 import meta, nodes
 
 import passby.node
-from passby.node.web.serving import make_environment
+from passby.node.web.http_base import make_environment
 
 NODE: Final = Path(passby.node.__file__).parent
 PAGES: Final = make_environment()

@@ -10,7 +10,7 @@ from typing import Final
 from tests.node.web.asking import asked_again_at
 from tests.node.web.browsers import Browser, listed, seen, words
 
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
 
 MARKUP: Final = '<img src=x onerror=alert(1)> "quoted" {{ 7 * 7 }}'
 HOUR_MS: Final = 3_600_000

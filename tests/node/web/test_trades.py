@@ -6,7 +6,7 @@ import re
 
 from tests.node.web.browsers import Browser, listed, seen
 
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
 
 
 def _asked(anna: Browser, bo: Browser, lot: str, **form: str) -> str:

@@ -19,7 +19,7 @@ from PIL import Image
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.cli import run
-from passby.node.lab.demo.street import Household, free_ports, wait_for
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
 from passby.protocol.errors import LocalError
 
 CAMERA, GPS, WHEN = b"Spycam 3000", "N", b"2026:12:21 10:00:00"

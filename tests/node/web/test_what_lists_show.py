@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from passby.geo.kinds import serving_as
-from passby.geo.places.near import known_around
-from passby.geo.words.listed import read_lines
-from passby.geo.words.meaning import listed_categories, listed_text, shipped_names
-from passby.node.web.serving import FOLDER
-from passby.node.web.thing_details import drawing_of
+from passby.geo.lexicon.classify import listed_categories, listed_text, shipped_names
+from passby.geo.lexicon.name_index import read_lines
+from passby.geo.places.reverse_geocode import known_around
+from passby.geo.product_kinds import serving_as
+from passby.node.web.http_base import FOLDER
+from passby.node.web.lot_view import drawing_of
 
 LISTED = [line for one in listed_categories() for line in read_lines(listed_text(one), one)]
 

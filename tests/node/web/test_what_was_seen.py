@@ -17,9 +17,9 @@ from tests.node.web.browsers import Browser, listed, seen, words
 from tests.node.web.three_ways import Page, Program, Terminal
 
 from passby.geo.cells import cell_at, cell_text
-from passby.node.api.seen import seen_in_lot, seen_in_trade
+from passby.node.api.terms_snapshot import seen_in_lot, seen_in_trade
 from passby.node.cli import run
-from passby.node.lab.demo.street import Household, wait_for
+from passby.node.lab.demo.local_cluster import Household, wait_for
 from passby.protocol.errors import ChangedError, Exit
 
 HOUR_MS: Final = 3_600_000

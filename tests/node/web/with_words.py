@@ -11,8 +11,8 @@ from typing import NamedTuple
 from tests.node.web.browsers import CELL
 
 from passby.node.api.client import Client
-from passby.node.home.create import create_home
-from passby.node.lab.demo.street import Household, free_ports
+from passby.node.home.initialize import create_home
+from passby.node.lab.demo.local_cluster import Household, free_ports
 
 
 class Person(NamedTuple):

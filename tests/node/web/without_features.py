@@ -1,11 +1,11 @@
-"""The command line of a passby from which the folder of every feature was taken."""
+"""The passby command line with every optional feature disabled."""
 
 from __future__ import annotations
 
-from passby.node import feature
+from passby.node import features
 
 if __name__ == "__main__":
-    feature._folders = tuple  # type: ignore[assignment]  # what there is when none is left
+    features.ENABLED = ()
     from passby.node.cli import main
 
     main()

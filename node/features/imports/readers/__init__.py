@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from passby.node.features.imports.readers.csvfile import Columns, TableLots, read_csv
-from passby.node.features.imports.readers.draft import BadRow, GoneRow, LotDraft, Reading
+from passby.node.features.imports.readers.lot_draft import BadRow, GoneRow, LotDraft, Reading
 from passby.node.features.imports.readers.merchant_feed import read_merchant_feed
 from passby.node.features.imports.readers.rows import UnreadRow
 from passby.node.features.imports.readers.schemaorg import read_schemaorg
+from passby.node.features.imports.readers.tabular import Columns, TableLots, read_csv
 from passby.protocol.errors import UsageError
 
 __all__ = [

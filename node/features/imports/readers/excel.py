@@ -15,10 +15,10 @@ from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 from xml.parsers import expat
 
-from passby.node.features.imports.readers.grid import GridRow
-from passby.node.formats.decoding import DAMAGED_ZIP
+from passby.node.features.imports.readers.cell_grid import GridRow
+from passby.node.parsing.charset import DAMAGED_ZIP
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 _MAIN: Final = "xl/workbook.xml"
 _DATE_FORMATS: Final = frozenset({*range(14, 23), *range(27, 37), *range(45, 48), *range(50, 59)})
@@ -84,7 +84,7 @@ def read_workbook(packed: zipfile.ZipFile) -> Workbook:
 def sheet_rows(packed: zipfile.ZipFile, book: Workbook, part: str) -> Iterator[GridRow]:
     """Return the rows of a sheet that hold anything."""
     reader = _Cells(book)
-    for _ in parse_part(packed, part, reader):
+    for __ in parse_part(packed, part, reader):
         yield from reader.rows
         reader.rows.clear()
 
@@ -317,7 +317,7 @@ def unpacked(path: Path) -> Iterator[zipfile.ZipFile]:
         with zipfile.ZipFile(path) as packed:
             if sum(part.file_size for part in packed.infolist() if _is_xml(part)) > SHEET_XML_MAX:
                 raise UsageError(
-                    say(
+                    _(
                         "{file} unpacks to more than {most:,} bytes",
                         file=path.name,
                         most=SHEET_XML_MAX,
@@ -327,7 +327,7 @@ def unpacked(path: Path) -> Iterator[zipfile.ZipFile]:
             yield packed
     except (*DAMAGED_ZIP, expat.ExpatError) as error:
         raise UsageError(
-            say("{file} is no spreadsheet that can be read: {why}", file=path.name, why=error),
+            _("{file} is no spreadsheet that can be read: {why}", file=path.name, why=error),
             "open it, take away its password if it has one, and save it again, or as CSV",
         ) from None
 

@@ -21,7 +21,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
-from passby.node.features.imports.readers.draft import (
+from passby.node.features.imports.readers.cell_grid import too_many_rows
+from passby.node.features.imports.readers.lot_draft import (
     TEXT_MAX,
     UNSAID_CATEGORY,
     BadRow,
@@ -36,15 +37,14 @@ from passby.node.features.imports.readers.draft import (
     open_text,
     until_of,
 )
-from passby.node.features.imports.readers.grid import too_many_rows
 from passby.node.features.imports.readers.offer_terms import why_gone
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.decoding import UTF_8, encoding_of
-from passby.node.formats.gtin import product_gtin
-from passby.node.formats.markup import WORD_MAX, BadXml, XmlRecord, clean, read_records
-from passby.node.formats.numbers import parse_number, shown
-from passby.node.formats.prices import parse_price
-from passby.node.formats.times import parse_moment
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.charset import UTF_8, encoding_of
+from passby.node.parsing.gtin import product_gtin
+from passby.node.parsing.html_text import WORD_MAX, BadXml, XmlRecord, clean, read_records
+from passby.node.parsing.numbers import parse_number, shown
+from passby.node.parsing.prices import parse_price
+from passby.node.parsing.times import parse_moment
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 

@@ -14,8 +14,7 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import Any, Final, NamedTuple
 
-from passby.node.features.imports.readers.draft import Reading, SideName, naming, span_s_of
-from passby.node.features.imports.readers.json_graph import (
+from passby.node.features.imports.readers.jsonld_graph import (
     kinds,
     many,
     maybe_object,
@@ -26,10 +25,11 @@ from passby.node.features.imports.readers.json_graph import (
     term,
     text_in,
 )
-from passby.node.formats.amounts import TypedAmount, amount_in
-from passby.node.formats.numbers import shown
-from passby.node.formats.prices import TypedPrice, parse_price
-from passby.node.formats.times import parse_moment, parse_until
+from passby.node.features.imports.readers.lot_draft import Reading, SideName, naming, span_s_of
+from passby.node.parsing.amounts import TypedAmount, amount_in
+from passby.node.parsing.numbers import shown
+from passby.node.parsing.prices import TypedPrice, parse_price
+from passby.node.parsing.times import parse_moment, parse_until
 from passby.protocol.errors import UsageError
 
 _NOT_THERE: Final = {

@@ -7,7 +7,17 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from fractions import Fraction
 from typing import Any, Final
 
-from passby.node.features.imports.readers.draft import (
+from passby.node.features.imports.readers.cell_grid import GridRow, unquoted
+from passby.node.features.imports.readers.column_headers import AUCTIONS, TOTALS, Title
+from passby.node.features.imports.readers.column_mapping import (
+    Layout,
+    condition_in,
+    is_gone,
+    is_there,
+    said,
+    side_in,
+)
+from passby.node.features.imports.readers.lot_draft import (
     DEFAULTS,
     BadRow,
     GoneRow,
@@ -27,8 +37,7 @@ from passby.node.features.imports.readers.draft import (
     span_s_of,
     text_of,
 )
-from passby.node.features.imports.readers.grid import GridRow, unquoted
-from passby.node.features.imports.readers.habits import (
+from passby.node.features.imports.readers.number_conventions import (
     TableHabits,
     is_bare,
     joined,
@@ -40,15 +49,7 @@ from passby.node.features.imports.readers.habits import (
     unit_code,
     without_unit,
 )
-from passby.node.features.imports.readers.layout import (
-    Layout,
-    condition_in,
-    is_gone,
-    is_there,
-    said,
-    side_in,
-)
-from passby.node.features.imports.readers.remarks import (
+from passby.node.features.imports.readers.status_remarks import (
     left_in,
     priced_taken,
     says_taken,
@@ -64,18 +65,17 @@ from passby.node.features.imports.readers.table_cells import (
     is_pair,
     pack_in,
 )
-from passby.node.features.imports.readers.titles import AUCTIONS, TOTALS, Title
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.markup import WORD_MAX, clean
-from passby.node.formats.money_words import CURRENCIES, WHOLE
-from passby.node.formats.numbers import shown
-from passby.node.formats.sentence_loans import is_work
-from passby.node.formats.spreadsheet import plain_text
-from passby.node.formats.times import from_ms
-from passby.node.formats.word_tables import folded
-from passby.node.formats.word_tables import folded_words as words
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.html_text import WORD_MAX, clean
+from passby.node.parsing.money_words import CURRENCIES, WHOLE
+from passby.node.parsing.numbers import shown
+from passby.node.parsing.sentence_loans import is_work
+from passby.node.parsing.spreadsheet import plain_text
+from passby.node.parsing.table_loader import folded
+from passby.node.parsing.table_loader import folded_words as words
+from passby.node.parsing.times import from_ms
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Condition
 from passby.protocol.units import Unit
 
@@ -155,7 +155,7 @@ class RowReader:
         try:
             if any(cell.strip() for cell in row.cells[self._layout.width :]):
                 raise UsageError(
-                    say(
+                    _(
                         "{number} fields, where the header has {width}",
                         number=len(row.cells),
                         width=self._layout.width,
@@ -165,7 +165,7 @@ class RowReader:
             for text in own.values():
                 if text[:1] == "#" and _FAILED.fullmatch(text):
                     raise UsageError(
-                        say('a formula of the spreadsheet has failed: "{text}"', text=text),
+                        _('a formula of the spreadsheet has failed: "{text}"', text=text),
                         "correct it there, and save the file again",
                     )
             found = self._total(row, own) or self._gone(row, own, is_off=is_off)
@@ -268,9 +268,7 @@ class RowReader:
         if found is None and column and not column.is_own and not column.title.fields:
             return "offer"  # "rental" or "gift", where others are "wanted"
         if found is None:
-            raise UsageError(
-                say('"{text}" is not a side', text=shown(text)), "use offer or request"
-            )
+            raise UsageError(_('"{text}" is not a side', text=shown(text)), "use offer or request")
         return found
 
     def _unit(self, word: str) -> Unit:
@@ -469,7 +467,7 @@ def _place(cell: Callable[[str], str]) -> tuple[LatLon | None, str | None]:
 def _total_row(line: int, name: str) -> BadRow:
     return UnreadRow.of(
         line,
-        say('"{name}" is the total of the table, not an offer', name=shown(name)),
+        _('"{name}" is the total of the table, not an offer', name=shown(name)),
         "give it another name if you do offer it",
     )
 

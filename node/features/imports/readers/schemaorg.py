@@ -40,7 +40,23 @@ from typing import Any, Final
 
 import msgspec
 
-from passby.node.features.imports.readers.draft import (
+from passby.node.features.imports.readers.cell_grid import too_many_rows
+from passby.node.features.imports.readers.jsonld_graph import (
+    JsonEntry,
+    JsonGraph,
+    JsonNumber,
+    Offered,
+    graph_of,
+    json_entries,
+    many,
+    maybe_object,
+    number_in,
+    object_in,
+    one,
+    scripts_in,
+    text_in,
+)
+from passby.node.features.imports.readers.lot_draft import (
     UNSAID_CATEGORY,
     BadRow,
     GoneRow,
@@ -62,23 +78,7 @@ from passby.node.features.imports.readers.draft import (
     until_of,
     way_of,
 )
-from passby.node.features.imports.readers.grid import too_many_rows
-from passby.node.features.imports.readers.habits import TableHabits
-from passby.node.features.imports.readers.json_graph import (
-    JsonEntry,
-    JsonGraph,
-    JsonNumber,
-    Offered,
-    graph_of,
-    json_entries,
-    many,
-    maybe_object,
-    number_in,
-    object_in,
-    one,
-    scripts_in,
-    text_in,
-)
+from passby.node.features.imports.readers.number_conventions import TableHabits
 from passby.node.features.imports.readers.offer_terms import (
     asked,
     begins_ms,
@@ -89,14 +89,14 @@ from passby.node.features.imports.readers.offer_terms import (
     said_lent_s,
 )
 from passby.node.features.imports.readers.table_cells import IMPORT_PAY_MAX, CellParsers
-from passby.node.formats.amounts import TypedAmount, amount_in
-from passby.node.formats.decoding import encoding_of
-from passby.node.formats.gtin import parse_gtin
-from passby.node.formats.markup import NAME_MAX, WORD_MAX, clean
-from passby.node.formats.numbers import shown
-from passby.node.formats.prices import parse_terms
-from passby.node.formats.readings import UNKNOWN
-from passby.node.formats.times import parse_moment, parse_until
+from passby.node.parsing.ambiguity import UNKNOWN
+from passby.node.parsing.amounts import TypedAmount, amount_in
+from passby.node.parsing.charset import encoding_of
+from passby.node.parsing.gtin import parse_gtin
+from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
+from passby.node.parsing.numbers import shown
+from passby.node.parsing.prices import parse_terms
+from passby.node.parsing.times import parse_moment, parse_until
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Window
 from passby.protocol.price import Price

@@ -10,7 +10,12 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Final
 
-from passby.node.features.imports.readers.draft import check_size, reading_of
+from passby.node.features.imports.readers.cell_grid import (
+    IMPORT_ROWS_MAX,
+    GridRow,
+    TableSource,
+    too_many_rows,
+)
 from passby.node.features.imports.readers.excel import (
     SHEET_CELLS_MAX,
     SHEET_COLUMNS_MAX,
@@ -21,15 +26,10 @@ from passby.node.features.imports.readers.excel import (
     sheet_rows,
     unpacked,
 )
-from passby.node.features.imports.readers.grid import (
-    IMPORT_ROWS_MAX,
-    GridRow,
-    TableSource,
-    too_many_rows,
-)
-from passby.node.formats.numbers import shown
+from passby.node.features.imports.readers.lot_draft import check_size, reading_of
+from passby.node.parsing.numbers import shown
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 # Reading .ods: the cells of its tables (OpenDocument 1.3, part 3, section 9).
 
@@ -41,7 +41,7 @@ _SAID: Final = re.compile(r"[-\d.,'’\s]+([^\W\d_][^\d]*)")
 def table_rows(packed: zipfile.ZipFile) -> Iterator[tuple[str, GridRow]]:
     """Return the rows that hold anything, each with the name of its table."""
     reader = _Tables()
-    for _ in parse_part(packed, CONTENT, reader):
+    for __ in parse_part(packed, CONTENT, reader):
         yield from reader.rows
         reader.rows.clear()
 
@@ -167,12 +167,12 @@ def sheet_grid(
         )
     if not found:
         raise UsageError(
-            say("{file} has no header line", file=path.name),
+            _("{file} has no header line", file=path.name),
             "name the columns in a row, such as name",
         )
     name = max(found, key=lambda sheet: known(found[sheet][:_SAMPLE_ROWS]))
     rows = found[name]
-    return TableSource(lambda: iter(rows), say("sheet {name}", name=shown(name)), is_sheet=True)
+    return TableSource(lambda: iter(rows), _("sheet {name}", name=shown(name)), is_sheet=True)
 
 
 def _in_excel(

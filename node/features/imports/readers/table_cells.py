@@ -7,7 +7,8 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, Final, TypeVar
 
-from passby.node.features.imports.readers.draft import (
+from passby.node.features.imports.readers.column_mapping import Column
+from passby.node.features.imports.readers.lot_draft import (
     Reading,
     category_of,
     fits_of,
@@ -16,23 +17,22 @@ from passby.node.features.imports.readers.draft import (
     until_of,
     way_of,
 )
-from passby.node.features.imports.readers.habits import (
+from passby.node.features.imports.readers.number_conventions import (
     DOLLARS,
     SHORTENED,
     TableHabits,
     has_dollars,
     unit_code,
 )
-from passby.node.features.imports.readers.layout import Column
-from passby.node.formats.amount_words import CONTAINERS, UNITS
-from passby.node.formats.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount
-from passby.node.formats.gtin import product_gtin
-from passby.node.formats.lot_fields import FIELDS, Kind, LotField
-from passby.node.formats.numbers import parse_number, shown
-from passby.node.formats.prices import UnclearCurrency, parse_terms
-from passby.node.formats.times import parse_until, parse_window
+from passby.node.parsing.amount_words import CONTAINERS, UNITS
+from passby.node.parsing.amounts import AmbiguousMeasure, TypedAmount, amount_in, parse_amount
+from passby.node.parsing.gtin import product_gtin
+from passby.node.parsing.lot_fields import FIELDS, Kind, LotField
+from passby.node.parsing.numbers import parse_number, shown
+from passby.node.parsing.prices import UnclearCurrency, parse_terms
+from passby.node.parsing.times import parse_until, parse_window
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Carriage, Swapped, Window
 from passby.protocol.price import Price
 
@@ -95,7 +95,7 @@ class CellParsers:
                 return parse_amount(text, reading.measure, mark)
             if number.denominator != 1 and unit_code(unit) in _LEAST and _GROUPED.search(text):
                 raise UsageError(
-                    say('"{text}" may be thousands, or have decimals', text=shown(text)),
+                    _('"{text}" may be thousands, or have decimals', text=shown(text)),
                     "write it without a mark between thousands",
                 )
             container = container_in(unit)
@@ -120,7 +120,7 @@ class CellParsers:
                     text, of, reading.now_ms, reading.tz, known, reading.measure, mark
                 )
             except UnclearCurrency as error:
-                hint = say("say it for all rows: --set currency={code}", code=error.code)
+                hint = _("say it for all rows: --set currency={code}", code=error.code)
                 raise UsageError(error.message, hint) from None
 
         def swap(text: str) -> tuple[Swapped, ...]:
@@ -167,7 +167,7 @@ class CellParsers:
             step = self.amount(text, "")
         if step.unit is not amount.unit:
             raise UsageError(
-                say(
+                _(
                     "{field}: {text} is of another kind than the amount",
                     field=field,
                     text=shown(text),
@@ -223,7 +223,7 @@ def whole_in(text: str) -> int:
     """Return the whole number in a cell."""
     number = parse_number(text)
     if number.denominator != 1:
-        raise UsageError(say("{text} is not a whole number", text=text), "leave out the decimals")
+        raise UsageError(_("{text} is not a whole number", text=text), "leave out the decimals")
     return int(number)
 
 
@@ -242,7 +242,7 @@ def code_in(text: str, column: Column | None) -> str | None:
     """Return the product code in a cell; None for a number that only one shop uses."""
     if SHORTENED.fullmatch(text):
         raise MistypedCode(
-            say('a spreadsheet has shortened the product code to "{text}"', text=shown(text)),
+            _('a spreadsheet has shortened the product code to "{text}"', text=shown(text)),
             "format its column as text, and enter the code again",
         )
     if not text or (column and not column.is_own and re.search(r"[^\W\d_]", text)):

@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 from tests.examples import examples
 
 from passby.node.features.imports.readers import BadRow, Columns, LotDraft, Reading, read_file
-from passby.node.features.imports.readers.listed import lot_of
-from passby.node.formats.times import from_ms, to_ms
+from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import read_listed
+from passby.node.parsing.times import from_ms, to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer, Request, decode_payload, encode_payload
 from passby.protocol.price import Price

@@ -13,7 +13,7 @@ import pytest
 from passby.geo.cells import cell_at, cell_text, resolution_of
 from passby.node.features.imports.export_lots import schemaorg, table
 from passby.node.features.imports.readers import LotDraft, Reading, read_file
-from passby.node.features.imports.readers.listed import lot_of
+from passby.node.features.imports.readers.api_payloads import lot_of
 from passby.node.market.listing import draft_of, read_listed
 from passby.protocol.payloads import (
     Carriage,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.features.imports.readers.draft import category_of
-from passby.node.formats.markup import clean
+from passby.node.features.imports.readers.lot_draft import category_of
+from passby.node.parsing.html_text import clean
 
 
 @pytest.mark.parametrize(

@@ -8,11 +8,11 @@ import pytest
 from tests.node.features.imports.test_once import DEARER, market
 from tests.node.features.imports.test_stock_files import EGGS, MILK, NOW_MS, Shop
 
-from passby.ledger.draft import Draft, ReserveStock, Resolve
+from passby.ledger.entry_drafts import Draft, ReserveStock, Resolve
 from passby.node.features.imports.import_undo import ImportUndo
-from passby.node.features.imports.readers.listed import keys_of
+from passby.node.features.imports.readers.api_payloads import keys_of
 from passby.node.market.listing import close
-from passby.protocol.types import EntryType
+from passby.protocol.entry_types import EntryType
 
 TEA = EGGS | {"name": "Tea", "category": "food/tea"}
 PENS = EGGS | {"name": "Pens", "category": "office/pens"}

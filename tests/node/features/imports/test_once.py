@@ -12,21 +12,21 @@ import pytest
 import trio
 from tests.node.features.imports.test_stock_files import EGGS, MILK, NOW_MS, Shop
 
-from passby.geo.lots import Side
-from passby.ledger.batch import Batch, NoteChanges
-from passby.ledger.draft import Draft, ReserveStock
+from passby.geo.book_lots import Side
+from passby.ledger.entry_drafts import Draft, ReserveStock
 from passby.ledger.ingest import SignatureCheck
+from passby.ledger.lot_views import Skipped, open_lots, open_requests
 from passby.ledger.store_sqlite import SqliteStore
-from passby.ledger.views import Skipped, open_lots, open_requests
+from passby.ledger.write_batch import Batch, NoteChanges
 from passby.node.api.lots import LotsJson
 from passby.node.features.imports import stock_files as stock_module
 from passby.node.features.imports.export_lots import table
 from passby.node.features.imports.import_undo import ImportUndo
 from passby.node.features.imports.readers import LotDraft, Reading, read_file
-from passby.node.features.imports.readers.listed import keys_of, lot_of
+from passby.node.features.imports.readers.api_payloads import keys_of, lot_of
 from passby.node.market.listing import close
+from passby.protocol.entry_types import EntryType
 from passby.protocol.errors import LocalError, RefusedError
-from passby.protocol.types import EntryType
 
 SCHEMAS = Path(__file__).parents[3] / "ledger" / "schemas"
 TEA = EGGS | {"name": "Tea", "category": "food/tea"}

@@ -15,7 +15,7 @@ from passby.node.features.imports.readers import (
     Reading,
     TableLots,
 )
-from passby.node.features.imports.readers.csvfile import read_csv
+from passby.node.features.imports.readers.tabular import read_csv
 from passby.node.features.imports.watched_folder import WatchedFolders
 from passby.node.home.config import Config
 from passby.protocol.errors import UsageError

@@ -15,7 +15,7 @@ from tests.examples import examples
 import passby.node
 from passby.node.features.imports.readers import BadRow, LotDraft, Reading, line_count, read_file
 from passby.node.features.imports.readers.schemaorg import _drafts
-from passby.node.formats.times import to_ms
+from passby.node.parsing.times import to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Condition, Offer, Request, decode_payload, encode_payload
 from passby.protocol.price import Price

@@ -12,21 +12,21 @@ import trio
 import trio.testing
 from PIL import Image
 
+from passby.geo.book_lots import Side
 from passby.geo.cells import cell_at, cell_text
-from passby.geo.lots import Side
+from passby.ledger.lot_views import said_in
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.ledger.views import said_in
 from passby.node.features.imports import stock_files as stock_module
 from passby.node.features.imports.readers import LotDraft, Reading, read_file
-from passby.node.features.imports.readers.listed import keys_of, lot_of
+from passby.node.features.imports.readers.api_payloads import keys_of, lot_of
 from passby.node.features.imports.stock_files import StockFiles
 from passby.node.features.imports.watched_folder import WatchedFolders
 from passby.node.home.config import Config
-from passby.node.lab.simulate.network import MemoryWorld
+from passby.node.lab.simulate.memory_network import MemoryWorld
 from passby.node.participant import Participant
-from passby.node.pictures.pictures import Shrinking
+from passby.node.pictures.exchange import Shrinking
 from passby.node.storage.writer_thread import InlineStorage
-from passby.node.trust.names import Identity
+from passby.node.trust.display_names import Identity
 from passby.protocol.errors import RefusedError
 from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.payloads import Offer, decode_payload

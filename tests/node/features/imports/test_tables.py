@@ -17,7 +17,7 @@ from passby.node.features.imports.readers import (
     UnreadRow,
     read_file,
 )
-from passby.node.formats.times import from_ms, to_ms
+from passby.node.parsing.times import from_ms, to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer
 from passby.protocol.units import Unit

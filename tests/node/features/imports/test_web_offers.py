@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from passby.node.features.imports.readers import BadRow, GoneRow, LotDraft, Reading, read_file
-from passby.node.features.imports.readers.listed import keys_of, lot_of
-from passby.node.formats.times import to_ms
+from passby.node.features.imports.readers.api_payloads import keys_of, lot_of
+from passby.node.parsing.times import to_ms
 from passby.protocol.errors import UsageError
 from passby.protocol.payloads import Offer
 

@@ -13,16 +13,16 @@ from tests.node.networks import MemoryMaker
 from tests.node.street import AWAY, Household, Street, street
 from trio.testing import MockClock
 
-from passby.node.features.makers import contact, maker_answers
-from passby.node.features.makers.concerned import Concern
-from passby.node.features.makers.maker_notices import NOTICES_PROTOCOL
-from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.node.network.request import Buckets, ask
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.features.makers import anonymous_replies, owner_contact
+from passby.node.features.makers.notice_matching import Concern
+from passby.node.features.makers.notice_replication import NOTICES_PROTOCOL
+from passby.node.network.rpc import Buckets, ask
 from passby.node.participant import Private
 from passby.protocol.errors import LocalError, RefusedError, RemoteError
 from passby.protocol.limits import NOTICES_ASKED_MAX
 from passby.protocol.maker_notice import MakerNotice, NoticeKind
-from passby.protocol.product import Product
+from passby.protocol.product_description import Product
 
 GTIN = "4012345678901"
 DAY_MS = 24 * 3600 * 1000
@@ -190,7 +190,7 @@ async def test_the_maker_s_files_name_no_owner(
 async def test_without_noise_the_count_is_the_number_of_homes_that_have_one(
     lane: Street, autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(maker_answers, "noise", lambda _draw: 0)
+    monkeypatch.setattr(anonymous_replies, "noise", lambda _draw: 0)
     volt, ann, ben, cem, dan = await in_a_row(lane, "volt", "ann", "ben", "cem", "dan")
     await dan.join(ben)
     for home in (ben, dan):
@@ -231,7 +231,7 @@ async def test_nobody_speaks_for_the_things_of_another_maker(
     volt, ann = await in_a_row(lane, "volt", "ann")
     await ann.makers.minting.mint(Product(name="Jam"), ["A1"])
     await soon(lambda: volt.participant.chains.reader.log(ann.author, None, 9))
-    begun = [contact._begun(one.participant.chains.reader, one.author) for one in (volt, ann)]
+    begun = [owner_contact._begun(one.participant.chains.reader, one.author) for one in (volt, ann)]
     said = recall(certificate=begun[0].certificate, devices=(begun[1],))
     with pytest.raises(RemoteError, match="another maker"):
         await volt.makers.notify(said, lane.clock() + DAY_MS)

@@ -17,9 +17,9 @@ import pytest
 from tests.node.features.photos.colour_model import at_the_hub, weights
 from tests.node.web.own_certificate import write_certificate
 
-from passby.node.features.photos.download import HUB, FetchError, fetch
-from passby.node.features.photos.limits import FETCHED, Failed
-from passby.node.features.photos.network import Siglip
+from passby.node.features.photo_recognition.download import HUB, FetchError, fetch
+from passby.node.features.photo_recognition.image_encoder import Siglip
+from passby.node.features.photo_recognition.limits import FETCHED, Failed
 
 SOURCE, WHOLE = at_the_hub()
 

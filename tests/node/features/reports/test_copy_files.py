@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.features.reports.copy_words import CopyWords
-from passby.node.features.reports.everything import COPY_PAGE_MAX, CopyFiles
-from passby.node.formats.spreadsheet import cell
+from passby.node.features.data_export.archive import COPY_PAGE_MAX, CopyFiles
+from passby.node.features.data_export.record_text import CopyWords
+from passby.node.parsing.spreadsheet import cell
 
 WORDS = CopyWords()
 

@@ -12,7 +12,7 @@ from tests.node.street import Household, Street, street
 from passby.node.api.messages import MessagesApi
 from passby.node.api.trade_json import shown_trade
 from passby.node.cli.trades import evidence_lines
-from passby.node.features.reports.receipt import in_words, receipt, spelled
+from passby.node.features.data_export.trade_receipt import in_words, receipt, spelled
 from passby.protocol.trade import TradeState
 
 NOW_MS = 1_767_225_600_000

@@ -20,8 +20,7 @@ from passby.ledger.audit import audit
 from passby.ledger.audit_chain import Finding, Report, RootWord, Severity
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore, SqliteStore
-from passby.node.features.reports.bundle import About, check_bundle, encode_bundle, gather
-from passby.node.features.reports.layout import (
+from passby.node.features.audit.diagram_layout import (
     COLUMNS,
     PICTURE_LINKS_MAX,
     PICTURE_MARKS_MAX,
@@ -30,8 +29,7 @@ from passby.node.features.reports.layout import (
     Picture,
     lay_out,
 )
-from passby.node.features.reports.page import Drawing, compact, moment, page
-from passby.node.features.reports.traces import (
+from passby.node.features.audit.diagram_selection import (
     PICTURE_LANES_MAX,
     PICTURE_READ_MAX,
     REPORT_FINDINGS_MAX,
@@ -43,8 +41,10 @@ from passby.node.features.reports.traces import (
     trace_bundle,
     trace_store,
 )
+from passby.node.features.audit.html_report import Drawing, compact, moment, page
+from passby.node.features.audit.proof_bundle import About, check_bundle, encode_bundle, gather
 from passby.protocol.entry import Entry, Record
-from passby.protocol.types import EntryType
+from passby.protocol.entry_types import EntryType
 
 LATER = NOW_MS + 10**9
 Stores = MemoryStore | SqliteStore

@@ -5,15 +5,15 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from passby.node.features.things.account import (
+from passby.node.features.items.lifecycle_totals import (
     AccountEntry,
     AccountFigure,
     Fate,
     account,
     entries_of,
 )
-from passby.protocol.life import Happened, LifeStep, next_step
-from passby.protocol.product import Detail, Product
+from passby.protocol.item_events import Happened, LifeStep, next_step
+from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE, grams=1000)

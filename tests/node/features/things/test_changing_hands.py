@@ -8,18 +8,18 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.ledger.thing_history import check, read_history, title_lies
-from passby.node.features.things.histories import (
+from passby.ledger.item_provenance import check, read_history, title_lies
+from passby.node.features.items.history_exchange import (
     HISTORY_HOPS_MAX,
     HISTORY_PEER_PASSED_BURST,
     THING_PROTOCOL,
 )
-from passby.node.features.things.own_things import OwnThing
-from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.node.network.request import ask
+from passby.node.features.items.inventory import OwnThing
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.network.rpc import ask
 from passby.protocol.errors import RefusedError, RemoteError, UsageError
-from passby.protocol.life import Happened
-from passby.protocol.product import Product
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Product
 from passby.protocol.trade import TradeState
 from passby.protocol.units import Unit
 

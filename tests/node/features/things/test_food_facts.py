@@ -8,13 +8,13 @@ from pathlib import Path
 import pytest
 from tests.node.features.things.facts_server import NUTELLA, PRODUCT, FactsServer, facts_server
 
-from passby.node.features.things.codes import (
+from passby.node.features.items.qr_links import (
     FACTS_ASKED_AGAIN_MS,
     FACTS_PER_MINUTE,
     FoodFacts,
     ProductFacts,
 )
-from passby.node.home.files import PrivateFile
+from passby.node.home.atomic_files import PrivateFile
 from passby.protocol.units import Unit
 
 

@@ -9,10 +9,10 @@ import pytest
 from tests.node.networks import MemoryMaker, eventually
 from tests.node.street import Household, Street, street
 
-from passby.node.features.things import known as holders
-from passby.node.features.things.known import ThingJudge
-from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.protocol.product import Product
+from passby.node.features.items import provenance_checks as holders
+from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.protocol.product_description import Product
 
 BIKE: dict[str, Any] = {
     "name": "Bike",

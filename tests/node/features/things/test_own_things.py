@@ -8,12 +8,12 @@ import pytest
 from tests.node.networks import MemoryMaker
 from tests.node.street import Household, street
 
-from passby.ledger.thing_history import check, read_history
-from passby.node.features.things.lives import EVENTS_MAX
-from passby.node.features.things.standards.thing_draft import DraftEvent, ThingDraft, ThingNotes
+from passby.ledger.item_provenance import check, read_history
+from passby.node.features.items.item_index import EVENTS_MAX
+from passby.node.features.items.standards.item_draft import DraftEvent, ThingDraft, ThingNotes
 from passby.protocol.errors import RefusedError
-from passby.protocol.life import Happened
-from passby.protocol.product import Detail, Product
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Detail, Product
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 import zxingcpp
 from PIL import Image
 
-from passby.node.pictures.read_codes import read_codes
+from passby.node.pictures.barcode_reader import read_codes
 
 
 def photo(digits: str, kind: zxingcpp.BarcodeFormat, degrees: int) -> bytes:

@@ -8,11 +8,11 @@ import pytest
 from tests.node.networks import MemoryMaker
 from tests.node.street import Household, street
 
-from passby.node.features.things.documents import ThingImports
-from passby.node.features.things.standards.thing_draft import ThingDraft, ThingNotes
+from passby.node.features.items.documents import ThingImports
+from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
 from passby.protocol.errors import RefusedError
-from passby.protocol.life import Happened
-from passby.protocol.product import Product
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Product
 
 
 @pytest.fixture

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from passby.ledger.chain import Append
 from passby.ledger.ingest import SignatureCheck, admit
 from passby.ledger.store_sqlite import MemoryStore
-from passby.node.lab.bench import two_processes
+from passby.ledger.verdicts import Append
+from passby.node.lab.bench import parallel_ingest
 from passby.node.lab.bench.ledger import AUTHORS, workload
 
 
@@ -31,7 +31,7 @@ def test_the_same_seed_gives_the_same_work() -> None:
 
 
 def test_two_processes_take_all_entries_into_one_ledger() -> None:
-    found = two_processes.figures(workload(320, 1), group=64, pairs=1)
+    found = parallel_ingest.figures(workload(320, 1), group=64, pairs=1)
     assert set(found) == {
         "two_process_ratio",
         "two_process_per_s",

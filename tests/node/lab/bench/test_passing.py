@@ -10,8 +10,8 @@ import pytest
 
 from passby.geo.cells import cell_at, centre_of, topic_cell
 from passby.node.features.rides.tracks import laid
-from passby.node.lab.bench import passers_by
-from passby.node.lab.demo.deals import real_trip
+from passby.node.lab.bench import route_matching
+from passby.node.lab.demo.trade_scenes import real_trip
 from passby.protocol.errors import UsageError
 from passby.protocol.limits import TOPIC_RESOLUTION
 
@@ -29,7 +29,7 @@ def test_of_a_published_wish_an_observer_reads_topic_cells_and_hours(tmp_path: P
             at = datetime.fromtimestamp(at_ms / 1000, UTC).isoformat()
             lines.append(f"{number},{latitude},{longitude},{at}")
     (tmp_path / "tracks.csv.gz").write_bytes(gzip.compress("\n".join(lines).encode()))
-    figures = passers_by.figures(tmp_path)
+    figures = route_matching.figures(tmp_path)
     assert figures["trips"] == len(PLACES)
     told = figures["published"]
     assert told["resolution"] == TOPIC_RESOLUTION
@@ -42,4 +42,4 @@ def test_of_a_published_wish_an_observer_reads_topic_cells_and_hours(tmp_path: P
 
 def test_without_trips_it_says_where_to_name_them(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="is not there"):
-        passers_by.figures(tmp_path)
+        route_matching.figures(tmp_path)

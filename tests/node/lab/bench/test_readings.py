@@ -5,9 +5,9 @@ from __future__ import annotations
 from datetime import UTC
 
 from passby.node.clock import machine_clock
-from passby.node.features.sensors.topics import Topics
-from passby.node.features.sensors.values import SensorReading
-from passby.node.lab.bench.readings import SENSORS, SIGNING, spoken
+from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.value_parsing import SensorReading
+from passby.node.lab.bench.sensor_readings import SENSORS, SIGNING, spoken
 
 
 def test_every_reading_is_understood_and_a_quarter_is_signed() -> None:

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.lab.bench import welfare, welfare_town
-from passby.node.lab.bench.welfare import trade_all
-from passby.node.lab.bench.welfare_town import Behaviour, Memory, Town
+from passby.node.lab.bench import market_efficiency, market_efficiency_town
+from passby.node.lab.bench.market_efficiency import trade_all
+from passby.node.lab.bench.market_efficiency_town import Behaviour, Memory, Town
 from passby.protocol.errors import LocalError
 
 DATA = Path(__file__).parents[4].parent / "shared" / "data"
@@ -18,10 +18,10 @@ needs_data = pytest.mark.skipif(not DATA.exists(), reason="../shared/data is not
 
 @pytest.fixture
 def town(monkeypatch: pytest.MonkeyPatch) -> Town:
-    monkeypatch.setattr(welfare_town, "PEOPLE", PEOPLE)
-    monkeypatch.setattr(welfare_town, "LOTS", 12)
-    monkeypatch.setattr(welfare_town, "WORDS", ("cheese", "tea"))
-    return welfare_town.build(5, DATA)
+    monkeypatch.setattr(market_efficiency_town, "PEOPLE", PEOPLE)
+    monkeypatch.setattr(market_efficiency_town, "LOTS", 12)
+    monkeypatch.setattr(market_efficiency_town, "WORDS", ("cheese", "tea"))
+    return market_efficiency_town.build(5, DATA)
 
 
 @needs_data
@@ -36,7 +36,7 @@ def test_a_town_wants_half_as_much_again_as_it_has(town: Town) -> None:
 def test_the_same_seed_trades_the_same_and_nothing_is_oversold(
     town: Town, first_come: bool
 ) -> None:
-    kinds = welfare.kinds_with_liars(1, PEOPLE)
+    kinds = market_efficiency.kinds_with_liars(1, PEOPLE)
     first, again = (trade_all(town, 3, kinds, first_come=first_come) for _ in range(2))
     assert first == again
     assert first.trades > 0
@@ -49,7 +49,7 @@ def test_no_way_of_trading_is_worth_more_than_the_solvers_bound(town: Town) -> N
     pytest.importorskip("scipy")
     everybody = range(PEOPLE)
     honest = [Behaviour.HONEST for _ in everybody]
-    best = welfare.best_minor(town, everybody)
+    best = market_efficiency.best_minor(town, everybody)
     bidding = trade_all(town, 3, honest)
     first_come = trade_all(town, 3, honest, first_come=True)
     assert 0 < first_come.welfare_minor < bidding.welfare_minor <= best
@@ -59,20 +59,20 @@ def test_no_way_of_trading_is_worth_more_than_the_solvers_bound(town: Town) -> N
 @needs_data
 def test_the_solver_finds_the_one_trade_of_two_people(town: Town) -> None:
     pytest.importorskip("scipy")
-    alone = welfare.best_minor(town, {wish.taker for wish in town.wishes[:1]})
+    alone = market_efficiency.best_minor(town, {wish.taker for wish in town.wishes[:1]})
     assert alone == 0
 
 
 def test_a_quarter_lies_in_every_way_there_is() -> None:
-    kinds = welfare.kinds_with_liars(1, 200)
+    kinds = market_efficiency.kinds_with_liars(1, 200)
     assert sum(kind is not Behaviour.HONEST for kind in kinds) == 50
     assert set(kinds) == set(Behaviour)
 
 
 def test_a_market_too_easy_to_tell_anything_is_refused() -> None:
-    welfare.refuse_the_easy(0.8)
+    market_efficiency.refuse_the_easy(0.8)
     with pytest.raises(LocalError, match=r"too easy.* 0\.9"):
-        welfare.refuse_the_easy(0.9)
+        market_efficiency.refuse_the_easy(0.9)
 
 
 def test_one_accuser_is_believed_by_nobody_else_once_trades_were_kept() -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from passby.node.home.folder import Home
+from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 WITHIN_S = 60.0

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from passby.node.lab.bench.pages import Browser
+from passby.node.lab.bench.web_latency import Browser
 from passby.node.lab.demo import Newcomer
-from passby.node.lab.demo.street import wait_for
+from passby.node.lab.demo.local_cluster import wait_for
 
 
 def test_the_first_page_asks_and_a_yes_settles_the_trade(tmp_path: Path) -> None:

@@ -14,14 +14,14 @@ import pytest
 from tests.node.lab.demo.test_demo import lives, wait
 from tests.node.web.browsers import CELL
 
-from passby.node.lab.demo.shelf import fill_shelf, mosquitto_program
-from passby.node.lab.demo.street import Household, free_ports
+from passby.node.lab.demo.inventory_scenes import fill_shelf, mosquitto_program
+from passby.node.lab.demo.local_cluster import Household, free_ports
 
 LISTENS = """
 import sys, time
 from pathlib import Path
 from passby.node.lab.demo.story import DemoGuard
-from passby.node.lab.demo.shelf import shelf_sensor
+from passby.node.lab.demo.inventory_scenes import shelf_sensor
 
 folder = Path(sys.argv[1])
 guard = DemoGuard(folder)

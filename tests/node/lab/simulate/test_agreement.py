@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from passby.node.lab.simulate.agreement import SeenMarket, disagreements, lost
+from passby.node.lab.simulate.invariants import SeenMarket, disagreements, lost
 
 ANN, BEN = "a" * 64, "b" * 64
 HOUR_MS = 3_600_000

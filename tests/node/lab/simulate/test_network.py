@@ -12,9 +12,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from tests.node.networks import Ear, echo, read_all
 
-from passby.node.lab.simulate.network import MemoryNetwork, MemoryWorld
-from passby.node.lab.simulate.network_stream import NetworkFaults
-from passby.node.lab.simulate.village import simulate
+from passby.node.lab.simulate.memory_network import MemoryNetwork, MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import simulate
 from passby.node.network import limits
 from passby.node.network.interface import PeerId, Stream
 from passby.protocol.errors import Code, RemoteError

@@ -15,11 +15,18 @@ from tests.ledger.authors import Author
 from passby.geo.cells import topic_cell
 from passby.ledger.ingest import SignatureCheck
 from passby.node.cli import run as passby
-from passby.node.lab.simulate import sweep
-from passby.node.lab.simulate.measure import TownVerdict, judged
-from passby.node.lab.simulate.network import MemoryWorld
-from passby.node.lab.simulate.scenario import KEYS, SHIPPED, Scenario, drawn, find_scenario
-from passby.node.lab.simulate.sweep import (
+from passby.node.lab.simulate import parameter_sweep
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.metrics import TownVerdict, judged
+from passby.node.lab.simulate.node_cluster import (
+    Village,
+    Villager,
+    hears,
+    homes,
+    neighbours,
+    topic_cells,
+)
+from passby.node.lab.simulate.parameter_sweep import (
     CELLS,
     NODES,
     RATES,
@@ -31,15 +38,8 @@ from passby.node.lab.simulate.sweep import (
     picture,
     power,
 )
-from passby.node.lab.simulate.town import SeedRun, run
-from passby.node.lab.simulate.village import (
-    Village,
-    Villager,
-    hears,
-    homes,
-    neighbours,
-    topic_cells,
-)
+from passby.node.lab.simulate.scenario import KEYS, SHIPPED, Scenario, drawn, find_scenario
+from passby.node.lab.simulate.scenario_runner import SeedRun, run
 from passby.node.storage.batching import HEADS_EVERY_S
 from passby.node.storage.writer_thread import InlineStorage
 from passby.protocol.errors import UsageError
@@ -284,9 +284,9 @@ def test_a_sweep_draws_what_it_found_and_says_it_in_json(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for name, few in (("NODES", (4, 6)), ("CELLS", (1, 2)), ("RATES", (1.0, 2.0))):
-        monkeypatch.setattr(sweep, name, few)
-    monkeypatch.setattr(sweep, "PER_CELL", 3)
-    monkeypatch.setattr(sweep, "RATE_NODES", 4)
+        monkeypatch.setattr(parameter_sweep, name, few)
+    monkeypatch.setattr(parameter_sweep, "PER_CELL", 3)
+    monkeypatch.setattr(parameter_sweep, "RATE_NODES", 4)
     given = ["--duration", "2", "--rate", "2", "--nodes", "6", "--plots", str(tmp_path)]
     assert passby(["simulate", "town", *given]) == 0
     written = {"scale.json", "latency.svg", "over-nodes.svg", "over-cells.svg", "over-rate.svg"}

@@ -8,6 +8,6 @@ grocy, homebox, inventree, snipe_it     what the columns of each mean
 
 from __future__ import annotations
 
-from passby.node.features.imports.readers.inventory.read import ThingsRead, read_things
+from passby.node.features.imports.readers.inventory.detect_format import ThingsRead, read_things
 
 __all__ = ["ThingsRead", "read_things"]

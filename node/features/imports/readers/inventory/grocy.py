@@ -15,24 +15,28 @@ from typing import Final
 
 import msgspec
 
-from passby.node.features.imports.readers.draft import Reading
-from passby.node.features.imports.readers.inventory.open_row import OpenRow, is_measured, read_rows
+from passby.node.features.imports.readers.inventory.export_row import (
+    OpenRow,
+    is_measured,
+    read_rows,
+)
 from passby.node.features.imports.readers.inventory.tables import Doubts, ExportRow, ExportTable
-from passby.node.features.things.standards.thing_draft import (
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.items.standards.item_draft import (
     BadThing,
     DraftEvent,
     ThingDraft,
     ThingNotes,
 )
-from passby.node.formats.amounts import TypedAmount
-from passby.node.formats.gtin import product_gtin
-from passby.node.formats.markup import without_markup
-from passby.node.formats.numbers import parse_number
-from passby.node.formats.word_tables import tables, words
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.gtin import product_gtin
+from passby.node.parsing.html_text import without_markup
+from passby.node.parsing.numbers import parse_number
+from passby.node.parsing.table_loader import tables, words
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
-from passby.protocol.life import Happened
-from passby.protocol.product import Product
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Product
 
 _TABLES: Final = tables(__file__)
 
@@ -242,5 +246,5 @@ def _gtin(row: OpenRow, barcodes: Iterable[str]) -> str | None:
             found = gtin
         elif code:
             others.append(code)
-    row.note(say("other bar codes"), "; ".join(others))
+    row.note(_("other bar codes"), "; ".join(others))
     return found

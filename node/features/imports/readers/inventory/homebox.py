@@ -12,20 +12,20 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
-from passby.node.features.imports.readers.draft import Reading
-from passby.node.features.imports.readers.inventory.open_row import OpenRow, read_rows
+from passby.node.features.imports.readers.inventory.export_row import OpenRow, read_rows
 from passby.node.features.imports.readers.inventory.tables import Doubts, ExportTable
-from passby.node.features.things.standards.thing_draft import (
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.items.standards.item_draft import (
     BadThing,
     DraftEvent,
     ThingDraft,
     ThingNotes,
 )
-from passby.node.formats.markup import WORD_MAX
-from passby.protocol.language import say
-from passby.protocol.life import Happened
+from passby.node.parsing.html_text import WORD_MAX
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import Happened
 from passby.protocol.limits import TEXT_MAX
-from passby.protocol.product import Detail, Product
+from passby.protocol.product_description import Detail, Product
 
 NAME: Final = "Homebox"
 _ID: Final = re.compile(r"/(?:item|entity)/([0-9a-f-]{36})/?$")
@@ -75,7 +75,7 @@ def _levels(place: str) -> tuple[str, ...]:
 def _place(own: tuple[str, ...], parent: str, parents: Mapping[str, _Inside]) -> tuple[str, ...]:
     """Return where a thing lies: in another, too, if its row says so."""
     within: list[str] = []
-    for _ in range(_PARENTS_MAX):
+    for __ in range(_PARENTS_MAX):
         if parent not in parents:
             break
         found = parents[parent]
@@ -137,6 +137,6 @@ def _sold(row: OpenRow, amount: int) -> tuple[DraftEvent, ...]:
             kind=Happened.HANDED_ON,
             at_ms=row.now_ms if at_ms is None else at_ms,
             amount=amount,
-            detail=Detail(text=say("sold: {text}", text=text) if text else None),
+            detail=Detail(text=_("sold: {text}", text=text) if text else None),
         ),
     )

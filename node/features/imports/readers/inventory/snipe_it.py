@@ -14,23 +14,23 @@ from typing import Final
 
 import msgspec
 
-from passby.node.features.imports.readers.draft import Reading
-from passby.node.features.imports.readers.inventory.open_row import OpenRow, read_rows
+from passby.node.features.imports.readers.inventory.export_row import OpenRow, read_rows
 from passby.node.features.imports.readers.inventory.tables import (
     Doubts,
     ExportRow,
     ExportTable,
     title_key,
 )
-from passby.node.features.things.standards.thing_draft import (
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.items.standards.item_draft import (
     BadThing,
     DraftEvent,
     ThingDraft,
     ThingNotes,
 )
-from passby.node.formats.markup import WORD_MAX, without_markup
-from passby.protocol.life import Happened
-from passby.protocol.product import Product
+from passby.node.parsing.html_text import WORD_MAX, without_markup
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Product
 
 NAME: Final = "Snipe-IT"
 

@@ -17,16 +17,16 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from passby.node.features.imports.readers.csvfile import find_table
-from passby.node.features.imports.readers.draft import BadRow, check_size, reading_of
-from passby.node.features.imports.readers.grid import GridRow, TableSource, unquoted
-from passby.node.features.imports.readers.titles import Heading, find_heading
-from passby.node.formats.days import month_first_of
-from passby.node.formats.decoding import encoding_of
-from passby.node.formats.numbers import mark_of
-from passby.node.formats.readings import Mark
+from passby.node.features.imports.readers.cell_grid import GridRow, TableSource, unquoted
+from passby.node.features.imports.readers.column_headers import Heading, find_heading
+from passby.node.features.imports.readers.lot_draft import BadRow, check_size, reading_of
+from passby.node.features.imports.readers.tabular import find_table
+from passby.node.parsing.ambiguity import Mark
+from passby.node.parsing.charset import encoding_of
+from passby.node.parsing.day_phrases import month_first_of
+from passby.node.parsing.numbers import mark_of
 from passby.protocol.errors import UsageError
-from passby.protocol.language import say
+from passby.protocol.i18n import gettext as _
 
 # What was not understood of an export, a line for each column.
 
@@ -44,9 +44,9 @@ class Doubts:
     def lines(self) -> tuple[str, ...]:
         """Return what was not understood, for people."""
         return tuple(
-            say("{column}: {why}", column=column, why=why)
+            _("{column}: {why}", column=column, why=why)
             if count == 1
-            else say("{column}: {why}, and {more} more", column=column, why=why, more=count - 1)
+            else _("{column}: {why}, and {more} more", column=column, why=why, more=count - 1)
             for column, (why, count) in self._found.items()
         )
 
@@ -172,8 +172,8 @@ def _in_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
     heading = heading_in(sample)
     if heading is None or not heading.line:
         raise UsageError(
-            say("{file} has no line with the names of its columns", file=path.name),
-            say("write one above the first thing, as in {example}", example="name,amount,place"),
+            _("{file} has no line with the names of its columns", file=path.name),
+            _("write one above the first thing, as in {example}", example="name,amount,place"),
         )
     columns = _unlike([title.text for title in heading.titles])
     rows: list[ExportRow] = []
@@ -210,7 +210,7 @@ def _unlike(titles: Sequence[str]) -> tuple[str, ...]:
     """Return the titles, each once: Snipe-IT has "Address" twice for each place."""
     found: dict[str, None] = {}
     for place, title in enumerate(titles, 1):
-        name, number = title or say("column {number}", number=place), 1
+        name, number = title or _("column {number}", number=place), 1
         while name in found:
             number += 1
             name = f"{title} {number}"
@@ -221,7 +221,7 @@ def _unlike(titles: Sequence[str]) -> tuple[str, ...]:
 def _check_count(path: Path, count: int) -> None:
     if count > EXPORT_ROWS_MAX:
         raise UsageError(
-            say("{file} has more than {most:,} rows", file=path.name, most=EXPORT_ROWS_MAX),
+            _("{file} has more than {most:,} rows", file=path.name, most=EXPORT_ROWS_MAX),
             "split it into smaller files",
         )
 
@@ -232,7 +232,7 @@ def _in_json(path: Path, text: str) -> list[ExportTable]:
         found = json.loads(text, parse_float=str, parse_int=str)
     except (ValueError, RecursionError) as error:
         raise UsageError(
-            say("{file} is not JSON that can be read: {why}", file=path.name, why=error),
+            _("{file} is not JSON that can be read: {why}", file=path.name, why=error),
             "save the whole answer of the program",
         ) from None
     tables = tables_in(found, path.stem)

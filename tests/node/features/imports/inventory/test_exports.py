@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from passby.node.features.imports.readers.draft import Reading
 from passby.node.features.imports.readers.inventory import ThingsRead, read_things
-from passby.node.formats.readings import Habits
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.parsing.ambiguity import Habits
 from passby.protocol.errors import UsageError
-from passby.protocol.life import Happened
+from passby.protocol.item_events import Happened
 from passby.protocol.units import Unit
 
 READING = Reading(now_ms=1_798_000_000_000, tz=UTC, currency="EUR")

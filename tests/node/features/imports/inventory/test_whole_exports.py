@@ -10,10 +10,10 @@ from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from passby.node.features.imports.readers.draft import Reading
 from passby.node.features.imports.readers.inventory import ThingsRead, read_things
-from passby.node.features.things.standards.thing_draft import ThingDraft
-from passby.protocol.life import Happened
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.protocol.item_events import Happened
 from passby.protocol.units import Unit
 
 COUNT = 5_000

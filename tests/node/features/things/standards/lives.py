@@ -6,7 +6,7 @@ from typing import Final
 
 from hypothesis import strategies as st
 
-from passby.protocol.life import (
+from passby.protocol.item_events import (
     BEGINNINGS,
     DESCRIBING,
     LEAVING,
@@ -16,7 +16,7 @@ from passby.protocol.life import (
     next_step,
 )
 from passby.protocol.limits import AT_MS_MAX
-from passby.protocol.product import Detail, Material, Product
+from passby.protocol.product_description import Detail, Material, Product
 from passby.protocol.units import Unit
 
 _HASHES: Final = st.binary(min_size=32, max_size=32)

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from tests.node.features.things.standards.test_event_ids import WORKSHOP
 from tests.node.features.things.standards.test_product_passport import BIKE, ISSUER, KEY, NOW_MS
 
-from passby.node.features.things.standards.digital_link import WebLink, linkset, read_linkset
-from passby.node.features.things.standards.epcis_in import read_epcis
-from passby.node.features.things.standards.epcis_out import epcis_document
-from passby.node.features.things.standards.product_passport import (
+from passby.node.features.items.standards.digital_link import WebLink, linkset, read_linkset
+from passby.node.features.items.standards.epcis_export import epcis_document
+from passby.node.features.items.standards.epcis_import import read_epcis
+from passby.node.features.items.standards.product_passport import (
     Factory,
     canonical_json,
     product_passport,
@@ -23,8 +23,8 @@ from passby.node.features.things.standards.product_passport import (
     read_passport,
 )
 from passby.protocol.errors import UsageError
-from passby.protocol.life import Happened, next_step
-from passby.protocol.product import Product, decode_detail, encode_detail
+from passby.protocol.item_events import Happened, next_step
+from passby.protocol.product_description import Product, decode_detail, encode_detail
 
 _WORDS: Final = st.sampled_from(
     [

@@ -7,16 +7,21 @@ from typing import Any
 import msgspec
 import pytest
 
-from passby.node.features.things.standards.battery import PARTS, BatteryReader, battery_words, view
-from passby.node.features.things.standards.product_passport import (
+from passby.node.features.items.standards.battery_passport import (
+    PARTS,
+    BatteryReader,
+    battery_words,
+    view,
+)
+from passby.node.features.items.standards.product_passport import (
     Issuer,
     product_passport,
     read_passport,
 )
-from passby.node.formats.said_thing import read_said_battery
+from passby.node.parsing.item_description import read_said_battery
 from passby.protocol.errors import RemoteError, UsageError
-from passby.protocol.life import Happened, live, next_step
-from passby.protocol.product import (
+from passby.protocol.item_events import Happened, live, next_step
+from passby.protocol.product_description import (
     Battery,
     BatteryStatus,
     Product,

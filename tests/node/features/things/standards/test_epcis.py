@@ -13,13 +13,13 @@ from tests.node.features.things.standards.epcis_form import check_document
 from tests.node.features.things.standards.lives import lives
 from tests.node.features.things.standards.test_event_ids import WORKSHOP
 
-from passby.ledger.thing_history import check, read_history
-from passby.node.features.things.standards.epcis_in import read_epcis
-from passby.node.features.things.standards.epcis_out import epcis_document
-from passby.node.features.things.standards.epcis_things import EPCIS_THINGS_MAX
+from passby.ledger.item_provenance import check, read_history
+from passby.node.features.items.standards.epcis_export import epcis_document
+from passby.node.features.items.standards.epcis_import import read_epcis
+from passby.node.features.items.standards.epcis_items import EPCIS_THINGS_MAX
 from passby.protocol.errors import UsageError
-from passby.protocol.life import Happened, LifeStep, live, next_step
-from passby.protocol.product import Detail, Product
+from passby.protocol.item_events import Happened, LifeStep, live, next_step
+from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 NOW_MS = 1_800_000_000_000

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from passby.node.features.things.standards.epcis_out import event_id, hashed_text
-from passby.node.features.things.standards.gs1_keys import canonical_link
+from passby.node.features.items.standards.epcis_export import event_id, hashed_text
+from passby.node.features.items.standards.gs1_keys import canonical_link
 
 WORKSHOP: dict[str, Any] = json.loads(
     (Path(__file__).parent / "documents" / "workshop.json").read_text(encoding="utf-8")

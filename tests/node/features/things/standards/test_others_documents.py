@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from passby.node.features.things.known_words import in_order, measure_words
-from passby.node.features.things.standards.battery import battery_draft
-from passby.node.features.things.standards.epcis_in import read_epcis, unwrapped
-from passby.node.features.things.standards.epcis_words import to_base64
-from passby.node.features.things.standards.product_passport import (
+from passby.node.features.items.provenance_text import in_order, measure_words
+from passby.node.features.items.standards.battery_passport import battery_draft
+from passby.node.features.items.standards.epcis_import import read_epcis, unwrapped
+from passby.node.features.items.standards.epcis_vocabulary import to_base64
+from passby.node.features.items.standards.product_passport import (
     Issuer,
     did_of,
     passport_notes,
@@ -20,11 +20,11 @@ from passby.node.features.things.standards.product_passport import (
     prove,
     read_passport,
 )
-from passby.node.features.things.standards.scanned_code import read_code
+from passby.node.features.items.standards.scanned_code import read_code
 from passby.protocol.errors import UsageError
+from passby.protocol.item_events import Happened
 from passby.protocol.keys import SigningKey
-from passby.protocol.life import Happened
-from passby.protocol.product import Product
+from passby.protocol.product_description import Product
 
 KEY = SigningKey(bytes(range(32)))
 NOW_MS = 1_800_000_000_000

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from tests.node.features.things.standards.lives import products
 
-from passby.node.features.things.standards.product_passport import (
+from passby.node.features.items.standards.product_passport import (
     Factory,
     Issuer,
     canonical_json,
@@ -24,7 +24,7 @@ from passby.node.features.things.standards.product_passport import (
 )
 from passby.protocol.errors import UsageError
 from passby.protocol.keys import SigningKey
-from passby.protocol.product import Material, Product
+from passby.protocol.product_description import Material, Product
 
 KEY = SigningKey(bytes(32))
 ISSUER = Issuer(KEY.public, "Ada")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from passby.node.features.things.standards.epcis_in import draft_of
+from passby.node.features.items.standards.epcis_import import draft_of
 from passby.protocol.errors import UsageError
+from passby.protocol.item_events import Happened, LifeStep, next_step, signed_work
 from passby.protocol.keys import SigningKey
-from passby.protocol.life import Happened, LifeStep, next_step, signed_work
-from passby.protocol.product import Detail, Product
+from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 FLUID = Product(name="Brake fluid", unit=Unit.MILLILITRE)

@@ -10,16 +10,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 from tests.node.features.things.standards.lives import products
 
-from passby.node.features.things.standards.digital_link import (
+from passby.node.features.items.standards.digital_link import (
     WebLink,
     linkset,
     read_linkset,
     thing_link,
 )
-from passby.node.features.things.standards.scanned_code import read_code
-from passby.node.formats.instants import from_ms, to_ms
+from passby.node.features.items.standards.scanned_code import read_code
+from passby.node.parsing.epoch_ms import from_ms, to_ms
 from passby.protocol.errors import UsageError
-from passby.protocol.product import Product
+from passby.protocol.product_description import Product
 from passby.protocol.units import Unit
 
 NOW_MS = to_ms(datetime(2026, 12, 21, tzinfo=UTC))

@@ -1,0 +1,471 @@
+"""From what somebody types to a place: "Haarlem", "Neustadt near Kassel", "1012 AB".
+
+What is near home comes first, then the larger. Where two places are as likely, nobody guesses: the
+refusal names both. Names in other languages, accents, letter case and small typos make no
+difference.
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_left
+from collections.abc import Iterable, Sequence
+from functools import lru_cache
+from importlib.resources import files
+from typing import Final, NamedTuple
+
+from passby.geo.limits import PLACES_FOUND_MAX
+from passby.geo.places.reverse_geocode import (
+    WORLD,
+    Place,
+    PlaceTable,
+    Point,
+    all_countries,
+    apart_km,
+    fold,
+    home_countries,
+    nearest_place,
+    table,
+    text_of,
+)
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import current_language
+from passby.protocol.i18n import gettext as _
+
+PLACE_NAME_MAX: Final = 120
+"""Letters of a typed place that are read; the longest name, and a town beside it."""
+
+# Postcodes: "1012 AB", "D-10999", "SW1A 1AA".
+#
+# Countries count differently, and of some codes only the first half is in the files. A code that
+# is missing takes the nearest by its digits, and the place says so.
+
+_CODE: Final = re.compile(
+    r"(?:(?P<land>[A-Z]{1,2})(?: ?- ?| (?=\d{4})))?"
+    r"(?P<code>(?=.*\d)[A-Z]{0,3}\d[A-Z\d]*(?:[ -][A-Z\d]{2,5})?)"
+)
+_WRITTEN: Final = (
+    r"(?P<code>(?:[A-Za-z]{1,2}-)?[A-Za-z]{0,2}\d[\dA-Za-z]*(?: (?:[A-Z]{2}|\d[A-Za-z\d]*))?)"
+)
+_REST: Final = r"(?P<rest>[^\W\d]{3}[^\d]*)"
+_CODE_FIRST: Final = re.compile(rf"{_WRITTEN}[\s,]+{_REST}")
+_CODE_LAST: Final = re.compile(rf"{_REST}[\s,]+{_WRITTEN}")
+_LETTERS: Final = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+_CAR_SIGNS: Final = {
+    "A": "AT", "B": "BE", "D": "DE", "E": "ES", "F": "FR", "H": "HU", "I": "IT", "L": "LU",
+    "N": "NO", "P": "PT", "S": "SE", "V": "VA",
+}  # fmt: skip
+"""Countries whose letter on cars is not their code of two letters."""
+_BRITISH: Final = re.compile(r"[A-Z]{1,2}\d[A-Z\d]?\d[A-Z]{2}")
+_FORMS: Final = (
+    (re.compile(r"\d{4}[A-Z]{2}"), "NL"),
+    (_BRITISH, "GB"),
+    (re.compile(r"[A-Z]\d[A-Z]\d[A-Z]\d"), "CA"),
+)
+"""Codes that can be of one country only."""
+
+
+def is_postcode(text: str) -> bool:
+    """Return whether `text` has the form of a postcode of any country."""
+    return _CODE.fullmatch(text.strip().upper()) is not None
+
+
+def code_and_rest(text: str) -> tuple[str, str] | None:
+    """Return the postcode and the town or country beside it, as in "04229 Leipzig"."""
+    for form in (_CODE_FIRST, _CODE_LAST):
+        if (found := form.fullmatch(text.strip())) and is_postcode(found["code"]):
+            return found["code"], found["rest"].strip(" ,")
+    return None
+
+
+def countries_with(text: str) -> list[str]:
+    """Return all countries that have exactly this postcode."""
+    found = _CODE.fullmatch(text.strip().upper())
+    assert found is not None
+    code = _bare(found["code"])
+    rows = ((country, text_of(f"{country}-codes").decode()) for country in all_countries())
+    return [country for country, text in rows if f"\n{code}\t" in text]
+
+
+def countries_of(text: str, home: Point | None) -> list[str]:
+    """Return the countries in which a postcode is looked for; none where nothing says it."""
+    found = _CODE.fullmatch(text.strip().upper())
+    assert found is not None
+    if land := found["land"]:
+        return [_CAR_SIGNS.get(land, land)]
+    code = _bare(found["code"])
+    of_form = [country for form, country in _FORMS if form.fullmatch(code)]
+    return of_form or ([] if home is None else home_countries(home))
+
+
+def place_of_code(text: str, country: str) -> Place | None:
+    """Return the place of a postcode in a country; None where its codes look otherwise."""
+    found = _CODE.fullmatch(text.strip().upper())
+    assert found is not None
+    rows = text_of(f"{country}-codes").decode().splitlines()
+    if not rows:
+        return None
+    code, known = _bare(found["code"]), _bare(rows[0].partition("\t")[0])
+    digits = code.rstrip(_LETTERS)
+    tries = [code, country + code, digits, found["code"].replace(" ", "-").partition("-")[0]]
+    if country == "GB" and _BRITISH.fullmatch(code):
+        tries = [code[:-3]]  # N1 1AA lies in N1, and not in N11
+    if not known.isdecimal():
+        # Some are kept by their first part only: SW for SW1A 1AA.
+        tries += [code[:size] for size in range(len(code) - 1, 0, -1)]
+    for one in tries:
+        at = _first_from(rows, one)
+        if at < len(rows) and _bare(rows[at].partition("\t")[0]) == one:
+            return _place(rows[at], text, country)
+    if not (known.isdecimal() and digits.isdecimal() and len(digits) <= len(known)):
+        return None
+    at = _first_from(rows, digits)
+    if at < len(rows) and len(digits) < len(known):
+        is_begun = len(digits) > 2 and _bare(rows[at]).startswith(digits)
+        return _place(rows[at], text, country) if is_begun else None
+    beside = rows[max(0, at - 1) : at + 1]
+    row = min(beside, key=lambda one: abs(int(_bare(one.partition("\t")[0])) - int(digits)))
+    nearest = row.partition("\t")[0]
+    note = _("{code} is not in the list; {nearest} is the nearest.", code=digits, nearest=nearest)
+    return _place(row, text, country, note)
+
+
+def _bare(code: str) -> str:
+    return code.replace(" ", "").replace("-", "")
+
+
+def _first_from(rows: list[str], code: str) -> int:
+    return bisect_left(rows, code, key=lambda row: _bare(row.partition("\t")[0]))
+
+
+def _place(row: str, text: str, country: str, note: str = "") -> Place:
+    _, latitude, longitude = row.split("\t")
+    at = float(latitude), float(longitude)
+    town, code = nearest_place(at), text.strip().upper()
+    return Place(f"{code}, {town.name}" if town else code, *at, 0, country, note)
+
+
+# Countries by their names in the languages that people here write, and how a page names them.
+# A line of `countries.txt` has the code, the English and the German name; then others: Dutch,
+# French, Spanish, and what people say. There may be more lines for one country.
+
+
+@lru_cache(maxsize=1)
+def _names() -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    text = files("passby.geo.places").joinpath("countries.txt").read_text("utf-8")
+    for line in text.splitlines():
+        found.setdefault(line[:2], []).extend(line[3:].split(";"))
+    return found
+
+
+@lru_cache(maxsize=1)
+def _codes() -> dict[str, str]:
+    return {fold(name): code for code, names in _names().items() for name in names}
+
+
+def country_called(text: str) -> str:
+    """Return the code of the country with that name; "" if there is none."""
+    return _codes().get(fold(text), "")
+
+
+def country_name(code: str) -> str:
+    """Return what a country is called in the language that is spoken now."""
+    names = _names().get(code, [code])
+    return names[min(len(names) - 1, current_language().startswith("de"))]
+
+
+LIKELIER: Final = 5
+"""So many times likelier than the next, a place is taken without asking."""
+_ONE_PLACE_KM: Final = 4
+"""A town and its centre, which both have its name, are one answer."""
+_PEOPLE_AT_LEAST: Final = 1_000
+"""Counted for every place, since the smallest have no number."""
+_NEAR_KM: Final = 5
+"""Within that, nearer does not make likelier."""
+_SURE_WEIGHT: Final = 1.0
+"""What 160,000 people have at 400 km: no place abroad comes before such a one."""
+_SHORT_LETTERS: Final = 3
+_SHORT_WEIGHT: Final = 0.01
+"""So short a name, as "car", some far town has in some language; a capital weighs more."""
+_KNOWN_FROM_PEOPLE: Final = 50_000
+"""Inhabitants of a town by which another is told from its like."""
+_SLIPS_FROM_LETTERS: Final = 5
+"""A shorter name with another letter is another name."""
+_TWO_SLIPS_FROM_LETTERS: Final = 8
+_ALIKE_MAX: Final = 64
+"""Names that are compared letter by letter."""
+_BESIDE: Final = re.compile(
+    r"\s+(?:near|by|bei|nahe|bij|près de|cerca de|vicino a|in)\s+|\s*,\s*", re.IGNORECASE
+)
+_SURNAME: Final = re.compile(
+    r"(?:a|am|an|aan|auf|bei|b|by|bij|d|de|del|della|den|der|di|do|en|i|im|in|la|le|les|lez|near|"
+    r"nad|o|ob|on|op|sous|sul|sur|the|under|upon|v d|vor) .+"
+)
+"""What follows a name to tell it from its like: Neustadt *an der Donau*."""
+_SAINTS: Final = ("sankt ", "saint ", "sint ")
+_CODE_NEAR_KM: Final = 60
+"""A postcode and the town beside it are that close, or one of them is wrong."""
+_TOWN_FROM_PEOPLE: Final = 5_000
+"""Smaller ones are meant only by who writes their whole name, and well."""
+_WORDS_MAX: Final = 8
+"""Of an address; each run of them is looked up."""
+
+
+class NoSuchPlaceError(UsageError):
+    """Nothing that passby knows is called so."""
+
+
+class _Around(NamedTuple):
+    """From where a name is understood, and how much what is near counts before what is large."""
+
+    at: Point | None
+    pull: int = 2
+
+    def weight(self, place: Place) -> float:
+        """Return how likely a place is meant, much as gravity has it."""
+        people = place.people + _PEOPLE_AT_LEAST
+        if self.at is None:
+            return people
+        return people / (apart_km(place.at, self.at) + _NEAR_KM) ** self.pull
+
+    def likeliest(self, places: Iterable[Place]) -> list[Place]:
+        """Return the places without repetition, the likeliest first."""
+        return sorted(dict.fromkeys(places), key=lambda place: -self.weight(place))
+
+    def tables(self) -> list[PlaceTable]:
+        return [] if self.at is None else [table(country) for country in home_countries(self.at)]
+
+
+def find_place(text: str, home: Point | None) -> Place:
+    """Return the place that somebody near `home` means.
+
+    Args:
+        text: a town, a quarter or a postcode; "near", "in" or a comma may add another place.
+        home: degrees; None where nobody knows.
+
+    Raises:
+        NoSuchPlaceError: there is none.
+        UsageError: several are as likely, and the hint names two; or a postcode of any country.
+    """
+    found, around = _search(text, home)
+    if not found and is_postcode(text):
+        found = _of_code_anywhere(text)
+        if len(found) > 1:
+            raise UsageError(
+                _("In which country is {code}?", code=text.strip()),
+                _("Write the country or the town beside it, as in 10999 Berlin."),
+            )
+    if not found:
+        raise NoSuchPlaceError(
+            _("{name} is no place that passby knows.", name=repr(text.strip())),
+            _("Write a larger town near it, a postcode, or degrees, as in 52.375,4.884."),
+        )
+    first = found[0]
+    for other in found[1:]:
+        if around.weight(other) * LIKELIER <= around.weight(first):
+            break
+        if apart_km(first.at, other.at) > _ONE_PLACE_KM:
+            one, two = (_told_apart(place, found) for place in (first, other))
+            raise UsageError(
+                _("Which {name}?", name=text.strip()),
+                _('Write "{one}" or "{other}".', one=one, other=two),
+            )
+    return first
+
+
+def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -> list[Place]:
+    """Return the places that `text` may mean, the likeliest first.
+
+    Args:
+        text: as `find_place` takes it.
+        home: degrees; None where nobody knows.
+        most: how many at most.
+    """
+    found = _search(text, home)[0]
+    if not found and is_postcode(text):
+        found = _of_code_anywhere(text)
+    return found[:most]
+
+
+def _search(text: str, home: Point | None) -> tuple[list[Place], _Around]:
+    text, around = " ".join(text.split())[:PLACE_NAME_MAX], _Around(home)
+    if len(fold(text)) < 2:
+        return [], around
+    if parts := code_and_rest(text):
+        if found := _of_code_beside(*parts, around):
+            return found, around
+    elif is_postcode(text):
+        places = (place_of_code(text, country) for country in countries_of(text, around.at))
+        return around.likeliest(place for place in places if place), around
+    if found := _named(text, around):
+        return found, around
+    for split in reversed(list(_BESIDE.finditer(text))):
+        name, beside = text[: split.start()], text[split.end() :]
+        if country := _country(beside):
+            if found := around.likeliest(_in_tables(name, [table(country)])):
+                return found, around
+        elif fold(name) and (centres := _search(beside, home)[0]):
+            near = _Around(centres[0].at, pull=5)
+            if found := _named(name, near):
+                return found, near
+    # Who types at home slips more often than he means a village abroad.
+    ways = [_spelt_alike, _villages] if home else [_villages, _spelt_alike]
+    ways.append(_with_unknown)
+    return next((found for way in ways if (found := way(text, around))), []), around
+
+
+def _country(text: str) -> str:
+    """Return the code of a country that is written as such, or by name; "" if it is none."""
+    return text if re.fullmatch("[A-Z]{2}", text) else country_called(text)
+
+
+def _of_code_anywhere(code: str) -> list[Place]:
+    """Return the places of a postcode in all countries that have exactly this one."""
+    places = (place_of_code(code, country) for country in countries_with(code))
+    return [place for place in places if place]
+
+
+def _of_code_beside(code: str, beside: str, around: _Around) -> list[Place]:
+    """Return the place of a postcode that stands beside a town or a country."""
+    if country := country_called(beside):
+        place = place_of_code(code, country)
+        return [place] if place else []
+    towns = _named(beside, around)[:PLACES_FOUND_MAX]
+    for town in towns:
+        place = place_of_code(code, town.country)
+        if place and apart_km(place.at, town.at) < _CODE_NEAR_KM:
+            return [place]
+    return towns
+
+
+def _with_unknown(text: str, around: _Around) -> list[Place]:
+    """Return the town in "Leipzig Plagwitz", where nobody knows the rest, and say so."""
+    words = re.split(r"[\s,/-]+", text)[:_WORDS_MAX]
+    for size in range(len(words) - 1, 0, -1):
+        found = []
+        for start in range(len(words) - size + 1):
+            name = " ".join(words[start : start + size])
+            if len(fold(name)) <= _SHORT_LETTERS or not name[0].isupper():
+                continue
+            rest = " ".join((*words[:start], *words[start + size :]))
+            if country := _country(rest):
+                return around.likeliest(_in_tables(name, [table(country)]))
+            note = _("{place} is taken; {rest} is not known.", place=name, rest=rest)
+            towns = (town for town in _named(name, around) if town.people >= _TOWN_FROM_PEOPLE)
+            found += [town._replace(note=note) for town in towns]
+        if found:
+            return around.likeliest(found)
+    return []
+
+
+# --- by name -----------------------------------------------------------------------------
+
+
+def _named(text: str, around: _Around) -> list[Place]:
+    """Return the places with that name, from as few tables as can tell."""
+    near = around.tables()
+    found = _in_tables(text, near)
+    if not any(around.weight(place) > _SURE_WEIGHT for place in found):
+        found += _in_tables(text, [table(WORLD)])
+        if len(fold(text)) <= _SHORT_LETTERS:
+            found = [place for place in found if around.weight(place) > _SHORT_WEIGHT]
+    if not found:
+        # "Zuidoost" for Amsterdam-Zuidoost: only those who live near call a place so.
+        parts = _in_tables(text, near, within=True)
+        found = [place for place in parts if around.weight(place) > _SURE_WEIGHT]
+    return around.likeliest(found)
+
+
+def _villages(text: str, around: _Around) -> list[Place]:
+    """Return the places of any size with that name, anywhere."""
+    spelt = _spellings(text)
+    tables = (one for one in map(PlaceTable, all_countries()) if any(map(one.lines_with, spelt)))
+    return around.likeliest(_in_tables(text, list(tables)))
+
+
+def _in_tables(text: str, tables: Sequence[PlaceTable], *, within: bool = False) -> list[Place]:
+    """Return the places that are called so; with `within`, those whose name has it as a part."""
+    for words in _spellings(text):
+        found = []
+        for one in tables:
+            for number in one.lines_with(words):
+                names = one.names(number)[: 1 if within else None]
+                called = next((name for name in names if _is_called(name, words)), None)
+                if called is None and not (within and words in fold(names[0])):
+                    continue
+                place = one.place(number)
+                if called is not None and not fold(place.name).startswith(words):
+                    # Somebody who types Munich as "München" reads it so.
+                    place = place._replace(name=text if text[:1].isupper() else called)
+                found.append(place)
+        if found:
+            return found
+    return []
+
+
+def _is_called(name: str, words: str) -> bool:
+    """Return whether a name is `words`, or that and what tells it from its like."""
+    folded = fold(name)
+    if folded == words or fold(name.partition("(")[0]) == words:
+        return True
+    return folded.startswith(words + " ") and bool(_SURNAME.fullmatch(folded[len(words) + 1 :]))
+
+
+def _spellings(text: str) -> list[str]:
+    """Return the folded forms in which a name may stand in a table, the typed one first."""
+    words = fold(text)
+    if not words:
+        return []
+    found = [words]
+    if words.startswith("st "):
+        found += [saint + words[3:] for saint in _SAINTS]
+    if (short := re.sub("(?<=[aou])e", "", words)) != words:
+        found.append(short)
+    return found
+
+
+def _spelt_alike(text: str, around: _Around) -> list[Place]:
+    """Return the places whose name differs from `text` by a slip or two."""
+    # numpy takes long to import, and most people type well.
+    from passby.geo.lexicon.stemming import NearNames, edits
+
+    key = fold(text).replace(" ", "")
+    if not key.isascii() or len(key) < _SLIPS_FROM_LETTERS:
+        return []
+    lines: dict[str, list[tuple[PlaceTable, int]]] = {}
+    for one in (*around.tables(), table(WORLD)):
+        for number, name in one.usual_names():
+            lines.setdefault(name, []).append((one, number))
+    alike = [(edits(key, name), name) for name in NearNames(list(lines)).search(key, _ALIKE_MAX)]
+    best = min(alike, default=(len(key), ""))[0]
+    if best > (1 if len(key) < _TWO_SLIPS_FROM_LETTERS else 2):
+        return []
+    same = (lines[name] for count, name in alike if count == best)
+    places = (one.place(number) for found in same for one, number in found)
+    # With two slips a quarter that nobody knows would be some hamlet: Plagwitz is not Lawitz.
+    least = _TOWN_FROM_PEOPLE if best > 1 else 0
+    return around.likeliest(place for place in places if place.people >= least)
+
+
+# --- told apart --------------------------------------------------------------------------
+
+
+def told_apart(places: Sequence[Place]) -> list[str]:
+    """Return for each place words that find it, and none of the others."""
+    return [_told_apart(place, places) for place in places]
+
+
+def _told_apart(place: Place, others: Sequence[Place]) -> str:
+    """Return words that find `place` and none of the others."""
+    alike = [other for other in others if _is_called(other.name, fold(place.name))]
+    if len(alike) == 1:
+        return place.name
+    if sum(other.country == place.country for other in alike) == 1:
+        return f"{place.name}, {country_name(place.country)}"
+    towns = (town for town in table(place.country) if town.people >= _KNOWN_FROM_PEOPLE)
+    known = [town for town in towns if fold(place.name) not in fold(town.name)]
+    if not known:
+        return f"{place.name}, {country_name(place.country)}"
+    beside = _Around(place.at).likeliest(known)[0]
+    return _("{place} near {town}", place=place.name, town=beside.name)

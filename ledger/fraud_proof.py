@@ -1,0 +1,686 @@
+"""Proofs: entries of an author that together show, to anybody and offline, that it lied.
+
+    proof   = kind u8 ‖ rule u8 ‖ elements u8 ‖ element x 0..3
+              ‖ bodies u8 ‖ (uvarint n ‖ body[n]) x 0..64          kinds 1 to 4
+              | claims u8 ‖ claim x 1..2                           kind 5
+    element = uvarint entries ‖ (uvarint n ‖ body[n]) x 1..256 ‖ signature b64
+
+An element is one signed entry: its body and, where its own signature is not at hand or is
+garbage, the bodies that follow it in its chain up to one with a valid signature. The links
+vouch for the rest, so no other signature travels, and no bit of a proof can be changed.
+
+The bodies behind the elements are what a trade's breach is judged by (the propose, offers,
+causes). They need no signature: each is named, by its hash, by what is signed, so nobody can
+bring in another one. Leaving some out proves nothing more: a fault waits for what is missing.
+
+What stands at a seq an author says in two ways, which bind it alike: by signing the entry, and
+by signing a checkpoint whose tree holds its id (`ledger.checkpoint`). Kind 5 is a fork of which at
+least one side is a checkpoint's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from enum import IntEnum
+from itertools import pairwise
+from typing import Final, assert_never
+
+import msgspec
+
+from passby.ledger.checkpoint import (
+    Claim,
+    Claimed,
+    RootClaim,
+    author_of,
+    check_claim,
+    encode_claim,
+    parse_checkpoint,
+    read_claim,
+)
+from passby.ledger.verdicts import ChainRule, Evidence
+from passby.ledger.verdicts import ProofTopic as EvidenceKind
+from passby.protocol.codec import encode_uvarint, read_bytes, read_uvarint
+from passby.protocol.entry import Entry, parse_entry
+from passby.protocol.entry_types import EntryType, check_shape
+from passby.protocol.errors import Code, RemoteError
+from passby.protocol.keys import SIGNATURE_BYTES, is_point, verify
+from passby.protocol.limits import (
+    BODY_MAX,
+    FRAME_MAX,
+    PROOF_CONTEXT_MAX,
+    PROOF_ELEMENTS_MAX,
+    PROOF_MAX,
+    RUN_MAX,
+)
+from passby.protocol.stock_accounting import StockRule, carries_stock, names_reserve
+from passby.protocol.sync_messages import FrameKind, frame
+from passby.protocol.trade import fold
+from passby.protocol.trade_parties import TradeFault
+
+RESERVE_SEQ: Final = 2
+AMOUNT: Final = 3
+
+
+def breaks(rule: StockRule, accused: tuple[Entry, ...]) -> bool:
+    """Tell whether the accused entries, in the order of their chain, show a breach of `rule`.
+
+    Args:
+        rule: what is said to be broken.
+        accused: entries of one author that have passed `check_shape`; the last one breaks it.
+    """
+    match accused:
+        case (entry,):
+            return carries_stock(entry) and rule is StockRule.RANGE and _is_out_of_range(entry)
+        case (other, entry):
+            return (
+                other.seq < entry.seq
+                and carries_stock(entry)
+                and entry.body.type != EntryType.OFFER
+                and _clash(rule, other, entry)
+            )
+        case (reserve, previous, entry):
+            return (
+                rule is StockRule.ARITHMETIC
+                and reserve.seq < previous.seq < entry.seq
+                and names_reserve(entry)
+                and _is_reserve_of(reserve, entry)
+                and _is_previous(previous, entry)
+                and not _adds_up(previous, reserve, entry)
+            )
+        case _:
+            return False
+
+
+def _is_out_of_range(entry: Entry) -> bool:
+    body = entry.body
+    lot_seq, previous, reserve_seq, amount, remaining, reserved = body.stock
+    if body.type == EntryType.OFFER:
+        opens = (lot_seq, previous, reserve_seq, reserved) == (body.seq, 0, 0, 0)
+        return not opens or amount != remaining or amount < 1
+    if not 1 <= lot_seq <= previous < body.seq:
+        return True
+    if names_reserve(entry):
+        return not lot_seq < reserve_seq <= previous
+    if body.type == EntryType.CLOSE:
+        return bool(reserve_seq or remaining or reserved)
+    return bool(reserve_seq) or amount < 1
+
+
+def _clash(  # noqa: PLR0912  # one branch for each rule
+    rule: StockRule, other: Entry, entry: Entry
+) -> bool:
+    """Tell whether `entry`, which is no offer, cannot follow `other` in one honest chain."""
+    lot_seq, previous = entry.body.stock[:2]
+    match rule:
+        case StockRule.NO_LOT:
+            return other.seq == lot_seq and other.body.type != EntryType.OFFER
+        case StockRule.CLOSED:
+            return _is_of_lot(other, entry) and other.body.type == EntryType.CLOSE
+        case StockRule.PREVIOUS:
+            of_lot = _is_of_lot(other, entry)
+            return other.seq > previous if of_lot else other.seq == previous
+        case StockRule.ARITHMETIC:
+            if not _is_previous(other, entry):
+                return False
+            if names_reserve(entry):
+                return _is_reserve_of(other, entry) and not _adds_up(other, other, entry)
+            return not _adds_up(other, None, entry)
+        case StockRule.NO_RESERVE:
+            named = names_reserve(entry) and other.seq == entry.body.stock[RESERVE_SEQ]
+            return named and not _is_reserve_of(other, entry)
+        case StockRule.RESOLVED:
+            both = names_reserve(entry) and names_reserve(other)
+            return (
+                both
+                and _is_of_lot(other, entry)
+                and other.body.stock[RESERVE_SEQ] == entry.body.stock[RESERVE_SEQ]
+            )
+        case StockRule.AMOUNT:
+            if not (names_reserve(entry) and _is_reserve_of(other, entry)):
+                return False
+            amount, whole = entry.body.stock[AMOUNT], other.body.stock[AMOUNT]
+            if entry.body.type == EntryType.RELEASE:
+                return amount != whole
+            return not 1 <= amount <= whole
+        case StockRule.REFS:
+            return _names_another(other, entry)
+        case StockRule.RANGE:
+            return False
+        case _:
+            assert_never(rule)
+
+
+def _names_another(other: Entry, entry: Entry) -> bool:
+    refs = entry.body.refs
+    if names_reserve(entry):
+        if not _is_reserve_of(other, entry):
+            return False
+        release = entry.body.type == EntryType.RELEASE
+        return refs[0] != other.body.refs[0] or (release and refs[1] != other.id)
+    if other.seq != entry.body.stock[0] or other.body.type != EntryType.OFFER:
+        return False
+    return refs[1 if entry.body.type == EntryType.RESERVE else 0] != other.id
+
+
+def _is_of_lot(other: Entry, entry: Entry) -> bool:
+    return carries_stock(other) and other.body.stock[0] == entry.body.stock[0]
+
+
+def _is_previous(other: Entry, entry: Entry) -> bool:
+    return other.seq == entry.body.stock[1] and _is_of_lot(other, entry)
+
+
+def _is_reserve_of(other: Entry, entry: Entry) -> bool:
+    return (
+        other.seq == entry.body.stock[RESERVE_SEQ]
+        and other.body.type == EntryType.RESERVE
+        and _is_of_lot(other, entry)
+    )
+
+
+def _adds_up(previous: Entry, reserve: Entry | None, entry: Entry) -> bool:
+    """Tell whether remaining and reserved follow from those of the entry before."""
+    amount, remaining, reserved = entry.body.stock[3:]
+    last, held = previous.body.stock[4:]
+    if reserve is not None:
+        whole = reserve.body.stock[AMOUNT]
+        back = amount if entry.body.type == EntryType.RELEASE else whole - amount
+        return remaining == last + back and reserved == held - whole
+    match entry.body.type:
+        case EntryType.RESERVE:
+            return remaining == last - amount and reserved == held + amount
+        case EntryType.ADJUST:
+            return abs(remaining - last) == amount and reserved == held
+        case _:
+            return held == 0 and amount == last
+
+
+FORK_RULE: Final = "two entries at one seq"
+ROOTS_RULE: Final = "two trees of one size"
+NO_SIGNATURE: Final = bytes(SIGNATURE_BYTES)
+"""Stands where an entry's own signature was left out; it is valid for no key."""
+
+
+class ProofKind(IntEnum):
+    """What is proven."""
+
+    FORK = 1
+    STOCK = 2
+    TIME = 3
+    TRADE = 4
+    CHECKPOINT = 5
+
+
+RULES: Final[dict[ProofKind, tuple[str, ...]]] = {
+    ProofKind.FORK: (FORK_RULE,),
+    ProofKind.STOCK: (
+        StockRule.RANGE,
+        StockRule.NO_LOT,
+        StockRule.PREVIOUS,
+        StockRule.ARITHMETIC,
+        StockRule.NO_RESERVE,
+        StockRule.RESOLVED,
+        StockRule.AMOUNT,
+        StockRule.CLOSED,
+        StockRule.REFS,
+    ),
+    ProofKind.TIME: (ChainRule.TIME,),
+    ProofKind.TRADE: (
+        "confirmed twice",
+        "confirmed after cancelling",
+        "reserved twice",
+        "committed twice",
+        "reserved after declining",
+        "cancelled after confirming",
+        "committed after releasing",
+        "released after commit",
+        "released with goods in custody",
+    ),
+    ProofKind.CHECKPOINT: (FORK_RULE, ROOTS_RULE),
+}
+"""The rules of each kind; a rule's number on the wire is its place, from 1."""
+
+Element = tuple[Entry, ...]
+
+
+class Proof(msgspec.Struct, frozen=True):
+    """A claim and the entries it stands on; `verify_proof` tells whether it holds.
+
+    Each element begins with the entry that matters; the last of its entries is signed, the
+    others bear NO_SIGNATURE. Elements are in the order of their chain (of a fork, by id), the
+    one that breaks the rule last; `context` is in the order of ids, two `claims` in that of
+    their hashes.
+    """
+
+    kind: ProofKind
+    rule: str
+    elements: tuple[Element, ...]
+    context: tuple[Entry, ...] = ()
+    claims: tuple[Claim, ...] = ()
+
+    @property
+    def author(self) -> bytes:
+        """Whom it accuses, so far as it is a proof."""
+        if self.elements:
+            return self.elements[-1][0].author
+        if not self.claims:
+            raise RemoteError(Code.MALFORMED, "a proof with too little or too much")
+        return author_of(parse_checkpoint(self.claims[0].note).head.origin)
+
+    @property
+    def accused(self) -> tuple[Entry, ...]:
+        """The first entry of each element."""
+        return tuple(element[0] for element in self.elements)
+
+
+class Verified(msgspec.Struct, frozen=True):
+    """Proven: `author` broke `rule` by its entry at `seq`."""
+
+    author: bytes
+    seq: int
+    kind: ProofKind
+    rule: str
+
+
+def verify_proof(proof: Proof) -> Verified:
+    """Judge `proof` by nothing but itself; the same bytes give the same answer everywhere."""
+    for element in proof.elements:
+        _check_element(element)
+    accused = proof.accused
+    by_claims, in_trade = proof.kind is ProofKind.CHECKPOINT, proof.kind is ProofKind.TRADE
+    if (proof.context and not in_trade) or bool(proof.claims) != by_claims:
+        raise RemoteError(Code.MALFORMED, "a proof with too little or too much")
+    if by_claims:
+        return _check_claims(proof)
+    if not accused:
+        raise RemoteError(Code.MALFORMED, "a proof without entries")
+    last = accused[-1]
+    if in_trade:
+        check_context(proof)
+        holds = is_trade_fault(proof)
+    else:
+        holds = all(entry.author == last.author for entry in accused) and _holds(proof, accused)
+    if not holds:
+        raise RemoteError(Code.BAD_FIELD, f"no proof of {proof.rule}")
+    return Verified(last.author, last.seq, proof.kind, proof.rule)
+
+
+def _holds(proof: Proof, accused: tuple[Entry, ...]) -> bool:
+    match proof.kind, accused:
+        case ProofKind.FORK, (one, other):
+            return one.seq == other.seq and one.id < other.id
+        case ProofKind.TIME, (before, after):
+            return after.body.prev == before.id and after.at_ms < before.at_ms
+        case ProofKind.STOCK, _:
+            return breaks(StockRule(proof.rule), accused)
+        case _:
+            return False
+
+
+def _check_claims(proof: Proof) -> Verified:
+    said = [
+        Claimed(entry.author, entry.seq, is_root=False, hash=entry.id) for entry in proof.accused
+    ]
+    said += map(check_claim, proof.claims)
+    match said:
+        case (one, other):
+            about = (one.author, one.place, one.is_root)
+            agree = one.hash >= other.hash if len(proof.claims) == 2 else one.hash == other.hash
+            if (
+                about == (other.author, other.place, other.is_root)
+                and one.is_root == (proof.rule == ROOTS_RULE)
+                and not agree
+            ):
+                return Verified(one.author, one.place, proof.kind, proof.rule)
+        case _:
+            pass
+    raise RemoteError(Code.BAD_FIELD, f"no proof of {proof.rule}")
+
+
+def survives(proof: Proof, forked_seq: int, kept_id: bytes) -> bool:
+    """Tell whether a valid proof still accuses an author who healed a fork in public.
+
+    From the healed seq on, entries of both branches were signed in good faith, and must not
+    be held against each other: whatever is accused there must be linked to the kept branch
+    by entries of the proof itself. Entries of a trade need no such link, since a heal that
+    abandons one is void. A checkpoint shows no links.
+    """
+    if proof.kind is ProofKind.TRADE:
+        return True
+    if proof.kind is ProofKind.CHECKPOINT:
+        return check_claim(proof.claims[0]).place < forked_seq
+    shown = {entry.id: entry for element in proof.elements for entry in element}
+    for entry in proof.accused:
+        at: Entry | None = entry
+        while at is not None and at.seq > forked_seq:
+            at = shown.get(at.body.prev or b"")
+        if at is None or (at.seq == forked_seq and at.id != kept_id):
+            return False
+    return True
+
+
+# --- what the entries of a proof must be ------------------------------------------------
+
+
+def _check_element(element: Element) -> None:
+    if not 1 <= len(element) <= RUN_MAX:
+        raise RemoteError(Code.MALFORMED, f"an element of {len(element)} entries")
+    first, last = element[0], element[-1]
+    check_shape(first.body)
+    if any(
+        after.body.prev != before.id or after.author != before.author or after.seq != before.seq + 1
+        for before, after in pairwise(element)
+    ):
+        raise RemoteError(Code.BAD_LINK, "an element whose entries are not linked")
+    if not is_point(first.author):
+        raise RemoteError(Code.BAD_KEY, "an author that is no curve point")
+    if not verify(first.author, last.raw):
+        raise RemoteError(Code.BAD_SIGNATURE, "an element that no signature vouches for")
+
+
+def check_context(proof: Proof) -> None:
+    """Hold every body of the context against the hashes that signed entries name."""
+    unnamed = {entry.id: entry for entry in proof.context}
+    reached = list(proof.accused)
+    while reached:
+        refs = reached.pop().body.refs
+        reached.extend(unnamed.pop(ref) for ref in refs if ref in unnamed)
+    if unnamed:
+        raise RemoteError(Code.BAD_LINK, "a proof with an entry that nothing names")
+
+
+def is_trade_fault(proof: Proof) -> bool:
+    """Tell whether the fold of the entries shown finds the fault, on entries that are signed.
+
+    The accused must have signed each entry of the evidence, or named it in one that it signed.
+    """
+    accused = proof.accused
+    author = accused[-1].author
+    known = {entry.id: entry for entry in (*proof.context, *accused)}
+    propose = known.get(accused[-1].body.refs[0]) if accused[-1].body.refs else None
+    if propose is None or propose.body.type != EntryType.PROPOSE:
+        return False
+    check_shape(propose.body)
+    vouched = {entry.id for entry in accused}
+    for entry in accused:
+        if entry.author == author:
+            vouched.update(entry.body.refs)
+    return any(
+        fault.accused == author and fault.rule == proof.rule and vouched.issuperset(fault.evidence)
+        for fault in fold(propose, known.values(), 0).faults
+    )
+
+
+# Proofs as bytes, in a store, and on a sync stream; the format is `ledger.proof`'s.
+
+_decode_elements = msgspec.msgpack.Decoder(tuple[tuple[bytes, ...], ...]).decode
+CLAIMS_MAX: Final = 2
+"""Sides of a fork."""
+PART_MAX: Final = FRAME_MAX - 3
+"""Bytes of a proof in one frame, beside the kind, the part's number and how many there are."""
+
+
+def encode_proof(proof: Proof) -> bytes:
+    """Return the wire bytes."""
+    rule = 1 + RULES[proof.kind].index(proof.rule)
+    out = [bytes((proof.kind, rule, len(proof.elements)))]
+    for element in proof.elements:
+        out.append(encode_uvarint(len(element)))
+        out.extend(_encode_body(entry) for entry in element)
+        out.append(element[-1].raw[:SIGNATURE_BYTES])
+    if proof.kind is ProofKind.CHECKPOINT:
+        out.append(bytes((len(proof.claims),)))
+        out.extend(map(encode_claim, proof.claims))
+        return b"".join(out)
+    out.append(bytes((len(proof.context),)))
+    out.extend(_encode_body(entry) for entry in proof.context)
+    return b"".join(out)
+
+
+def decode_proof(data: bytes) -> Proof:
+    """Read one proof, which `data` must be exactly; whether it holds is not asked here."""
+    if len(data) > PROOF_MAX:
+        raise RemoteError(Code.TOO_LARGE, f"a proof of {len(data)} bytes")
+    if len(data) < 3:
+        raise RemoteError(Code.MALFORMED, "a proof is cut off")
+    number, rule, count = data[:3]
+    try:
+        kind = ProofKind(number)
+    except ValueError:
+        raise RemoteError(Code.MALFORMED, f"a proof of kind {number}") from None
+    by_claims = kind is ProofKind.CHECKPOINT
+    fits = count < CLAIMS_MAX if by_claims else 1 <= count <= PROOF_ELEMENTS_MAX
+    if not 1 <= rule <= len(RULES[kind]) or not fits:
+        raise RemoteError(Code.MALFORMED, "a proof with a rule or a number of elements amiss")
+    elements: list[Element] = []
+    offset = 3
+    for _ in range(count):
+        element, offset = _read_element(data, offset)
+        elements.append(element)
+    if offset == len(data) or data[offset] > (CLAIMS_MAX if by_claims else PROOF_CONTEXT_MAX):
+        raise RemoteError(Code.MALFORMED, "a proof is cut off, or its context too large")
+    bodies, offset = data[offset], offset + 1
+    claims: list[Claim] = []
+    while by_claims and bodies:
+        claim, offset = read_claim(data, offset)
+        claims.append(claim)
+        bodies -= 1
+    context: list[Entry] = []
+    for _ in range(bodies):
+        body, offset = read_body(data, offset)
+        context.append(parse_entry(NO_SIGNATURE + body))
+    if offset != len(data):
+        raise RemoteError(Code.MALFORMED, "bytes behind a proof")
+    if any(before.id >= after.id for before, after in pairwise(context)):
+        raise RemoteError(Code.NOT_CANONICAL, "a context out of order")
+    return Proof(kind, RULES[kind][rule - 1], tuple(elements), tuple(context), tuple(claims))
+
+
+def _encode_body(entry: Entry) -> bytes:
+    body = entry.raw[SIGNATURE_BYTES:]
+    return encode_uvarint(len(body)) + body
+
+
+def _read_element(data: bytes, offset: int) -> tuple[Element, int]:
+    count, offset = read_uvarint(data, offset, RUN_MAX)
+    if not count:
+        raise RemoteError(Code.MALFORMED, "an element of nothing")
+    bodies: list[bytes] = []
+    for _ in range(count):
+        body, offset = read_body(data, offset)
+        bodies.append(body)
+    signature, offset = read_bytes(data, offset, SIGNATURE_BYTES)
+    inner = (parse_entry(NO_SIGNATURE + body) for body in bodies[:-1])
+    return (*inner, parse_entry(signature + bodies[-1])), offset
+
+
+def read_body(data: bytes, offset: int) -> tuple[bytes, int]:
+    """Return (body, offset behind it) of a body with its length before it."""
+    length, offset = read_uvarint(data, offset, BODY_MAX)
+    return read_bytes(data, offset, length)
+
+
+# --- in a store --------------------------------------------------------------------------
+
+
+def pack_elements(evidence: Evidence) -> bytes:
+    """Return a row's elements: entries, and behind them, for a checkpoint's kind, the claims."""
+    elements = [[entry.raw for entry in element] for element in evidence.elements]
+    if evidence.proof is EvidenceKind.CHECKPOINT:
+        elements.append([encode_claim(claim) for claim in evidence.claims])
+    return msgspec.msgpack.encode(elements)
+
+
+def unpack_evidence(
+    author: bytes, seq: int, proof: EvidenceKind, rule: str, packed: bytes
+) -> Evidence:
+    """Return the evidence of a row; whether it holds is not asked.
+
+    Raises:
+        RemoteError, msgspec.DecodeError: `packed` is not what was written.
+    """
+    elements = list(_decode_elements(packed))
+    claims: tuple[Claim, ...] = ()
+    if proof is EvidenceKind.CHECKPOINT and elements:
+        claims = tuple(read_claim(claim, 0)[0] for claim in elements.pop())
+    entries = tuple(tuple(parse_entry(raw) for raw in element) for element in elements)
+    return Evidence(author, seq, proof, rule, entries, claims)
+
+
+# --- on a sync stream --------------------------------------------------------------------
+
+
+def proof_frames(proof: Proof) -> list[bytes]:
+    """Return the PROOF frames that carry `proof`: part u8 ‖ parts u8 ‖ bytes, in order."""
+    data = encode_proof(proof)
+    parts = [data[at : at + PART_MAX] for at in range(0, len(data), PART_MAX)]
+    return [
+        frame(FrameKind.PROOF, bytes((number, len(parts))) + part)
+        for number, part in enumerate(parts, 1)
+    ]
+
+
+class ProofParts:
+    """Joins the bodies of PROOF frames of one peer; holds at most PROOF_MAX bytes."""
+
+    def __init__(self) -> None:
+        self._held = b""
+        self._taken = 0
+        self._parts = 0
+
+    def take(self, body: bytes) -> Proof | None:
+        """Return the proof that `body` completes, None while parts are missing."""
+        if len(body) < 3:
+            raise RemoteError(Code.MALFORMED, "a PROOF without any")
+        part, parts = body[0], body[1]
+        if part != self._taken + 1 or (self._taken and parts != self._parts) or part > parts:
+            raise RemoteError(Code.OUT_OF_ORDER, "a part of a proof out of order")
+        full = len(body) - 2 == PART_MAX
+        if len(self._held) + len(body) - 2 > PROOF_MAX or (part < parts and not full):
+            raise RemoteError(Code.TOO_LARGE, "a part of a proof of the wrong size")
+        self._held += body[2:]
+        self._taken, self._parts = part, parts
+        if part < parts:
+            return None
+        data, self._held, self._taken = self._held, b"", 0
+        return decode_proof(data)
+
+
+# Make proofs: of what a store keeps as evidence, and of a fault in a trade.
+
+
+def prove_evidence(evidence: Evidence) -> Proof | None:
+    """Return the proof that a store keeps as evidence; None where it does not hold."""
+    proof = proof_in(evidence)
+    verified = _verified(proof)
+    about = (evidence.author, evidence.seq)
+    return proof if verified and (verified.author, verified.seq) == about else None
+
+
+def proof_in(evidence: Evidence) -> Proof:
+    """Return the proof that evidence is kept of; `verify_proof` tells whether it holds."""
+    match evidence.proof:
+        case EvidenceKind.FORK:
+            kind = ProofKind.FORK
+        case EvidenceKind.STOCK:
+            kind = ProofKind.STOCK
+        case EvidenceKind.TIME:
+            kind = ProofKind.TIME
+        case EvidenceKind.CHECKPOINT:
+            kind = ProofKind.CHECKPOINT
+        case _:
+            assert_never(evidence.proof)
+    elements = [stripped(element) for element in evidence.elements if element]
+    elements.sort(key=lambda element: (element[0].seq, element[0].id))
+    return Proof(kind, evidence.rule, tuple(elements), claims=evidence.claims)
+
+
+def prove_claims(one: Claim, other: Claim) -> Proof:
+    """Return the proof that two claims of one kind, which `verify_proof` is to judge, differ."""
+    claims = sorted((one, other), key=lambda claim: check_claim(claim).hash)
+    rule = ROOTS_RULE if isinstance(one, RootClaim) else FORK_RULE
+    return Proof(ProofKind.CHECKPOINT, rule, (), claims=tuple(claims))
+
+
+def evidence_of(proof: Proof) -> Evidence | None:
+    """Return what a store keeps of a proof; None for a trade's, which freezes nobody."""
+    verified = verify_proof(proof)
+    match proof.kind:
+        case ProofKind.FORK:
+            kind = EvidenceKind.FORK
+        case ProofKind.STOCK:
+            kind = EvidenceKind.STOCK
+        case ProofKind.TIME:
+            kind = EvidenceKind.TIME
+        case ProofKind.CHECKPOINT:
+            kind = EvidenceKind.CHECKPOINT
+        case ProofKind.TRADE:
+            return None
+        case _:
+            assert_never(proof.kind)
+    author, seq = verified.author, verified.seq
+    return Evidence(author, seq, kind, proof.rule, proof.elements, proof.claims)
+
+
+def prove_fault(
+    fault: TradeFault, propose: Entry, entries: Iterable[Entry], element: Callable[[Entry], Element]
+) -> Proof | None:
+    """Return the smallest proof of a trade's fault that is found; None where none holds alone.
+
+    Args:
+        fault: one of the fold's.
+        propose: the trade's.
+        entries: those that the fold was given, offers among them.
+        element: gives an entry with what follows it up to a valid signature.
+    """
+    known = {entry.id: entry for entry in entries} | {propose.id: propose}
+    named = {
+        ref
+        for entry_id in fault.evidence
+        for ref in known[entry_id].body.refs
+        if known[entry_id].author == fault.accused
+    }
+    signed = [known[entry_id] for entry_id in fault.evidence if entry_id not in named]
+    # Whatever can matter is named by the evidence, or by what that names.
+    wanted = {propose.id, *propose.body.refs, *fault.evidence}
+    for _ in range(2):
+        wanted.update(ref for at in wanted & known.keys() for ref in known[at].body.refs)
+    wanted -= {entry.id for entry in signed}
+    context = [known[at] for at in sorted(wanted & known.keys())]
+    elements = tuple(stripped(element(entry)) for entry in signed)
+    proof = Proof(ProofKind.TRADE, fault.rule, elements, _bare(context))
+    if _verified(proof) is None:
+        return None
+    for entry in proof.context:
+        rest = tuple(other for other in proof.context if other.id != entry.id)
+        smaller = Proof(proof.kind, proof.rule, proof.elements, rest)
+        if _needs_no_more(smaller):
+            proof = smaller
+    return proof if len(proof.context) <= PROOF_CONTEXT_MAX else None
+
+
+def _verified(proof: Proof) -> Verified | None:
+    try:
+        return verify_proof(proof)
+    except RemoteError:
+        return None
+
+
+def _needs_no_more(proof: Proof) -> bool:
+    try:
+        check_context(proof)
+        return is_trade_fault(proof)
+    except RemoteError:
+        return False
+
+
+def stripped(entries: Iterable[Entry]) -> Element:
+    """Return `entries` with no signature but the last one's."""
+    *inner, last = entries
+    return (*_bare(inner), last)
+
+
+def _bare(entries: Iterable[Entry]) -> Element:
+    return tuple(
+        Entry(NO_SIGNATURE + entry.raw[SIGNATURE_BYTES:], entry.id, entry.body) for entry in entries
+    )

@@ -1,0 +1,341 @@
+"""The lives of own things on disk, in a file beside the ledger. Usable by one thread at a time.
+
+lives   what each amounts to, the owner's notes, and by what a second import finds it
+steps   their events, in order
+erased  the hand-overs that had brought what the person has erased
+shown   the entries that bear out how a thing came to this home
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from passby.ledger.item_provenance import join_openings, split_openings
+from passby.ledger.schema import damaged, faults
+from passby.ledger.side_databases import open_private, open_private_reader
+from passby.protocol.codec import decode, encode, encode_uvarint, read_bytes, read_uvarint
+from passby.protocol.entry import Entry, Record, encode_record, parse_entry, read_records
+from passby.protocol.errors import Code, DamagedError, RemoteError
+from passby.protocol.item_events import Life, LifeStep, encode_steps, live, read_steps
+
+VERSION: Final = 1
+_TABLES: Final = (
+    """CREATE TABLE lives (number INTEGER PRIMARY KEY, life BLOB NOT NULL, notes BLOB NOT NULL,
+    source TEXT NOT NULL, published BLOB NOT NULL) STRICT""",
+    "CREATE INDEX lives_source ON lives (source) WHERE source != ''",
+    """CREATE TABLE steps (life INTEGER NOT NULL REFERENCES lives, place INTEGER NOT NULL,
+    id BLOB NOT NULL, step BLOB NOT NULL, PRIMARY KEY (life, place)) STRICT, WITHOUT ROWID""",
+    "CREATE INDEX steps_id ON steps (id)",
+    """CREATE TABLE shown (life INTEGER NOT NULL REFERENCES lives, place INTEGER NOT NULL,
+    entry BLOB NOT NULL, PRIMARY KEY (life, place)) STRICT, WITHOUT ROWID""",
+    "CREATE TABLE openings (life INTEGER NOT NULL REFERENCES lives, opening BLOB NOT NULL) STRICT",
+    "CREATE INDEX openings_life ON openings (life)",
+)
+_ERASED: Final = (
+    "CREATE TABLE IF NOT EXISTS erased (came_by BLOB PRIMARY KEY) STRICT, WITHOUT ROWID"
+)
+"""The hand-overs whose things the person has erased: trades are looked at again at every start."""
+_FORGETTING: Final = (
+    "DELETE FROM steps WHERE life = ?",
+    "DELETE FROM shown WHERE life = ?",
+    "DELETE FROM openings WHERE life = ?",
+    "DELETE FROM lives WHERE number = ?",
+)
+
+
+class KeptLife(msgspec.Struct, frozen=True):
+    """A life that is kept: its number here, what it amounts to, and the owner's notes."""
+
+    number: int
+    life: Life
+    notes: bytes
+    source: str
+    published: bytes
+    """The own entry that has named its head last; empty for none."""
+
+
+class WholeLife(NamedTuple):
+    """The events of a life, and what bears out how the thing came; see `LifeChange`."""
+
+    steps: Sequence[LifeStep]
+    shown: Sequence[Entry]
+    openings: Sequence[bytes]
+
+
+class LifeChange(msgspec.Struct, frozen=True, kw_only=True):
+    """What is written of one life; all changes of a call are written together or not at all.
+
+    Attributes:
+        number: of the life; 0 begins one.
+        life: what it amounts to now.
+        steps: new events, behind those that are there.
+        notes, source, published: as kept; None leaves them.
+        shown, openings: for a new life, the entries that bear out how it came, and the openings of
+            `ledger.thing_history`.
+    """
+
+    number: int = 0
+    life: Life
+    steps: Sequence[LifeStep] = ()
+    notes: bytes | None = None
+    source: str | None = None
+    published: bytes | None = None
+    shown: Sequence[Entry] = ()
+    openings: Sequence[bytes] = ()
+
+
+_encode: Final = msgspec.msgpack.Encoder().encode
+_decode: Final = msgspec.msgpack.Decoder(Life).decode
+
+
+@contextmanager
+def _reading(path: Path) -> Iterator[None]:
+    """Say that the file is damaged where what stands in it is not what was written."""
+    with faults(path):
+        try:
+            yield
+        except (RemoteError, msgspec.MsgspecError) as error:
+            raise damaged(path, str(error)) from error
+
+
+class LifeStore:
+    """Lives in a database of their own.
+
+    Args:
+        path: the file; None keeps them in memory.
+        is_read: nothing is written, and the file is there. Others may write it meanwhile.
+    """
+
+    def __init__(self, path: Path | None, *, is_read: bool = False) -> None:
+        self._path = path if path is not None else Path(":memory:")
+        if is_read:
+            self._db = open_private_reader(self._path, VERSION)
+        else:
+            self._db = open_private(path, _TABLES, VERSION)
+
+    def close(self) -> None:
+        self._db.close()
+
+    def every(self) -> Iterator[KeptLife]:
+        """Yield all lives, the oldest first."""
+        with _reading(self._path):
+            for number, life, *kept in self._db.execute(
+                "SELECT number, life, notes, source, published FROM lives ORDER BY number"
+            ):
+                yield KeptLife(number, _decode(life), *kept)
+
+    def steps(self, number: int) -> list[LifeStep]:
+        """Return the events of a life, in order."""
+        with _reading(self._path):
+            rows = self._db.execute(
+                "SELECT step FROM steps WHERE life = ? ORDER BY place", [number]
+            )
+            data = b"".join(step for (step,) in rows)
+            # A neighbour's bound is not one for what stands here: who gets a thing adds to it.
+            return read_steps(data, len(data))
+
+    def length(self, number: int) -> int:
+        """Return how many events a life has."""
+        with faults(self._path):
+            found = self._db.execute("SELECT count(*) FROM steps WHERE life = ?", [number])
+            return int(found.fetchone()[0])
+
+    def erased(self) -> set[bytes]:
+        """Return the hand-overs that have brought what was erased since."""
+        with faults(self._path):
+            if not self._db.execute("SELECT 1 FROM sqlite_schema WHERE name = 'erased'").fetchone():
+                return set()
+            return {came_by for (came_by,) in self._db.execute("SELECT came_by FROM erased")}
+
+    def with_event(self, event: bytes) -> list[int]:
+        """Return the lives in which an event stands, the oldest first: those that part after it."""
+        with _reading(self._path):
+            rows = self._db.execute("SELECT life FROM steps WHERE id = ? ORDER BY life", [event])
+            return [number for (number,) in rows]
+
+    def readable(self) -> Iterator[tuple[KeptLife, WholeLife]]:
+        """Yield what can still be read of a damaged file, life by life, the oldest first."""
+        numbers: list[int] = []
+        with suppress(DamagedError), _reading(self._path):
+            for (number,) in self._db.execute("SELECT number FROM lives ORDER BY number"):
+                numbers.append(number)  # those before the damage count
+        for number in numbers:
+            with suppress(DamagedError):
+                whole = self.whole(number)
+                with _reading(self._path):
+                    life = live(whole.steps)
+                    (kept,) = self._db.execute(
+                        "SELECT notes, source, published FROM lives WHERE number = ?", [number]
+                    )
+                yield KeptLife(number, life, *kept), whole
+
+    def structure(self) -> str:
+        """Return what SQLite finds wrong with the file; "ok" if nothing."""
+        with faults(self._path):
+            return str(self._db.execute("PRAGMA quick_check(1)").fetchone()[0])
+
+    def whole(self, number: int) -> WholeLife:
+        with _reading(self._path):
+            shown = self._db.execute(
+                "SELECT entry FROM shown WHERE life = ? ORDER BY place", [number]
+            )
+            entries = [parse_entry(entry) for (entry,) in shown]
+            rows = self._db.execute("SELECT opening FROM openings WHERE life = ?", [number])
+            return WholeLife(self.steps(number), entries, [opening for (opening,) in rows])
+
+    def write(self, changes: Iterable[LifeChange]) -> list[int]:
+        """Write changes; return the numbers of their lives. They are on disk when this returns."""
+        with faults(self._path):
+            self._db.execute("BEGIN IMMEDIATE")
+            try:
+                numbers = [self._write(change) for change in changes]
+                self._db.execute("COMMIT")
+            except BaseException:
+                self._db.execute("ROLLBACK")
+                raise
+        return numbers
+
+    def _write(self, change: LifeChange) -> int:
+        life, number = _encode(change.life), change.number
+        if number:
+            self._db.execute(
+                "UPDATE lives SET life = ?, notes = ifnull(?, notes), source = ifnull(?, source),"
+                " published = ifnull(?, published) WHERE number = ?",
+                (life, change.notes, change.source, change.published, number),
+            )
+        else:
+            number = self._db.execute(
+                "INSERT INTO lives (life, notes, source, published) VALUES (?, ?, ?, ?)"
+                " RETURNING number",
+                (life, change.notes or b"", change.source or "", change.published or b""),
+            ).fetchone()[0]
+        (place,) = self._db.execute(
+            "SELECT ifnull(max(place), 0) FROM steps WHERE life = ?", (number,)
+        ).fetchone()
+        self._db.executemany(
+            "INSERT INTO steps VALUES (?, ?, ?, ?)",
+            [
+                (number, at, step.id, encode_steps((step,)))
+                for at, step in enumerate(change.steps, place + 1)
+            ],
+        )
+        self._db.executemany(
+            "INSERT INTO shown VALUES (?, ?, ?)",
+            [(number, at, entry.raw) for at, entry in enumerate(change.shown)],
+        )
+        self._db.executemany(
+            "INSERT INTO openings VALUES (?, ?)", [(number, one) for one in change.openings]
+        )
+        return int(number)
+
+    def take_back(self, number: int, life: Life) -> None:
+        """Erase the last event of a life, which amounts to `life` without it."""
+        with faults(self._path):
+            self._db.execute("BEGIN IMMEDIATE")
+            try:
+                self._db.execute(
+                    "DELETE FROM steps WHERE life = ?1"
+                    " AND place = (SELECT max(place) FROM steps WHERE life = ?1)",
+                    (number,),
+                )
+                self._db.execute(
+                    "UPDATE lives SET life = ? WHERE number = ?", (_encode(life), number)
+                )
+                self._db.execute("COMMIT")
+            except BaseException:
+                self._db.execute("ROLLBACK")
+                raise
+
+    def forget(self, numbers: Iterable[int], came_by: Iterable[bytes] = ()) -> None:
+        """Erase lives, with their events and notes.
+
+        Args:
+            numbers: theirs.
+            came_by: the hand-overs that had brought them, which are remembered.
+        """
+        rows = [(number,) for number in numbers]
+        with faults(self._path):
+            self._db.execute("BEGIN IMMEDIATE")
+            try:
+                for statement in _FORGETTING:
+                    self._db.executemany(statement, rows)
+                self._db.execute(_ERASED)
+                self._db.executemany(
+                    "INSERT OR IGNORE INTO erased VALUES (?)", [(one,) for one in came_by]
+                )
+                self._db.execute("COMMIT")
+            except BaseException:
+                self._db.execute("ROLLBACK")
+                raise
+
+
+# The lives of own things as bytes, for a backup. What they amount to is made again from them.
+#
+#     copy = (uvarint n ‖ life[n]) × 0 ...
+#     life = msgpack [steps b, notes b, source text, published b, records b, openings b]
+#
+# Records and openings are as in `ledger.thing_history`. Lists of entries and of openings, with up
+# to 512 members each, are read as well.
+
+
+def copy_lives(lives: Iterable[tuple[KeptLife, WholeLife]]) -> bytes:
+    """Return lives as they stand in a backup."""
+    return b"".join(_copied(kept, whole) for kept, whole in lives)
+
+
+def _copied(kept: KeptLife, whole: WholeLife) -> bytes:
+    life = encode(
+        [
+            encode_steps(whole.steps),
+            kept.notes,
+            kept.source,
+            kept.published,
+            b"".join(encode_record(Record(entry)) for entry in whole.shown),
+            join_openings(whole.openings),
+        ]
+    )
+    return encode_uvarint(len(life)) + life
+
+
+def read_copied(data: bytes) -> Iterator[LifeChange]:
+    """Yield the lives of a copy, each to be written anew."""
+    at = 0
+    while at < len(data):
+        length, at = read_uvarint(data, at, len(data))
+        raw, at = read_bytes(data, at, length)
+        match decode(raw, len(raw)):
+            case [
+                bytes(life),
+                bytes(notes),
+                str(source),
+                bytes(published),
+                (bytes() | list()) as shown,
+                (bytes() | list()) as told,
+            ]:
+                steps = read_steps(life, len(life))
+                yield LifeChange(
+                    life=live(steps),
+                    steps=steps,
+                    notes=notes,
+                    source=source,
+                    published=published,
+                    shown=_entries(shown),
+                    openings=split_openings(told) if isinstance(told, bytes) else _bytes(told),
+                )
+            case _:
+                raise RemoteError(Code.MALFORMED, "no copy of a life")
+
+
+def _entries(shown: bytes | list[Any]) -> list[Entry]:
+    if isinstance(shown, bytes):
+        return [record.entry for record in read_records(shown, len(shown))]
+    return [parse_entry(entry) for entry in _bytes(shown)]
+
+
+def _bytes(values: Iterable[object]) -> list[bytes]:
+    return [value for value in values if isinstance(value, bytes)]

@@ -1,0 +1,332 @@
+"""What the local API does with the home itself: settings, devices, who sees the pages, a copy."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Annotated, Final
+
+import msgspec
+import trio
+from msgspec import Meta
+from starlette.responses import Response
+
+from passby.geo.book_lots import Side
+from passby.ledger.lot_views import said_in
+from passby.node.api.context import RunningApiComponent, RunningNode
+from passby.node.api.routing import ApiComponent
+from passby.node.api.trade_json import shown_trade
+from passby.node.feature import route
+from passby.node.home.browser_sessions import BrowserSession, Scope
+from passby.node.home.config import KEYS, read_settings, typed_value, with_value
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import UnwrittenWords
+from passby.node.home.named_places import Landmark, OwnPlaces, home_cell
+from passby.node.market.recurring_offers import LeftLot, left_behind, list_again
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.node.storage.chains import CALL
+from passby.node.sync.rollback_check import ReadingOnly
+from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.keys import Certificate
+from passby.protocol.trade import Trade, TradeState
+
+# What the local API does with places: finds them by name, and keeps own names for them.
+
+
+class PlacesApi(ApiComponent):
+    """Places by name."""
+
+    def __init__(self, places: OwnPlaces) -> None:
+        self._places = places
+
+    @route("GET /v1/places")
+    async def places(self, text: str | None = None, limit: int = 10) -> Json:
+        """Return what `text` may mean, the likeliest first; without it, the own places."""
+        if text is None:
+            found = self._places.held()
+        else:
+            # A name from abroad takes up to a second, in which the node must answer others.
+            found = await trio.to_thread.run_sync(self._places.search, text, limit)
+        return {
+            "places": [
+                {
+                    "name": one.name,
+                    "latitude": one.at[0],
+                    "longitude": one.at[1],
+                    "cell": one.cell,
+                    "note": one.note,
+                }
+                for one in found
+            ]
+        }
+
+    @route("POST /v1/places")
+    async def add(self, name: str, place: str) -> Json:
+        """Keep an own name for a place."""
+        return _shown(await trio.to_thread.run_sync(self._places.add, name, place))
+
+    @route("POST /v1/places/remove")
+    def remove(self, name: str) -> Json:
+        """Forget an own name."""
+        return _shown(self._places.remove(name))
+
+
+def _shown(landmark: Landmark) -> Json:
+    shown: Json = msgspec.to_builtins(landmark)
+    return shown
+
+
+_Word = Annotated[str, Meta(max_length=40)]
+
+
+class OwnHomeApi(RunningApiComponent):
+    """The home of the running node."""
+
+    def __init__(self, running: RunningNode) -> None:
+        super().__init__(running)
+        self._home = Home(running.home)
+        self._unwritten = UnwrittenWords(self._home.unwritten_path)
+
+    @route("GET /v1/settings")
+    def settings(self) -> Json:
+        """Return every setting as it is typed, and what it means."""
+        config = self._home.config()
+        return {
+            "settings": [
+                {"key": key, "value": typed_value(getattr(config, key)), "meaning": meaning}
+                for key, meaning in KEYS.items()
+            ]
+        }
+
+    @route("POST /v1/settings")
+    def change(self, key: _Word, value: Annotated[str, Meta(max_length=4000)]) -> Json:
+        """Change a setting to a value as one types it; "none" takes it away.
+
+        Language, look, phones, notices, where to come and how to pay hold at once; others from the
+        next start on.
+        """
+        typed = unicodedata.normalize("NFC", value.strip())
+        if key == "cell":
+            typed = home_cell(OwnPlaces.of(self._home).find(typed).cell)
+        text = read_settings(self._home.config_path)
+        self._home.write_config(with_value(text, key, typed))
+        self._running.heed_settings()
+        now = typed_value(getattr(self._running.settings, key))
+        return {"key": key, "value": now, "meaning": KEYS[key]}
+
+    @route("GET /v1/devices")
+    def devices(self) -> Json:
+        """Return the devices of this person, as far as this one knows them."""
+        reader, me = self._node.chains.reader, self._node.chains.author
+        root = Certificate.parse(self._node.identity.certificate).root
+        known = {device.key: device for device in reader.devices(root)}
+        frozen = reader.frozen()
+        return {
+            "devices": [
+                {
+                    "device": key.hex(),
+                    "name": self._node.names.of(key),
+                    "here": key == me,
+                    "entries": self._node.chains.head_seq(key),
+                    "sealed_at": device.seal.seq if device and device.seal else None,
+                    "frozen_from": frozen.get(key),
+                }
+                # A trip's chain does not show whose it is.
+                for key, device in {me: known.get(me), **known}.items()
+            ]
+        }
+
+    @route("GET /v1/passes")
+    def passes(self) -> Json:
+        """Return which browsers may see the pages, and where phones find them."""
+        return {
+            "passes": [shown_pass(each) for each in self._running.passes.all()],
+            "address": self._running.passes.address,
+            "home_address": self._running.passes.home_address(),
+            "home_link": self._running.passes.home_origin(),
+        }
+
+    @route("POST /v1/page")
+    def give(self, scope: Scope = "whole", name: Annotated[str, Meta(max_length=80)] = "") -> Json:
+        """Return a link that gives a browser a pass, once."""
+        return {"link": self._running.passes.link(scope, name.strip())}
+
+    @route("POST /v1/passes/{id}/take-back")
+    def take_back(self, id: str) -> Json:
+        """Have a browser see nothing any more."""
+        held = self._running.passes.find(id)
+        self._running.passes.take_back(id)
+        return shown_pass(held)
+
+    @route("GET /v1/words")
+    def words(self) -> Json:
+        """Return whether this home keeps the 24 words, and which two it asks for."""
+        is_kept = self._unwritten.are_kept
+        return {"kept": is_kept, "asked": list(self._unwritten.asked()) if is_kept else []}
+
+    @route("POST /v1/words")
+    def show_words(self, written: Annotated[tuple[_Word, ...], Meta(max_length=2)] = ()) -> Json:
+        """Return the 24 words; or forget them, if two show that they are on paper."""
+        if not written:
+            return {"words": list(self._unwritten.read())}
+        self._unwritten.confirm(written)
+        return {"words": []}
+
+    @route("GET /v1/backup")
+    async def backup(self) -> Response:
+        """Return a copy of the home, which only the 24 words open."""
+        data = await self._running.daily_backup.copy()
+        self._running.copied.write(self._node.clock())
+        self._node.events.tell({"kind": "backup"})
+        return Response(data, media_type="application/octet-stream")
+
+
+def shown_pass(held: BrowserSession) -> Json:
+    """Return a pass as the API answers it."""
+    return {"id": held.id, "name": held.name, "scope": held.scope, "given_ms": held.given_ms}
+
+
+# What the local API does for a lost device or a copied home: this one goes on in its place.
+
+WORDS_FRESH_S: Final = 600
+"""How old a certificate may be that shows that the 24 words are at hand: older ones are public."""
+
+
+class LostDeviceApi(ApiComponent):
+    """Other devices of this person; of what one has left, `offers_max` lots at most go on here."""
+
+    def __init__(
+        self, participant: Participant, reading_only: ReadingOnly, offers_max: int = 0
+    ) -> None:
+        super().__init__(participant)
+        self._offers_max = offers_max
+        self.on_listed_again: list[Callable[[Mapping[bytes, bytes]], Awaitable[None]]] = []
+        """Called with the old and the new ids of lots that go on."""
+        self._reading_only = reading_only
+        self._taking_over = trio.Lock()
+
+    @route("POST /v1/unlock")
+    async def unlock(self, certificate: str) -> Json:
+        """Have this device write again, though its home may be a copy.
+
+        Args:
+            certificate: a new one for this device, hexadecimal: it shows that the person's words
+                are at hand, and is not kept.
+        """
+        node = self._node
+        try:
+            shown = Certificate.parse(bytes.fromhex(certificate))
+        except (ValueError, RemoteError):
+            raise UsageError("This is no certificate.") from None
+        own = Certificate.parse(node.identity.certificate)
+        age_ms = abs(node.clock() - shown.at_ms)
+        if (shown.root, shown.device) != (own.root, own.device) or age_ms > WORDS_FRESH_S * 1000:
+            raise UsageError("This is no new certificate of this device.")
+        await self._reading_only.end()
+        head = node.chains.heads[node.chains.author]
+        return {"device": own.device.hex(), "head": {"seq": head.seq, "id": head.id.hex()}}
+
+    @route("GET /v1/devices/{id}/left")
+    def left(self, id: str) -> Json:
+        """Return what another device of this person still offers, asks for and has agreed."""
+        node, key = self._node, self._other(id)
+        replication = node.replication
+        return {
+            "device": key.hex(),
+            "sealed": key in node.chains.sealed,
+            "entries": node.chains.head_seq(key),
+            "newest": any(replication.synced_peers.values()) and not replication.is_behind(key),
+            "lots": [self._lot(lot) for lot in self._left(key)],
+            "trades": [shown_trade(node, trade) for trade in node.agreed_anew.left(key)],
+        }
+
+    @route("POST /v1/devices/{id}/take-over")
+    async def take_over(self, id: str) -> Json:
+        """List again what a lost device has left, and have what it agreed agreed anew.
+
+        It can be done again: nothing is listed or asked for twice.
+        """
+        CALL.set("")  # what is listed again already stands in the ledger
+        async with self._taking_over:
+            return await self._take_over(id)
+
+    async def _take_over(self, device: str) -> Json:
+        node, key = self._node, self._other(device)
+        if key not in node.chains.sealed:
+            raise RefusedError(
+                "This device may still sell what it has on offer.",
+                _("If it is lost: `passby device take-over {key}`", key=key.hex()[:12]),
+            )
+        trades, left = node.agreed_anew.left(key), self._left(key)
+        promised = node.agreed_anew.promised(trades, key)
+        if self._offers_max:
+            # What somebody waits for comes first, then the newest.
+            left.sort(key=lambda lot: (not lot.before & promised.keys(), -lot.record.entry.seq))
+            del left[max(self._offers_max - len(node.market.own(*Side)), 0) :]
+        listed = await list_again(node, left, promised)
+        for tell in self.on_listed_again:
+            await tell({old: record.entry.id for old, record in listed.items()})
+        for lot in left:
+            if (record := listed.get(lot.record.entry.id)) is None:
+                continue
+            node.lowest_prices.follow(lot.record.entry.id, record.entry.id)
+            if lot.is_paused:
+                until_ms = node.own_offers.paused().get(node.own_offers.first(record.entry.id), 0)
+                if not 0 < until_ms <= node.clock():
+                    await node.own_offers.pause(record.entry.id, until_ms)
+        asked: dict[bytes, str | None] = {}
+        for trade in trades:
+            try:
+                is_asked = await node.agreed_anew.renew(trade, key, listed)
+                asked[trade.id] = None if is_asked else _why_not(trade)
+            except LocalError as error:
+                asked[trade.id] = error.message
+        return {
+            "device": key.hex(),
+            "lots": [
+                {**self._lot(lot), "entry": listed[lot.record.entry.id].entry.id.hex()}
+                for lot in left
+                if lot.record.entry.id in listed
+            ],
+            "trades": [
+                {"id": trade.hex(), "asked": why is None, "why": why}
+                for trade, why in asked.items()
+            ],
+        }
+
+    def _left(self, key: bytes) -> list[LeftLot]:
+        node = self._node
+        return left_behind(node.chains, key, node.circle.own, node.clock())
+
+    def _lot(self, lot: LeftLot) -> Json:
+        said = said_in(lot.record)
+        return {
+            "id": self._node.own_offers.first(lot.record.entry.id).hex(),
+            "name": said.name if said else None,
+            "side": "offer" if lot.is_offer else "request",
+            "amount": lot.free if lot.is_offer else None,
+            "unit": said.unit.value if said else None,
+            "paused": lot.is_paused,
+        }
+
+    def _other(self, text: str) -> bytes:
+        others = self._node.circle.own - {self._node.chains.author}
+        found = [key for key in others if text and key.hex().startswith(text)]
+        if len(found) != 1:
+            raise RefusedError(
+                _(
+                    "{number} other devices of yours begin with {text}.",
+                    number=len(found) or _("No"),
+                    text=text[:12],
+                ),
+                "`passby device list` shows them.",
+            )
+        return found[0]
+
+
+def _why_not(trade: Trade) -> str:
+    if trade.state is TradeState.PROPOSED:
+        return _("It was not answered yet: they can ask again for the offer as it stands now.")
+    return _("It has several lots, or its lot is over.")

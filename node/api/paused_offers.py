@@ -1,0 +1,74 @@
+"""What neighbours have paused, as for a holiday: nobody can have it now, and it comes back."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from typing import Final
+
+from passby.geo.lexicon.classify import SURE
+from passby.ledger.lot_views import said_in
+from passby.ledger.store_types import until_ms
+from passby.node.api.resolve_matching import telling_words
+from passby.node.market.offer_entries import put_by
+from passby.node.parsing.damage_reasons import tells_no_longer_good
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import RefusedError
+from passby.protocol.trade import Trade
+
+_PEOPLE_MAX: Final = 50
+_ENTRIES_MAX: Final = 300
+"""The newest of each: this is looked for only where nothing is on offer."""
+_SHOWN_MAX: Final = 20
+
+
+def resting_offers(node: Participant, text: str | None) -> list[Json]:
+    """Return paused offers of people who are trusted here, of those that `text` names."""
+    wanted = set(telling_words(text or ""))
+    same = node.market.meanings.same
+
+    def is_meant(name: str) -> bool:
+        return wanted <= set(telling_words(name)) or same(text or "", name) >= SURE
+
+    found = (one for one in _paused(node) if is_meant(str(one["name"])))
+    return list(islice(found, _SHOWN_MAX))
+
+
+def _paused(node: Participant) -> Iterator[Json]:
+    reader, now_ms = node.chains.reader, node.clock()
+    others = [one for one in node.circle.members() if one not in node.circle.own]
+    for author in others[:_PEOPLE_MAX]:
+        if node.blocking.has(author):
+            continue
+        for record in reader.log(author, None, _ENTRIES_MAX):
+            is_offer = record.entry.body.type == EntryType.OFFER
+            stock = reader.lot(record.entry.id) if is_offer else None
+            if stock is None or stock.closed or stock.remaining or until_ms(record.entry) < now_ms:
+                continue
+            said = said_in(record)
+            if said is not None and put_by(node.chains, author, stock):
+                yield {
+                    "id": record.entry.id.hex(),
+                    "name": said.name,
+                    "author": author.hex(),
+                    "author_name": node.names.of(author),
+                }
+
+
+# What its lister calls broken or gone while they leave a trade: it stays off the market.
+
+
+async def leave_off(node: Participant, trade: Trade, reason: str) -> None:
+    """Pause the own offers of a trade that the reason for leaving it says are no longer good.
+
+    That comes first: whoever waits for them would otherwise get them at once.
+    """
+    for leg in trade.legs:
+        said = said_in(node.chains.reader.record(leg.lot))
+        is_own = leg.lister == node.desk.me and said is not None
+        if is_own and said and tells_no_longer_good(reason, said.name):
+            with suppress(RefusedError):  # it is over, or closed
+                await node.own_offers.pause(leg.lot)

@@ -1,0 +1,502 @@
+"""edit, pause, resume: your offers and requests change, and people see the same ones go on."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from datetime import UTC
+from pathlib import Path
+from typing import Any, Final, Literal
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.aliases import ALIASES, no_command
+from passby.node.cli.confirm_preview import of_all_offers, show_first
+from passby.node.cli.file_arguments import photo_option, taken_photos
+from passby.node.cli.framework import (
+    Session,
+    agree,
+    clean,
+    command,
+    command_hooks,
+    run_instead,
+    run_line,
+)
+from passby.node.cli.interpret import heard
+from passby.node.cli.lot_input import changed_line, read_news, read_words, typed_fields
+from passby.node.cli.lots import close_if_sure
+from passby.node.cli.options import amount_option, in_unit, measure_of, moment_option, span_option
+from passby.node.cli.render_lots import is_single, named, price_of
+from passby.node.cli.resolve import can_be_done, chosen_line, is_named, thing_in, which
+from passby.node.nlu import reply_words as known
+from passby.node.nlu.keyword_intents import is_typo
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.ids import is_id
+from passby.node.parsing.lot_fields import terms_json
+from passby.node.parsing.months import MONTH_S, months_said
+from passby.node.parsing.prices import parse_terms
+from passby.node.parsing.sentence_to_lot import each_priced
+from passby.node.parsing.times import local_zone, parse_until
+from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+
+@command(
+    "edit",
+    "passby edit ladder to 3 euro",
+    "passby edit jam only 4 jars left, and one week longer",
+    "passby edit ab12cd34 --price 3EUR",
+    'passby edit ab12cd34 --name "Plum jam" --amount "4 pieces" --until "2 weeks"',
+)
+@click.argument("lot", nargs=-1, metavar="[LOT] [WHAT IS NEW]")
+@click.option("--name", metavar="NAME", help="What it is called.")
+@click.option("--price", metavar="PRICE", help='Like "4EUR", "4EUR per l" or "free".')
+@click.option("--amount", metavar="AMOUNT", help="How much others can still have.")
+@click.option("--category", metavar="PATH", help="Like fluids/brake-fluid.")
+@click.option("--text", metavar="TEXT", help="Anything else a neighbour should know.")
+@click.option("--until", metavar="TIME", help='When it ends: "4 weeks", 2026-12-24.')
+@click.option("--best-before", metavar="TIME", help='Like "5 weeks" or 2026-12-24.')
+@click.option("--window", metavar="SPAN", help="When to meet: 18:00-20:00.")
+@click.option("--at", "place", metavar="PLACE", help="A town, postcode, place of yours or degrees.")
+@photo_option
+@click.option("--said", is_flag=True, hidden=True, help="The line begins with no command.")
+@click.option("--moved", is_flag=True, hidden=True, help="It may be another day that is meant.")
+def edit_command(
+    session: Session,
+    *,
+    lot: tuple[str, ...],
+    photo: tuple[Path, ...],
+    said: bool,
+    moved: bool,
+    **given: str | None,
+) -> None:
+    """Change an offer or a request of yours. What is agreed already stays as it was agreed.
+
+    Say behind its name what is new, or with options. It gets another name only if you say so:
+    passby edit jam call it plum jam
+    """
+    if moved and _ends_in_moment(lot) and is_named(session, "later", lot):
+        from passby.node.cli.trade_steps import later_command
+
+        run_instead(session, later_command, words=lot, text=None)
+        return
+    named = _ABLE.sub("", " ".join(lot)).split()
+    if said and not (is_named(session, "own", named) and _is_own(session, lot)):
+        offer_as_said(session, lot)
+        return
+    thing = thing_in(session, "own", lot)
+    now = session.get(f"/v1/lots/{thing.id}")
+    news = read_news(session, thing, now)
+    if news is None:
+        close_if_sure(session, str(now["id"]))
+        return
+    changes = {**news.changes, **_changes(session, now, given)}
+    if photo:
+        changes["pictures"] = taken_photos(session, photo)
+    if not changes and not news.every_s:
+        raise UsageError(
+            "Nothing is changed.", "Say what is new, like `passby edit ladder to 3 euro`"
+        )
+    answer: dict[str, Any] = {}
+    if changes:
+        answer = session.post(f"/v1/lots/{thing.id}/edit", {"changes": changes})
+    if news.every_s:
+        answer = session.post(f"/v1/lots/{thing.id}/repeat", {"every_s": news.every_s})
+    session.out(answer, lambda: [changed_line(now, session.get(f"/v1/lots/{thing.id}"))])
+
+
+_ABLE = re.compile(r"(?i)\b(?:i|we|you) can\b")
+"""Words that name no watering can."""
+
+
+def _is_own(session: Session, words: tuple[str, ...]) -> bool:
+    """Tell whether the thing of which a line speaks is on offer already: "old toaster, 5 euro".
+
+    A word that names nothing of one's own makes another thing of it.
+    """
+    named = str(heard(session, words).get("thing", "")).split()
+    return all(is_named(session, "own", [word]) for word in named)
+
+
+def _ends_in_moment(words: tuple[str, ...]) -> bool:
+    for at in range(1, len(words)):
+        with suppress(UsageError):
+            return moment_option(" ".join(words[at:])) > 0
+    return False
+
+
+_ALL = click.option("--all", "every", is_flag=True, help="All that you offer.")
+
+
+@command(
+    "pause",
+    "passby pause ladder for 3 days",
+    "passby pause until january 6",
+    'passby pause --all --until "2 weeks"',
+)
+@click.argument("lot", nargs=-1, metavar="[LOT] [WHEN]")
+@_ALL
+@click.option("--until", metavar="TIME", help="Offer it again then by itself.")
+def pause_command(
+    session: Session, *, lot: tuple[str, ...], every: bool, until: str | None
+) -> None:
+    """Take an offer of yours off the market for a while. What is agreed stays agreed.
+
+    With a time and no LOT it is all that you offer, for a holiday.
+    """
+    words, body = _with_times(_OPEN_END.sub("", " ".join(lot)).split())
+    if until:
+        body["until_ms"] = moment_option(until)
+    every = every or bool(lot and not words)
+    _for_each(session, "pause", tuple(words), body, every=every)
+
+
+_OPEN_END: Final = re.compile(
+    r" (?:until i say so|until further notice|for now|for a while|bis auf weiteres|erstmal)$", re.I
+)
+"""An end that nobody knows yet."""
+_AROUND: Final = frozenset({"over", "during", "über", "während"})
+_EVERYTHING: Final = frozenset(
+    {"all", "everything", "all offers", "all my offers", "my offers", "alles", "alle"}
+)
+_FROM_THEN: Final = frozenset({"from", "ab", "vanaf", "starting"})
+
+
+def _with_times(words: list[str]) -> tuple[list[str], dict[str, Any]]:
+    """Return what says which offer, and from when until when it is paused, if that stands behind.
+
+    A stretch of time begins with its first day: "next week" is from Monday on.
+    """
+    for at in range(len(words)):
+        said = words[at + (words[at].casefold() in _AROUND) :]
+        with suppress(UsageError):
+            span = span_option(" ".join(said))
+            if (
+                said[0].casefold() in _FROM_THEN
+                and span["until_ms"] - span["from_ms"] <= formatting.DAY_S * 1000
+            ):
+                return words[:at], {"from_ms": span["from_ms"]}
+            return words[:at], span
+        with suppress(UsageError):
+            return words[:at], {"until_ms": moment_option(" ".join(said))}
+    return words, {}
+
+
+@command("resume", "passby resume ab12cd34", "passby resume --all")
+@click.argument("lot", nargs=-1)
+@_ALL
+def resume_command(session: Session, *, lot: tuple[str, ...], every: bool) -> None:
+    """Offer again what you have paused, or what has come back or is over."""
+    is_all = " ".join(lot).casefold() in _EVERYTHING
+    is_meant = every or is_all or not lot or is_id(lot[0]) or can_be_done(session, "resume", lot)
+    if not is_meant and offer_again(session, lot):
+        return
+    _for_each(session, "resume", lot, {}, every=every)
+
+
+def _for_each(
+    session: Session,
+    step: Literal["pause", "resume"],
+    lot: tuple[str, ...],
+    body: dict[str, Any],
+    *,
+    every: bool,
+) -> None:
+    """Pause or resume one offer, or all that are not paused or resumed yet."""
+    if " ".join(lot).casefold() in _EVERYTHING:
+        every, lot = True, ()
+    if every and lot:
+        raise UsageError(
+            _("Say which offer, or {step} --all.", step=step), "`passby book --own` lists them."
+        )
+    if step == "resume" and not lot and not every:
+        paused = session.get("/v1/book", own=1, limit=1000)["paused"]
+        # What is paused until one moment was paused at once, for a holiday.
+        every = len(paused) > 1 and len({one["paused_until_ms"] for one in paused}) == 1
+    if not every:
+        answer = session.post(f"/v1/lots/{which(session, step, lot)}/{step}", body)
+        session.out(answer, lambda: [_shown(session, answer)])
+        return
+    if session.is_unseen:
+        agree(f"{of_all_offers(step, body)}?", default=True)
+    answers = [one for switch in command_hooks(step) for one in switch(session, body)]
+    own = session.get("/v1/book", own=1, limit=1000)
+    if step == "pause":
+        # What is paused for a shorter time stays so for longer.
+        ends_ms = body.get("until_ms", 0)
+        shorter = [one for one in own["paused"] if 0 < (one["paused_until_ms"] or 0) < ends_ms]
+        found = [*own["lots"], *shorter]
+    else:
+        found = [*own["paused"], *own["paused_ahead"]]
+    done = {one["id"] for one in answers}
+    lots = list(dict.fromkeys(one["id"] for one in found if one["id"] not in done))
+    answers += [session.post(f"/v1/lots/{one}/{step}", body) for one in lots]
+    nothing = [_("There is nothing to {step}.", step=step)]
+    session.out({"lots": answers}, lambda: [_shown(session, one) for one in answers] or nothing)
+
+
+_ONE: Final = frozenset({"day", "week", "month", "year"})
+_WEEKLY: Final = frozenset(
+    {"weekly", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+)
+"""A day of the week comes again after a week, and not as soon as it comes next."""
+
+
+@command("repeat", 'passby repeat ab12cd34 --every "1 week"', "passby repeat ab12cd34 --stop")
+@click.argument("lot", nargs=-1)
+@click.option("--every", metavar="SPAN", help='How long after the last time: "1 week".')
+@click.option("--stop", is_flag=True, help="Let this time be the last.")
+def repeat_command(
+    session: Session, *, lot: tuple[str, ...], every: str | None, stop: bool
+) -> None:
+    """Have an offer of yours come again by itself once it is over, like eggs every Saturday."""
+    if stop == bool(every):
+        raise UsageError(
+            "Say how often it comes again.", 'For instance --every "1 week"; or --stop'
+        )
+    now_ms = formatting.now_ms()
+    every_s = None if every is None else _every_s(_length(every), now_ms)
+    answer = session.post(f"/v1/lots/{which(session, 'offer', lot)}/repeat", {"every_s": every_s})
+    what = (
+        _("Comes again by itself every {span}", span=formatting.every(every_s))
+        if every_s
+        else _("Does not come again")
+    )
+    session.out(answer, lambda: [f"{what}. {_shown(session, answer)}"])
+
+
+def _every_s(length: str, now_ms: int) -> int:
+    months = months_said(length)
+    return months * MONTH_S if months else (parse_until(length, now_ms, UTC) - now_ms) // 1000
+
+
+def _length(every: str) -> str:
+    """Return how long "week", "every week" or "saturday" is, in words that name a length."""
+    plain = " ".join(every.casefold().split()).removeprefix("every ")
+    if plain in _WEEKLY:
+        return "1 week"
+    return f"1 {plain}" if plain in _ONE else plain
+
+
+def _shown(session: Session, answer: dict[str, Any]) -> str:
+    """Return what others see of a lot after a change."""
+    lot = session.get(f"/v1/lots/{answer['id']}")
+    ends = _(", ends {until}", until=formatting.until(lot["until_ms"])) if lot["until_ms"] else ""
+    from_ms, until_ms = answer["paused_from_ms"], answer["paused_until_ms"]
+    is_bare = answer["paused"] or is_single(lot)
+    left = "" if is_bare else f", {formatting.amount(lot['remaining'], lot['unit'])}"
+    what = f"{named(lot)}{left}, {price_of(lot)}{ends}"
+    state = _paused(from_ms, until_ms) if answer["paused"] or from_ms else _("Now")
+    shown = f"{state}: {what}. ({formatting.short(answer['id'])})"
+    comes_back = answer["repeats_every_s"] or answer.get("comes_back")
+    if until_ms and until_ms >= (lot["until_ms"] or math.inf) and not comes_back:
+        return _("{shown} It ends before that, and does not come back.", shown=shown)
+    return shown
+
+
+def _paused(from_ms: int | None, until_ms: int | None) -> str:
+    """Return from when until when an offer is paused."""
+    if from_ms and until_ms:
+        start, end = formatting.hour(from_ms), formatting.hour(until_ms)
+        return _("Paused from {start} until {end}", start=start, end=end)
+    if from_ms:
+        return _("Paused from {start} on", start=formatting.hour(from_ms))
+    return _("Paused until {end}", end=formatting.hour(until_ms)) if until_ms else _("Paused")
+
+
+def _changes(session: Session, lot: dict[str, Any], given: dict[str, Any]) -> dict[str, Any]:
+    """Return what was typed as fields of the local API's lots."""
+    left = TypedAmount(lot["remaining"] or 1, Unit(lot["unit"]))
+    changes = typed_fields(session, given, left)
+    # An empty text takes away what stood there.
+    changes |= {key: given[key] for key in ("name", "text", "category") if given[key] is not None}
+    if given["amount"]:
+        amount = amount_option(session, given["amount"], None)
+        changes["amount"] = in_unit(amount, lot["unit"])
+    if given["price"]:
+        changes["price"] = _price(session, lot, left, given["price"])
+    return changes
+
+
+def _price(session: Session, lot: dict[str, Any], amount: TypedAmount, text: str) -> dict[str, Any]:
+    zone, currency = local_zone(), lot["currency"]
+    typed = parse_terms(
+        text, amount, formatting.now_ms(), zone, currency, measure_of(session, None)
+    )
+    return {"knots": [], **terms_json(typed)}
+
+
+# An own offer that is over, once more: sold, closed, run out, or back from whoever had it.
+
+
+_PAGE: Final = 1000
+"""Own entries that are looked through for it, the newest first."""
+_KEPT: Final = ("name", "category", "unit", "brand", "condition", "gtin", "text", "lent_s")
+_KEPT_AMOUNTS: Final = ("per_person", "per_day", "minimum", "step", "fits", "pay")
+
+
+def offer_again(session: Session, words: tuple[str, ...]) -> bool:
+    """Offer what the words name, though nothing of it is paused; tell whether there is any.
+
+    What came back from a trade is put back, and what is on offer stays so.
+    """
+    if can_be_done(session, "putback", words):
+        from passby.node.cli.trade_steps import putback_command
+
+        run_instead(session, putback_command, trade=words, amount=None, measure=None)
+        return True
+    if can_be_done(session, "handover", words):
+        trade = which(session, "handover", words)
+        raise RefusedError(
+            _("That is still promised to somebody."),
+            _("To free it first: {line}", line=session.line(f"cancel {formatting.short(trade)}")),
+        )
+    if can_be_done(session, "offer", words):
+        lot = session.get(f"/v1/lots/{which(session, 'offer', words)}")
+        session.out(lot, lambda: [_("That is on offer already: {what}.", what=_told(lot))])
+        return True
+    before = _before(session, " ".join(words))
+    if before is None:
+        return False
+    (result,) = session.post("/v1/lots", {"lots": [before]})["results"]
+    lot = session.get(f"/v1/lots/{result['id']}")
+    change = _("10% cheaper") if lot["total_minor"] else _("one week longer")
+    line = session.line(f"edit {formatting.short(lot['id'])} {change}")
+    session.out(
+        lot,
+        lambda: [
+            _("On offer again, as before: {what}.", what=_told(lot)),
+            _("To change it: {line}", line=line),
+        ],
+    )
+    return True
+
+
+def _before(session: Session, text: str) -> dict[str, Any] | None:
+    """Return the last own offer that is called so, in the form of the local API."""
+    from passby.node.api.resolve_matching import Candidate, named_by, telling_words
+
+    entries = session.get("/v1/ledger/log", limit=_PAGE)["entries"]
+    offers = {one["id"]: one for one in entries if one["type_name"] == "offer" and one["payload"]}
+    there = [Candidate(key, "offer", one["payload"]["name"]) for key, one in offers.items()]
+    found = named_by(telling_words(text), there)
+    if not found.found or found.is_guess:
+        return None
+    entry = offers[found.found[0].id]
+    said, amount = entry["payload"], entry["stock"][_OPENED]
+    minor, per_amount, currency, *_ = said["price"]
+    return {
+        "side": "offer",
+        "amount": amount,
+        "price": {"minor": minor, "per_amount": per_amount, "currency": currency},
+        **{key: said[key] for key in (*_KEPT, *_KEPT_AMOUNTS) if said.get(key)},
+    }
+
+
+_OPENED: Final = 3
+"""Where the stock of an entry says how much it opens with."""
+
+
+def _told(lot: dict[str, Any]) -> str:
+    much = "" if is_single(lot) else f", {formatting.amount(lot['remaining'], lot['unit'])}"
+    return f"{clean(named(lot))}{much}, {price_of(lot)}"
+
+
+# share: a page for everybody of something that you offer, for the chat group of your street.
+
+
+@command("share", "passby share ladder", "passby share ladder --off", "passby share")
+@click.argument("lot", nargs=-1)
+@click.option("--off", is_flag=True, help="Its link leads nowhere from now on.")
+def share_command(session: Session, *, lot: tuple[str, ...], off: bool) -> None:
+    """Get a link to an offer of yours for the chat group of your street.
+
+    Whoever has the link sees its picture and price, and how to ask you. Without LOT, list what you
+    have shared.
+    """
+    if not lot and not off:
+        shared = session.get("/v1/shared")["offers"]
+        none = [_("You have shared nothing: {command}", command=session.line("share ladder"))]
+        rows = [
+            [formatting.short(one["id"]), clean(one["name"]), one["link"] or ""] for one in shared
+        ]
+        heads = ["id", "what", "link"]
+        session.out_each(shared, lambda: formatting.table(heads, rows, squeeze=1) if rows else none)
+        return
+    made = session.post(f"/v1/lots/{which(session, 'own', lot)}/share", {"on": not off})
+    if off:
+        session.out(made, lambda: [_("Its link leads nowhere now.")])
+        return
+    session.out(made, lambda: [clean(made["link"])])
+    if not made["from_afar"]:
+        session.note(_("  It opens in your home network only. A certificate changes that."))
+
+
+# A line without a verb, as in a newspaper: "guitar lessons, 30 euro an hour".
+
+
+def offer_as_said(session: Session, words: tuple[str, ...]) -> None:
+    """Offer what begins with no command and has a price; of anything else, ask what is meant."""
+    if not is_talk(words) and _is_mistyped(words):
+        raise no_command(words[0])
+    from passby.node.nlu.parser import is_for_all
+
+    text, said = " ".join(words), read_words(session, words)
+    about = {
+        "find": _("look for it"),
+        "request": _("ask all neighbours for it"),
+        "offer": _("offer it to all neighbours"),
+        "buy": _("ask for it"),
+    }
+    verbs: Sequence[str]
+    if said.price is None or is_talk(words) or not is_for_all(text) or not is_ad(session, words):
+        question, verbs = _("What about “{thing}”?", thing=text), ("find", "request", "offer")
+    elif said.price.minor and not each_priced(text) and is_named(session, "take", words):
+        question = _("Do you sell “{thing}”, or would you buy one?", thing=said.name)
+        verbs = ("offer", "buy")
+    else:
+        from passby.node.cli.lots import lend_command, offer_command
+
+        run_instead(session, lend_command if said.is_lent else offer_command, name=words)
+        return
+    line = chosen_line(session, question, [(about[verb], [verb, *words]) for verb in verbs])
+    show_first()
+    run_line(session, [*ALIASES.get(line[0], line[:1]), *line[1:]])
+
+
+def is_talk(words: Sequence[str]) -> bool:
+    """Tell whether somebody speaks to another: that never puts anything on offer."""
+    bare = [plain(word) for word in " ".join(words).split()]
+    first = next((word for word in bare if word not in known.BESIDE), "")
+    is_answer = first in known.YES | known.NO | known.SORRY | known.THANKS
+    return is_answer or not (known.TALKING | known.YOURS).isdisjoint(bare)
+
+
+def is_ad(session: Session, words: Sequence[str]) -> bool:
+    """Tell whether words without a verb name a thing."""
+    try:
+        said = session.post("/v1/understand", {"words": " ".join(words)})
+    except LocalError:
+        return False
+    return said.get("known") is not False  # of two readings, a person chooses first
+
+
+def _is_mistyped(words: tuple[str, ...]) -> bool:
+    """Tell whether a line begins with a command in which a letter is wrong, and with no thing."""
+    from passby.node.cli import COMMANDS
+
+    first, *rest = " ".join(words).casefold().split()
+    is_name_there = any(
+        word[:1].isalpha() and word not in {"euro", "euros", "for"} for word in rest
+    )
+    known = (one for one in (*COMMANDS, *ALIASES) if one[0] == first[0] and f"{one}s" != first)
+    return is_name_there and any(len(one) > _SHORT and is_typo(first, one) for one in known)
+
+
+_SHORT: Final = 3
+"""Letters of words that are all alike."""

@@ -1,0 +1,78 @@
+"""Files that a person names on the command line, and what is said when one cannot be used."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from passby.protocol.errors import Exit, LocalError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from passby.node.cli.framework import Session
+
+FILE: Final = click.Path(path_type=Path, dir_okay=False)
+"""A file to write, or one that need not be there."""
+EXISTING_FILE: Final = click.Path(path_type=Path, exists=True, dir_okay=False)
+FOLDER: Final = click.Path(path_type=Path, file_okay=False)
+
+
+def file_typed(words: Sequence[str]) -> str | None:
+    """Return the file that words name, spaces in its name or not; None if they say something."""
+    joined = " ".join(words)
+    if not joined or Path(joined).expanduser().is_file():
+        return joined or None
+    is_name = len(words) == 1 and ("/" in joined or bool(Path(joined).suffix))
+    return joined if is_name else None
+
+
+@contextmanager
+def writing(path: Path, exit_code: Exit = Exit.IO) -> Iterator[None]:
+    """Say in plain words that `path` cannot be written, if that fails within."""
+    try:
+        yield
+    except OSError as error:
+        raise LocalError(
+            _("{path} cannot be written: {why}.", path=path, why=error.strerror),
+            "Choose another place.",
+            exit_code,
+        ) from error
+
+
+def unreadable(path: Path, error: OSError | UnicodeDecodeError) -> LocalError:
+    """Return the error for a file that cannot be read."""
+    reason = error.strerror if isinstance(error, OSError) else _("it is not a text file")
+    return LocalError(
+        _("{path} cannot be read: {reason}.", path=path, reason=reason),
+        "Check the name of the file.",
+        Exit.IO,
+    )
+
+
+# Photos that go with an offer, from files that a person names.
+
+
+photo_option: Final = click.option(
+    "--photo",
+    multiple=True,
+    type=EXISTING_FILE,
+    metavar="FILE",
+    help="A photo, up to four times. Others do not see where, when or with what it was taken.",
+)
+
+
+def taken_photos(session: Session, files: Iterable[Path]) -> list[str]:
+    """Hand photos to the node; return what a listing says of them."""
+    found = []
+    for file in files:
+        try:
+            photo = file.read_bytes()
+        except OSError as error:
+            raise unreadable(file, error) from error
+        found.append(session.client.call("POST", "/v1/pictures", body=photo)["picture"])
+    return found

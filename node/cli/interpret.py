@@ -1,0 +1,174 @@
+"""What a sentence means, asked of the running node, which knows names; without one, read here."""
+
+from __future__ import annotations
+
+import shlex
+import time
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import click
+
+from passby.node.cli.framework import Session, command
+from passby.node.cli.resolve import choice_lines
+from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Sequence
+
+    from passby.node.nlu.parser import KnownHere
+    from passby.node.parsing.datetime_grammar import Now
+
+
+class InterpretedLine(NamedTuple):
+    """What a sentence means.
+
+    Args:
+        line: the words of the command line, if one is meant.
+        question: what the reader asks, if it does.
+        is_left: words belong to nothing; else they have two meanings.
+        is_sure: the line can be run; else it is only shown.
+        do: what is wanted, where no command does just that.
+        about: the words that the question is about.
+    """
+
+    line: list[str]
+    question: str = ""
+    is_left: bool = False
+    is_sure: bool = True
+    do: str = ""
+    about: str = ""
+
+
+def heard_line(
+    session: Session, words: Sequence[str], commands: Collection[str]
+) -> InterpretedLine:
+    """Return the command line that a sentence means, or the question about it."""
+    answer = heard(session, words, commands)
+    return InterpretedLine(
+        answer.get("line", []),
+        answer.get("question", ""),
+        answer.get("left_over", False),
+        answer.get("sure", True),
+        "" if "line" in answer or answer.get("is_ad") else answer.get("do", ""),
+        " ".join(answer.get("about", ())),
+    )
+
+
+def heard(
+    session: Session,
+    words: Sequence[str],
+    commands: Collection[str] = (),
+    now: Now | None = None,
+    *,
+    steps: bool = False,
+) -> dict[str, Any]:
+    """Return what a sentence says, as `POST /v1/read` answers it."""
+    if now is None and session.is_running:
+        body: dict[str, Any] = {"words": " ".join(words), "commands": sorted(commands)}
+        body |= {"steps": True} if steps else {}
+        try:
+            answer: dict[str, Any] = session.post("/v1/read", body)
+        except LocalError:
+            pass  # it ends just now, or is one of before
+        else:
+            return answer
+    from passby.node.nlu.dispatch import as_json, meant
+
+    here = now or _now()
+    return as_json(meant(words, commands, here, _known(session)))
+
+
+def choices_of(part: dict[str, Any]) -> list[tuple[str, list[str]]]:
+    """Return what one of the `steps` of a sentence may mean: what each is about, and its line."""
+    return [(one["about"], one["line"] or part["words"].split()) for one in part["choices"]]
+
+
+def _now() -> Now:
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.times import local_zone
+
+    return Now(time.time_ns() // 1_000_000, local_zone())
+
+
+def _known(session: Session) -> KnownHere:
+    """Return what the home knows; without one, people write as most do."""
+    from passby.node.nlu.parser import KnownHere
+    from passby.node.parsing.ambiguity import habits_of
+
+    if not (session.path / "config.toml").exists():
+        return KnownHere()
+    config = session.home.config()
+    return KnownHere(config.currency, habits_of(config.language, config.currency))
+
+
+# read: show what passby understands of a sentence, and do nothing.
+
+
+@command(
+    "read",
+    "passby read sell three folding chairs, 4 euro each",
+    "passby read --json buy 2 jars of jam from anna",
+)
+@click.argument("words", nargs=-1, required=True)
+@click.option("--now", metavar="TIME", help="From when to count, as 2026-12-24T18:00.")
+def read_command(session: Session, *, words: tuple[str, ...], now: str | None) -> None:
+    """Show what passby understands of a sentence. Nothing is done.
+
+    You see what you want to do, and which of your words stand for what. If a word is left over that
+    may change something, or a sentence may mean two things, it is a question.
+    """
+    answer = heard(session, words, now=None if now is None else _moment(now), steps=True)
+    session.out(answer, lambda: _lines(session, answer))
+
+
+def _moment(typed: str) -> Now:
+    from datetime import datetime
+
+    from passby.node.parsing.datetime_grammar import Now
+    from passby.node.parsing.epoch_ms import to_ms
+    from passby.node.parsing.times import local_zone
+
+    zone = local_zone()
+    try:
+        there = datetime.fromisoformat(typed)
+    except ValueError:
+        raise UsageError(
+            _('"{text}" is not a time.', text=typed), "Write it like 2026-12-24T18:00."
+        ) from None
+    return Now(to_ms(there if there.tzinfo else there.replace(tzinfo=zone)), zone)
+
+
+_BESIDE = frozenset(
+    {
+        "do",
+        "words",
+        "unused",
+        "line",
+        "sure",
+        "lot",
+        "every_s",
+        "notes",
+        "understood",
+        "steps",
+        "besides",
+    }
+)
+
+
+def _lines(session: Session, answer: dict[str, Any]) -> list[str]:
+    if parts := answer.get("steps"):
+        return [line for part in parts for line in choice_lines(session, choices_of(part))]
+    line = session.line(shlex.join(answer["line"])) if "line" in answer else ""
+    if "do" not in answer:
+        return [answer["question"]] if not line else [line]
+    values = {key: value for key, value in answer.items() if key not in _BESIDE}
+    column = max(map(len, values), default=0)
+    said = answer["words"]
+    told = [
+        f"  {key:<{column}}  {value}" + (f'  "{said[key]}"' if key in said else "")
+        for key, value in values.items()
+    ]
+    if answer["unused"]:
+        told.append(_("Without a meaning here: {words}", words=" ".join(answer["unused"])))
+    return [answer["do"].replace("_", " "), *told, *([line] if line else [])]

@@ -1,0 +1,209 @@
+"""news, notify: what happened while one was away, and how one is told."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import CommandGroup, Session, agree, clean, command
+from passby.node.cli.options import change
+from passby.node.cli.render_lots import listed_by, named, price_of
+from passby.node.cli.resolve import which
+from passby.protocol.errors import Exit, RefusedError
+from passby.protocol.i18n import gettext as _
+
+
+@command("news", "passby news")
+def news_command(session: Session) -> None:
+    """Show what is new since you last looked, your turn first."""
+    news = session.get("/v1/news")
+    session.out(news, lambda: [*_lines(session, news), *_offer_lines(session, news["seen_ms"])])
+    session.post("/v1/news/seen", {"shown": [notice["id"] for notice in news["notices"]]})
+
+
+def _lines(session: Session, news: dict[str, Any]) -> list[str]:
+    lines = []
+    if news["your_turn"]:
+        lines.append(click.style(_("Your turn:"), bold=True))
+    for trade in news["your_turn"]:
+        leg, turn = trade["legs"][0], trade["your_turn"][0]
+        who = trade["taker_name"] if leg["own"] else leg["lister_name"]
+        lines.append(
+            f"  {clean(leg['name'] or '?')}, {clean(who or '?')}, {clean(turn['words'])}:"
+            f" {session.line(turn['command'].removeprefix('passby '))}"
+        )
+    new = [notice for notice in news["notices"] if notice["new"]]
+    since = (
+        _(" since {moment}", moment=formatting.moment(news["seen_ms"])) if news["seen_ms"] else ""
+    )
+    if not new:
+        return [*lines, _("Nothing new{since}.", since=since)]
+    lines.append(click.style(_("New{since}:", since=since), bold=True))
+    return [
+        *lines,
+        *(f"  {formatting.moment(notice['at_ms'])}  {clean(notice['text'])}" for notice in new),
+    ]
+
+
+_OFFERS_SHOWN = 5
+
+
+def _offer_lines(session: Session, seen_ms: int | None) -> list[str]:
+    """Return what neighbours have put on offer since then, the newest first."""
+    lots = session.get("/v1/book", side="offer", own=0, limit=1000)["lots"]
+    new = sorted(
+        (lot for lot in lots if lot["at_ms"] > (seen_ms or 0)), key=lambda lot: -lot["at_ms"]
+    )
+    if not new:
+        return []
+    lines = [f"  {named(lot)}, {price_of(lot)}, {listed_by(lot)}" for lot in new[:_OFFERS_SHOWN]]
+    more = _("See everything: {command}", command=session.line("book"))
+    return [click.style(_("New offers:"), bold=True), *lines, more]
+
+
+@click.group("notify", cls=CommandGroup)
+def notify_command() -> None:
+    """Choose how you are told what is new."""
+
+
+notify_command.examples = ("passby notify on", "passby notify test")
+
+
+@notify_command.add("on", "passby notify on")
+def notify_on(session: Session) -> None:
+    """Be told on the desktop, and by your `notify_command`."""
+    change(session, "notify", "on")
+    session.out({"notify": "on"}, lambda: [_("You are told on the desktop what is new.")])
+
+
+@notify_command.add("off", "passby notify off")
+def notify_off(session: Session) -> None:
+    """Be told nothing on this machine; phones still are."""
+    change(session, "notify", "off")
+    session.out(
+        {"notify": "off"},
+        lambda: [_("You are told nothing here. `passby news` has what is new.")],
+    )
+
+
+@notify_command.add("status", "passby notify status")
+def notify_status(session: Session) -> None:
+    """Show how you are told, and whether that works."""
+    found = session.get("/v1/notify")
+    session.out(
+        found,
+        lambda: [
+            _("You are told {detail}.", detail=clean(found["detail"]))
+            if found["ok"]
+            else clean(found["detail"])
+        ],
+    )
+
+
+@notify_command.add("test", "passby notify test")
+def notify_test(session: Session) -> int:
+    """Be told something now, to see that it works. The exit code is 1 if it does not."""
+    told = session.post("/v1/notify/test")["told"]
+    lines = [
+        f"{one['way']}: {clean(one['fault']) if one['fault'] else _('told')}" for one in told
+    ] or [_("You are told nowhere: `passby notify on` changes that.")]
+    session.out({"told": told}, lambda: lines)
+    return Exit.DONE if told and not any(one["fault"] for one in told) else Exit.FAILED
+
+
+# remind: a friendly word to whoever has something to bring back, to pay or to hand over.
+
+
+_AGAIN_AFTER_MS: Final = 86_400_000
+"""The same reminder is sent once a day at most."""
+
+
+@command("remind", "passby remind bo", "passby remind sledge")
+@click.argument("words", nargs=-1, metavar="[NAME|THING]")
+def remind_command(session: Session, *, words: tuple[str, ...]) -> None:
+    """Remind somebody, in friendly words, of what you wait for from them."""
+    trade = session.get(f"/v1/trades/{which(session, 'remind', words)}")
+    who, text = reminder_for(trade)
+    if (last_ms := _last_said(trade, text)) and formatting.now_ms() - last_ms < _AGAIN_AFTER_MS:
+        raise RefusedError(
+            _(
+                "You have reminded {name} already, at {moment}.",
+                name=who,
+                moment=formatting.moment(last_ms),
+            ),
+            _("`passby say {id} TEXT` sends words of yours.", id=formatting.short(trade["id"])),
+        )
+    if session.can_ask:
+        click.echo(_("To {name}: {text}", name=who, text=text))
+        agree(_("Send it?"), default=True)
+    answer = session.post(f"/v1/trades/{trade['id']}/say", {"text": text})
+    session.out(answer, lambda: [_("Sent to {name}: {text}", name=who, text=text)])
+
+
+def _last_said(trade: dict[str, Any], text: str) -> int:
+    """Return when the reader last sent just this text, 0 if never."""
+    return max((said["at_ms"] for said in trade["talk"] if said.get("text") == text), default=0)
+
+
+def reminder_for(trade: dict[str, Any]) -> tuple[str, str]:
+    """Return whom a trade waits for, and what to write to them."""
+    awaited = {one["step"]: one for one in reversed(trade["waiting_for"])}
+    step = next((one for one in ("return", "handover", "reserve") if one in awaited), "")
+    leg = _leg(trade, awaited[step]["number"] if step else 0)
+    thing = clean(leg["name"] or "?")
+    owed = next((one for one in trade["legs"] if is_owed(one)), None)
+    if step == "return" and leg["back_by_ms"]:
+        who, day = _name(awaited[step]), formatting.hour(leg["back_by_ms"])
+        text = _(
+            "Hello {name}, do you think of “{thing}”? We agreed that it comes back by {day}.",
+            name=who,
+            thing=thing,
+            day=day,
+        )
+    elif owed is not None:
+        who = formatting.who(trade["taker_name"], trade["taker"])
+        money = formatting.money(owed["total_minor"], owed["currency"])
+        text = _(
+            "Hello {name}, do you think of the {money} for “{thing}”?",
+            name=who,
+            money=money,
+            thing=clean(owed["name"] or "?"),
+        )
+    elif step == "handover":
+        who = _name(awaited[step])
+        text = _("Hello {name}, when can I come for “{thing}”?", name=who, thing=thing)
+    elif step == "reserve":
+        who = _name(awaited[step])
+        text = _("Hello {name}, I have asked for “{thing}”. Can I have it?", name=who, thing=thing)
+    elif trade["state"] == "CONFIRMED" and leg["own"]:
+        who = formatting.who(trade["taker_name"], trade["taker"])
+        text = _("Hello {name}, when do you come for “{thing}”?", name=who, thing=thing)
+    elif not awaited:
+        raise RefusedError(
+            _("You wait for nothing about “{thing}”.", thing=thing),
+            _("`passby say {id} TEXT` sends words of yours.", id=formatting.short(trade["id"])),
+        )
+    else:
+        who = _name(next(iter(awaited.values())))
+        text = _(
+            "Hello {name}, did “{thing}” arrive well? Then please confirm it.",
+            name=who,
+            thing=thing,
+        )
+    return who, text
+
+
+def is_owed(leg: dict[str, Any]) -> bool:
+    """Return whether money for a thing of yours is due: it is handed over, and not paid."""
+    return bool(leg["own"] and leg["handed_over"] and leg["total_minor"] and not leg["paid"])
+
+
+def _leg(trade: dict[str, Any], number: int) -> dict[str, Any]:
+    legs: list[dict[str, Any]] = trade["legs"]
+    return next((leg for leg in legs if leg["number"] == number), legs[0])
+
+
+def _name(party: dict[str, Any]) -> str:
+    return formatting.who(party["name"], party["party"])

@@ -1,0 +1,415 @@
+"""peers, join, invite, vouch: to whom this node is connected, and for whom you vouch."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import FILE, writing
+from passby.node.cli.framework import Session, clean, command, command_hooks, used_alone
+from passby.node.cli.resolve import which_person
+from passby.protocol.errors import Exit, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
+
+
+@command("peers", "passby peers")
+def peers_command(session: Session) -> None:
+    """List the neighbours to whom your node is connected.
+
+    It always keeps those marked "kept", and calls them first when it starts.
+    """
+    answer = session.get("/v1/peers")
+
+    def lines() -> list[str]:
+        rows = [
+            [
+                clean(peer.get("name") or "-"),
+                clean(peer["peer_id"]),
+                _("you" if peer["direction"] == "out" else "them")
+                + (_(", kept") if peer["anchor"] else ""),
+                formatting.span((formatting.now_ms() - peer["since_ms"]) / 1000),
+                "-" if peer["rtt_ms"] is None else _("{rtt_ms:.0f} ms", rtt_ms=peer["rtt_ms"]),
+                _ledger_state(peer),
+                f"{peer['score']:.0f}",
+            ]
+            for peer in answer["peers"]
+        ]
+        head = ["name", "peer", "called by", ">for", ">answers in", "ledger", ">score"]
+        none = _(
+            "No neighbour is connected now. To bring one in: {command}",
+            command=session.line("invite"),
+        )
+        return [
+            *(formatting.table(head, rows, squeeze=0) if rows else [none]),
+            *_missed_lines(session, answer),
+            *_ban_lines(answer),
+        ]
+
+    session.out(answer, lines)
+
+
+def _missed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+    """Return which known people your node has not found again, and what helps."""
+    lines = [
+        _(
+            "Missed for {span}: {name}",
+            span=formatting.span((formatting.now_ms() - one["since_ms"]) / 1000),
+            name=clean(one["name"]),
+        )
+        for one in answer["missed"]
+    ]
+    if lines:
+        lines.append(
+            _(
+                "Perhaps their computers are off: your node goes on looking. Who has moved comes"
+                " back by a new invite, from either side: {command}",
+                command=session.line("invite"),
+            )
+        )
+    return lines
+
+
+def _ban_lines(answer: dict[str, Any]) -> list[str]:
+    """Return who is kept out for a while, since it broke the rules."""
+    return [
+        _(
+            "Banned for {span}: {whom}",
+            span=formatting.span((ban["until_ms"] - formatting.now_ms()) / 1000),
+            whom=clean(ban["whom"]),
+        )
+        for ban in answer["bans"]
+    ]
+
+
+def _ledger_state(peer: dict[str, Any]) -> str:
+    """Return whether a peer and this node hold the same entries."""
+    behind = peer.get("chains_behind") or 0
+    if behind:
+        return _("{count} behind", count=formatting.count(behind, "chain"))
+    return _("in step") if peer.get("synced") else _("starting")
+
+
+@command(
+    "join",
+    "passby join passby://join/gqJ0b...",
+    "passby join /ip4/192.0.2.7/tcp/4411/p2p/12D3KooW...",
+)
+@click.argument("words", nargs=-1, required=True, metavar="ADDRESS")
+def join_command(session: Session, *, words: tuple[str, ...]) -> None:
+    """Connect to a neighbour, now and at every start.
+
+    ADDRESS is the link that your neighbour got from `passby invite`, also with the message around
+    it, or an address.
+    """
+    from passby.node.trust.invite_link import Invite
+
+    address = Invite.link_in(" ".join(words))
+    answer = session.post("/v1/join", {"address": address})
+    _remember(session, address)
+    note = [clean(answer["note"])] if answer.get("note") else []
+    session.out(
+        answer, lambda: [_("Connected to {joined}.", joined=_joined(address, answer)), *note]
+    )
+
+
+def _joined(address: str, answer: dict[str, Any]) -> str:
+    """Return who was joined, with the name in an invite that they have honoured."""
+    from passby.node.trust.invite_link import Invite
+
+    peer = clean(answer["peer_id"])
+    return (
+        _("{name}, peer {peer}", name=clean(Invite.parse(address).name), peer=peer)
+        if answer["vouched"]
+        else peer
+    )
+
+
+def _remember(session: Session, address: str) -> None:
+    """Add an address to those that the node calls when it starts."""
+    from passby.node.cli.options import change
+    from passby.node.home.config import BOOTSTRAP_MAX
+    from passby.node.trust.invite_link import Invite
+
+    known = session.home.config().bootstrap
+    joined = Invite.parse(address).addresses if Invite.is_link(address) else (address.strip(),)
+    kept = list(dict.fromkeys((*known, *joined)))
+    if len(kept) > BOOTSTRAP_MAX:
+        session.note(
+            _("  Not called at the next start: config.toml has too many addresses already.")
+        )
+    elif len(kept) > len(known):
+        change(session, "bootstrap", ",".join(kept))
+
+
+@command("invite", "passby invite", "passby invite --qr", "passby invite --save invite.svg")
+@click.option(
+    "--qr", "drawn", is_flag=True, help="Draw the QR code also where the output is no terminal."
+)
+@click.option("--no-qr", "plain", is_flag=True, help="Show only the link.")
+@click.option(
+    "--save",
+    "picture",
+    type=FILE,
+    metavar="FILE",
+    help="Write the QR code as a picture: FILE ends in .svg or .png.",
+)
+def invite_command(session: Session, *, drawn: bool, plain: bool, picture: Path | None) -> None:
+    """Show the link with which a neighbour joins you. On a terminal, also as a QR code."""
+    if drawn and (plain or session.as_json):
+        raise UsageError("--qr does not go with --no-qr or --json.", "Leave one of them out.")
+    check_picture(picture, session.line("invite --save invite.svg"))
+    answer = session.get("/v1/invite")
+    link = clean(answer["link"])
+    if picture is not None:
+        save_qr(link, picture)
+    session.out(answer, lambda: [link])
+    if answer.get("note"):
+        session.note(f"  {clean(answer['note'])}")
+    for tell in () if session.as_json else command_hooks("invite"):
+        tell(session)
+    if picture is not None:
+        session.note(_("  The QR code is in {picture}.", picture=picture))
+    if drawn or (sys.stdout.isatty() and not session.as_json and not plain):
+        import segno
+
+        segno.make(link, error="l").terminal(compact=True)
+        click.echo(_("Your neighbour types: passby join {link}", link=link), err=True)
+
+
+@command("vouch", "passby vouch Ben", "passby vouch 4be1f0a2 --off", "passby vouch --list")
+@click.argument("author", nargs=-1, metavar="NAME")
+@click.option("--off", is_flag=True, help="Trust them no longer.")
+@click.option("--list", "listed", is_flag=True, help="Show whom you trust, and who else does.")
+def vouch_command(session: Session, *, author: tuple[str, ...], off: bool, listed: bool) -> None:
+    """Trust somebody: say that you know them.
+
+    Your node then keeps more of what they write, and so do the nodes of people who trust you. Of
+    strangers a node keeps little, since anybody can make up any number of them. Everybody can read
+    whom you trust, and who trusts you trusts them a little too. When somebody joins with your
+    invite, you trust each other at once.
+    """
+    if listed or not author:
+        if author or off:
+            raise used_alone("--list", session.line("vouch --list"))
+        answer = session.get("/v1/vouches")
+        session.out(answer, lambda: _vouch_lines(session, answer))
+        return
+    answer = session.post(
+        "/v1/vouches", {"author": which_person(session, author), "stands": not off}
+    )
+    who = formatting.who(answer["name"], answer["author"])
+    said = (
+        _("You trust {who}.", who=who)
+        if answer["stands"]
+        else _("You no longer trust {who}.", who=who)
+    )
+    session.out(answer, lambda: [said])
+
+
+def _vouch_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+    rows = [
+        [
+            clean(found["name"] or "-"),
+            formatting.short(found["author"]),
+            _("all") if found["entries_taken"] is None else f"{found['entries_taken']:,}",
+            whose,
+        ]
+        for whose, part in ((_("you"), "given"), (_("others"), "by_others"))
+        for found in answer[part]
+    ]
+    strangers = answer["strangers"]
+    size = _("{bytes:.1f} MiB", bytes=strangers["bytes"] / 2**20)
+    count = formatting.count(strangers["authors"], "stranger")
+    others = (
+        [_("Your node also keeps {size} of {count}.", size=size, count=count)]
+        if strangers["authors"]
+        else []
+    )
+    if not rows:
+        return [
+            _("You trust nobody yet. To do so: {command}", command=session.line("vouch NAME")),
+            *others,
+        ]
+    table = formatting.table(
+        ["name", "author", _(">entries kept"), _("trusted by")], rows, squeeze=0
+    )
+    return [*table, *others]
+
+
+# follow, unfollow: people of other places whose chains this node keeps.
+
+
+@command("follow", "passby follow Ben", "passby follow 7f0c2a91", "passby follow --list")
+@click.argument("author", nargs=-1, metavar="NAME|LOT")
+@click.option("--list", "listed", is_flag=True, help="Show whom you follow.")
+def follow_command(session: Session, *, author: tuple[str, ...], listed: bool) -> None:
+    """Follow somebody, also if they live far away.
+
+    You see what people around your home offer, and people you trade with. Follow anybody else to
+    see their offers too. You may name an offer of theirs instead. Only your neighbours can see
+    whom you follow.
+    """
+    if listed or not author:
+        if author:
+            raise used_alone("--list", session.line("follow --list"))
+        answer = session.get("/v1/followed")
+        session.out(answer, lambda: _followed_lines(session, answer))
+        return
+    answer = session.post("/v1/followed", {"author": which_person(session, author)})
+    who = formatting.who(answer["name"], answer["author"])
+    said = _("You follow {who}." if answer["changed"] else "You follow {who} already.", who=who)
+    session.out(answer, lambda: [said])
+
+
+@command("unfollow", "passby unfollow Ben")
+@click.argument("author", nargs=-1, required=True, metavar="NAME|LOT")
+def unfollow_command(session: Session, *, author: tuple[str, ...]) -> None:
+    """Follow somebody no longer. What your node holds of them stays."""
+    answer = session.post(
+        "/v1/followed", {"author": which_person(session, author), "follows": False}
+    )
+    who = formatting.who(answer["name"], answer["author"])
+    session.out(answer, lambda: [_("You no longer follow {who}.", who=who)])
+
+
+def _followed_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+    rows = [
+        [
+            clean(found["name"] or "-"),
+            formatting.short(found["author"]),
+            f"{found['entries']:,}",
+            _("behind" if found["behind"] else "in step" if found["entries"] else "awaited"),
+            formatting.span((formatting.now_ms() - found["since_ms"]) / 1000),
+        ]
+        for found in answer["followed"]
+    ]
+    if not rows:
+        return [_("You follow nobody yet: {command}", command=session.line("follow NAME"))]
+    return formatting.table(["name", "author", ">entries", "chain", ">for"], rows, squeeze=0)
+
+
+# block, unblock, unban: whom you keep out, and whom your node keeps out for a while.
+
+
+@command(
+    "block",
+    "passby block Ben",
+    "passby block 7f0c2a91 --device",
+    "passby block 192.0.2.0/24",
+    "passby block --list",
+)
+@click.argument("who", nargs=-1, metavar="NAME|PEER|SUBNET")
+@click.option("--device", is_flag=True, help="Only this device, not all devices of the person.")
+@click.option("--list", "listed", is_flag=True, help="Show whom you have blocked.")
+def block_command(session: Session, *, who: tuple[str, ...], device: bool, listed: bool) -> None:
+    """Block somebody: you no longer see them, and they cannot write to you.
+
+    Their offers and requests disappear from your book, and their nodes cannot connect to yours,
+    until you unblock them. Nobody is told. You still have to finish a trade that is agreed.
+    """
+    if listed or not who:
+        if who or device:
+            raise used_alone("--list", session.line("block --list"))
+        answer = session.get("/v1/blocked")
+        session.out(answer, lambda: _blocked_lines(session, answer))
+        return
+    answer = session.post("/v1/blocked", {"who": which_person(session, who), "device": device})
+
+    def lines() -> list[str]:
+        name = _blocked_name(answer)
+        found = [
+            _("You have blocked {name}.", name=name)
+            if answer["changed"]
+            else _("You have already blocked {name}.", name=name)
+        ]
+        found += [
+            _(
+                "You still say that you know them: {command}",
+                command=session.line(f"vouch {formatting.short(author)} --off"),
+            )
+            for author in answer["vouched"]
+        ]
+        if answer["holds_mail"]:
+            other = session.line("mailbox use PEER")
+            found.append(
+                _(
+                    "They hold your mail, and you cannot get it now. Choose another: {other}",
+                    other=other,
+                )
+            )
+        return found
+
+    session.out(answer, lines)
+
+
+@command("unblock", "passby unblock Ben", "passby unblock 192.0.2.0/24")
+@click.argument("who", nargs=-1, required=True, metavar="NAME|PEER|SUBNET")
+def unblock_command(session: Session, *, who: tuple[str, ...]) -> None:
+    """Unblock somebody: you see them again."""
+    text = " ".join(who)
+    held = [folded(str(one["name"])) for one in session.get("/v1/blocked")["blocked"]]
+    # Of somebody who is kept out, the key that a name has here may no longer tell who it is.
+    whom = text if folded(text) in held else which_person(session, who)
+    answer = session.post("/v1/blocked", {"who": whom, "blocks": False})
+    session.out(
+        answer,
+        lambda: [_("You no longer block {name}.", name=_blocked_name(answer))],
+    )
+
+
+@command("unban", "passby unban 12D3KooWCq9D", "passby unban 192.0.2.0/24")
+@click.argument("whom", metavar="PEER|SUBNET")
+def unban_command(session: Session, *, whom: str) -> None:
+    """Let a peer or subnet in again that was banned because it broke the rules.
+
+    `passby peers` shows who is banned.
+    """
+    answer = session.post("/v1/bans/lift", {"whom": whom})
+    session.out(answer, lambda: [_("{whom} may connect again.", whom=clean(answer["whom"]))])
+
+
+def _blocked_name(answer: dict[str, Any]) -> str:
+    value = clean(answer["value"])
+    if answer["kind"] in ("person", "author"):
+        return formatting.who(answer["name"], value)
+    return value
+
+
+def _blocked_lines(session: Session, answer: dict[str, Any]) -> list[str]:
+    rows = [
+        [
+            clean(found["name"] or "-"),
+            clean(found["kind"]),
+            clean(found["value"] if found["kind"] in ("peer", "subnet") else found["value"][:8]),
+            formatting.span((formatting.now_ms() - found["since_ms"]) / 1000),
+        ]
+        for found in answer["blocked"]
+    ]
+    if not rows:
+        return [_("You have blocked nobody: {command}", command=session.line("block NAME"))]
+    return formatting.table(["name", "kind", "blocked", ">for"], rows, squeeze=0)
+
+
+# QR codes as pictures in files.
+
+
+def check_picture(picture: Path | None, example: str) -> None:
+    """Check that a file can be written as a picture, before anything else is done."""
+    if picture is not None and picture.suffix.lower() not in {".svg", ".png"}:
+        raise UsageError(
+            _("{picture} does not end in .svg or .png.", picture=picture),
+            _("Like this: {command}", command=example),
+        )
+
+
+def save_qr(link: str, picture: Path) -> None:
+    """Write the QR code large enough to print, with the margin that scanners need."""
+    import segno
+
+    with writing(picture, Exit.FAILED):
+        segno.make(link, error="m").save(str(picture), scale=8, border=4)

@@ -1,0 +1,190 @@
+"""Lots and matches as lines that people read; several commands show them."""
+
+from __future__ import annotations
+
+import shlex
+from typing import Any, Final
+
+import click
+
+from passby.node.api.terms_snapshot import seen_in_lot
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean
+from passby.protocol.i18n import gettext as _
+
+_WHY: Final = frozenset({"surplus", "expiry", "trust"})
+"""Reasons for a match that its first line does not tell."""
+
+
+def named(lot: dict[str, Any]) -> str:
+    """Return the name of a lot; of a loan also how long, of a ride from where to where and when."""
+    lent = f", {loan(lot)}" if lot.get("lent_s") else ""
+    goes = _(", to {place}", place=formatting.place(lot["carry_to"])) if lot.get("carry_to") else ""
+    goes = formatting.way(lot.get("way")) or goes
+    warning = f"({lot['warning']}) " if lot.get("warning") else ""
+    return warning + clean(lot["name"] or "?") + lent + clean(goes)
+
+
+def said_of(lot: dict[str, Any], every_s: int | None = None) -> str:
+    """Return what a lot says, in one line: name, amount, price, times and text."""
+    unit = lot["unit"]
+    parts = [
+        named(lot),
+        "" if is_single(lot) else formatting.amount(lot["amount"], unit),
+        price_of(lot),
+    ]
+    if lot.get("per_person"):
+        share = formatting.amount(lot["per_person"], unit).removesuffix(" pc")
+        parts.append(_("{amount} a person", amount=share))
+    if lot.get("window"):
+        parts.append(formatting.window(lot["window"]))
+    if lot.get("best_before_ms"):
+        parts.append(_("best before {time}", time=formatting.until(lot["best_before_ms"])))
+    if lot.get("until_ms"):
+        parts.append(_("ends {time}", time=formatting.until(lot["until_ms"])))
+    if every_s:
+        parts.append(_("again every {span}", span=formatting.every(every_s)))
+    return ", ".join(part for part in [*parts, clean(lot.get("text") or "")] if part)
+
+
+def loan(lot: dict[str, Any]) -> str:
+    """Return until when a thing is lent, or for how long from its hand-over."""
+    from passby.node.parsing.sentence_to_lot import lent_until_ms
+
+    until_ms = lent_until_ms(lot, formatting.now_ms())
+    if until_ms is not None:
+        return _("to borrow until {day}", day=formatting.hour(until_ms))
+    return _("to borrow for {span}", span=formatting.span(lot["lent_s"]))
+
+
+def listed_by(lot: dict[str, Any]) -> str:
+    """Return whose lot it is: yours, that of another device of yours, or a person's name."""
+    if lot.get("other_device"):
+        return _("your other device {author}", author=formatting.short(lot["author"]))
+    return _("you") if lot["own"] else formatting.who(lot.get("author_name"), lot["author"])
+
+
+def is_single(lot: dict[str, Any]) -> bool:
+    """Return whether a lot is one thing, of which nobody says the number."""
+    much = lot["remaining"] if lot.get("remaining") is not None else lot["amount"]
+    return bool(lot["unit"] == "H87" and much == 1)
+
+
+def price_of(lot: dict[str, Any]) -> str:
+    """Return what a lot costs, in money or in goods."""
+    money = formatting.price(lot["price"], lot["unit"], is_single=is_single(lot))
+    goods = _(" or ").join(
+        _(
+            "{amount} of {category}",
+            amount=formatting.amount(one["amount"], one["unit"]),
+            category=formatting.category(one["category"]),
+        )
+        for one in lot.get("swap") or ()
+    )
+    if not goods:
+        return money
+    return (
+        _("for {goods}", goods=goods)
+        if lot["price"]["minor"] == 0
+        else _("{money}, or {goods}", money=money, goods=goods)
+    )
+
+
+def taking(
+    session: Session, lot: dict[str, Any], options: str = "", amount: int | None = None
+) -> str:
+    """Return the command that asks for a lot, or so much of it, if it costs no more than now.
+
+    In a swap, it has what you give for it instead.
+    """
+    price, line = lot["price"], f"propose {formatting.short(lot['id'])}{options}"
+    if lot["swap"] and not (price["minor"] or any(minor for _, minor in price.get("knots", ()))):
+        line += f' --give "{_to_give(session, lot["swap"])}"'
+    else:
+        (seen,) = seen_in_lot(
+            lot, lot["remaining"] if amount is None else amount, formatting.now_ms()
+        )
+        money = formatting.money(seen["total_minor"], seen["currency"])
+        line += f" --most {shlex.quote(money.replace(' ', ''))}"
+    return session.line(line)
+
+
+def _to_give(session: Session, swap: list[dict[str, Any]]) -> str:
+    """Return an offer of your own that a swap asks for, and how much of it."""
+    for wanted in swap:
+        own = session.get("/v1/book", side="offer", own=1, category=wanted["category"])["lots"]
+        for lot in own:
+            is_here = not lot.get("other_device")
+            fits = is_here and lot["minimum"] <= wanted["amount"] <= lot["remaining"]
+            if fits and lot["unit"] == wanted["unit"]:
+                return f"{formatting.short(lot['id'])}={formatting.amount(wanted['amount'], wanted['unit'])}"
+    return f"YOURS={formatting.amount(swap[0]['amount'], swap[0]['unit'])}"
+
+
+def match_lines(session: Session, match: dict[str, Any]) -> list[str]:
+    """Return a match in lines: what, for how much, why, and the command to take it."""
+    offer, request = match["offer"], match["request"]
+    amount = formatting.amount(match["amount"], offer["unit"])
+    title = click.style(named(offer), bold=True)
+    giver, asker = (
+        _("you") if lot["own"] else formatting.who(lot.get("author_name"), lot["author"])
+        for lot in (offer, request)
+    )
+    paid = formatting.money(match["total_minor"], match["currency"])
+    away = formatting.distance(match["distance_m"])
+    lines = [
+        _(
+            "{title}: {amount} for {paid}, from {giver} to {asker}, {away} away",
+            title=title,
+            amount=amount,
+            paid=paid,
+            giver=giver,
+            asker=asker,
+            away=away,
+        )
+    ]
+    if why := [
+        clean(one["words"]) for one in match["reasons"] if one["points"] and one["part"] in _WHY
+    ]:
+        lines.append(f"    {'; '.join(why)}")
+    suggested = match.get("suggested")
+    if suggested is not None and suggested != match["amount"]:
+        share = formatting.amount(suggested, offer["unit"]) if suggested else _("nothing")
+        lines.append(_("    others want it too; your share of it would be {share}", share=share))
+    lines += [
+        _("    fits your {thing}", thing=clean(thing)) for thing in offer.get("fits_yours") or ()
+    ]
+    if request["own"]:
+        fulfilled = f" --for {formatting.short(request['id'])}"
+        step = taking(session, offer, fulfilled, match["amount"])
+        lines.append(_("    take it: {step}", step=step))
+    else:
+        lines.append(
+            _(
+                "    offer {offer}, request {request}",
+                offer=formatting.short(offer["id"]),
+                request=formatting.short(request["id"]),
+            )
+        )
+    return lines
+
+
+def together_lines(session: Session, matches: list[dict[str, Any]]) -> list[str]:
+    """Return the commands that fulfil a request of yours with several offers in one trade."""
+    shares: dict[str, list[str]] = {}
+    for match in matches:
+        if match["request"]["own"] and match.get("suggested"):
+            offer = match["offer"]
+            share = formatting.amount(match["suggested"], offer["unit"])
+            shares.setdefault(match["request"]["id"], []).append(
+                _("{share} of {id}", share=share, id=formatting.short(offer["id"]))
+            )
+    return [
+        _(
+            "Together: {offers}; you get all of it or nothing: {command}",
+            offers=", ".join(parts),
+            command=session.line(f"propose --for {formatting.short(request)}"),
+        )
+        for request, parts in shares.items()
+        if len(parts) > 1
+    ]

@@ -1,0 +1,416 @@
+"""A trade as lines that people read: what was agreed, what has happened, and whose turn it is."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean
+from passby.node.cli.messages import payment_lines, talk_lines
+from passby.node.cli.trade_state import (
+    agreeing,
+    called_off,
+    day,
+    day_to_agree,
+    is_put_off,
+    keep_facts,
+    lateness,
+    mark_facts,
+    other_day_facts,
+    reminder,
+    seen,
+    state_words,
+    step_line,
+)
+from passby.node.i18n.catalogue import ENGLISH
+from passby.protocol.i18n import current_language
+from passby.protocol.i18n import gettext as _
+
+_QUEUED: Final = "your node accepts it as soon as enough is free"
+
+
+# --- whose turn it is ----------------------------------------------------------------------
+
+
+def whose_turn(trade: dict[str, Any]) -> str:
+    """Return what a trade waits for, with the command to type."""
+    if (asked_ms := day_to_agree(trade)) is not None:
+        line = f"`passby {agreeing(trade, asked_ms)}`"
+        return _("They ask to move it to {day}. To agree: {line}", day=day(asked_ms), line=line)
+    if own := _awaited(trade):
+        return _("Next: `{command}`", command=clean(own[0]["command"]))
+    look = _("`passby trade show {id}`", id=formatting.short(trade["id"]))
+    if others := trade["waiting_for"]:
+        return _(
+            "It waits for {who_does_what}{deadline}: {look}",
+            who_does_what=_who_does_what(trade, others[0]),
+            deadline=_deadline(others[0]),
+            look=look,
+        )
+    return _("See where it stands: {look}", look=look)
+
+
+def _awaited(trade: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return what the reader is to do, without what they only may."""
+    return [step for step in trade["your_turn"] if not _is_optional(step)]
+
+
+def _is_optional(step: dict[str, Any]) -> bool:
+    """Return whether nobody waits for a step; what came back is the reader's own matter."""
+    return not step["awaited"] and step["step"] != "adjust"
+
+
+def _who_does_what(trade: dict[str, Any], step: dict[str, Any]) -> str:
+    is_own = step["party"] == trade.get("other_device")
+    who = _other_device(trade) if is_own else formatting.who(step.get("name"), step["party"])
+    return _("{who} {to_do}", who=who, to_do=clean(step["words"]))
+
+
+def _other_device(trade: dict[str, Any]) -> str:
+    return _(
+        "your other device {other_device}", other_device=formatting.short(trade["other_device"])
+    )
+
+
+def _deadline(step: dict[str, Any]) -> str:
+    return _(" (by {moment})", moment=formatting.moment(step["by_ms"])) if step.get("by_ms") else ""
+
+
+# --- a line in the list of trades ----------------------------------------------------------
+
+
+def trade_row(session: Session, trade: dict[str, Any]) -> list[str]:
+    """Return a trade as cells: id, state, what, how much, price, other side, next step."""
+    legs, other = seen(trade)
+    first = legs[0]
+    # Of what others bring, only what the taker gives is for something.
+    swapped = [leg for leg in trade["legs"] if leg not in legs and _is_given(trade, leg)]
+    is_swap = swapped and not any(leg["total_minor"] for leg in legs)
+    more = f" +{len(legs) - 1}" if len(legs) > 1 else ""
+    return [
+        formatting.short(trade["id"]),
+        lateness(trade) or state_words(trade),
+        clean((first["name"] or "-") + formatting.way(first.get("way"))) + more,
+        formatting.amount(first["amount"], first["unit"]),
+        _goods(swapped) if is_swap else _sum(legs),
+        formatting.who(*other),
+        _next_step(session, trade),
+    ]
+
+
+def _is_given(trade: dict[str, Any], leg: dict[str, Any]) -> bool:
+    """Return whether the taker gives something in a swap."""
+    return bool(leg["lister"] == trade["taker"])
+
+
+def _next_step(session: Session, trade: dict[str, Any]) -> str:
+    if trade.get("queued"):
+        return _("queued: {queued}", queued=_(_QUEUED))
+    if (asked_ms := day_to_agree(trade)) is not None:
+        line = session.line(agreeing(trade, asked_ms))
+        until = day(asked_ms)
+        return click.style(_("you: {line}", line=line), fg="yellow") + _(
+            " (to move it to {until})", until=until
+        )
+    until = _(" (by {day})", day=day(trade["put_off_until_ms"])) if is_put_off(trade) else ""
+    if late := reminder(session, trade):
+        return late
+    if own := _awaited(trade):
+        awaited = (
+            click.style(_("you: {line}", line=step_line(session, own[0])), fg="yellow") + until
+        )
+        if "--queue" in own[0]["command"]:
+            awaited += _(" (not free yet: so it waits in line)")
+    elif others := trade["waiting_for"]:
+        awaited = _who_does_what(trade, others[0]) + until
+    else:
+        awaited = "; ".join(called_off(trade)) or "-"
+    if trade.get("other_device") and _other_device(trade) not in awaited:
+        return f"{awaited} ({_other_device(trade)})"
+    return awaited
+
+
+# --- one trade, whole ----------------------------------------------------------------------
+
+
+def trade_lines(session: Session, trade: dict[str, Any]) -> list[str]:
+    """Return all that is known of a trade, and the next step."""
+    is_swap = any(_is_given(trade, leg) for leg in trade["legs"])
+    return [
+        _title(trade),
+        *(_leg_line(leg, is_swap=is_swap) for leg in trade["legs"]),
+        *formatting.facts(
+            [
+                *_goods_facts(trade),
+                # What programs and the ledger call it, which is English.
+                ("state", clean(trade["state"]) if current_language() == ENGLISH else ""),
+                *(("called off", mark) for mark in called_off(trade)),
+                *mark_facts(session, trade),
+                *_step_facts(session, trade),
+                *keep_facts(session, trade),
+                *_code_facts(trade),
+                *other_day_facts(session, trade),
+                *_warning_facts(trade),
+            ]
+        ),
+        *(_entry_line(entry) for entry in trade.get("entries", [])),
+        *talk_lines(trade.get("talk", [])),
+        *payment_lines(trade.get("payments", [])),
+        *rating_lines(trade.get("ratings", [])),
+        *kept_lines(trade),
+    ]
+
+
+def kept_lines(trade: dict[str, Any]) -> list[str]:
+    """Return what becomes of an own rating that waits for the end of a trade, if one does."""
+    if not (kept := trade.get("kept_rating")):
+        return []
+    told = _(
+        "Your {stars} are kept here, and published once the trade is finished and paid. "
+        "Until then you can rate anew; if the trade goes wrong, they are dropped.",
+        stars="★" * kept["stars"],
+    )
+    return [told]
+
+
+def rating_lines(ratings: list[dict[str, Any]]) -> list[str]:
+    """Return the ratings of a trade, a line each."""
+    lines = []
+    for rating in ratings:
+        author = formatting.who(rating.get("author_name"), rating["author"])
+        text = f": {clean(rating['text'])}" if rating.get("text") else ""
+        lines.append(
+            _(
+                "  {author} gives {stars} of 5{text}",
+                author=author,
+                stars=rating["stars"],
+                text=text,
+            )
+        )
+    return lines
+
+
+def _title(trade: dict[str, Any]) -> str:
+    """Return who gets what, and where that stands."""
+    legs, other = seen(trade)
+    more = f" +{len(legs) - 1}" if legs[1:] else ""
+    told = {
+        "what": clean(legs[0]["name"] or _("something")) + more,
+        "who": formatting.who(*other),
+        "state": click.style(state_words(trade), bold=True),
+    }
+    match trade["role"]:
+        case "taker":
+            title = _("You get {what} from {who}: {state}", **told)
+        case "lister":
+            title = _("You give {what} to {who}: {state}", **told)
+        case "carrier":
+            title = _("You carry {what} to {who}: {state}", **told)
+        case _:
+            told["who"] = formatting.who(trade.get("taker_name"), trade["taker"])
+            title = _("{who} gets {what}: {state}", **told)
+    return f"{title} ({_other_device(trade)})" if trade.get("other_device") else title
+
+
+def _leg_line(leg: dict[str, Any], *, is_swap: bool) -> str:
+    giver = formatting.who(leg.get("lister_name"), leg["lister"])
+    part = _("carried by") if leg.get("carries") else _("from")
+    amount = formatting.amount(leg["amount"], leg["unit"])
+    price = (
+        _("in a swap") if is_swap and leg["total_minor"] == 0 else _("for {cost}", cost=_cost(leg))
+    )
+    lent = _(", lent for {span}", span=formatting.span(leg["lent_s"])) if leg["lent_s"] else ""
+    done = _done(leg)
+    name = clean((leg["name"] or _("something")) + formatting.way(leg.get("way")))
+    return f"  {name}: {amount} {price}, {part} {giver}{lent}" + (
+        f"; {', '.join(done)}" if done else ""
+    )
+
+
+def _done(leg: dict[str, Any]) -> list[str]:
+    """Return what has happened to a lot; with the amount, if it is not the agreed one."""
+    done = [
+        words
+        for key, words in (
+            ("reserved", _("set aside")),
+            ("committed", _("promised")),
+            ("handed_over", _("handed over")),
+            ("returned", _("given back")),
+        )
+        if leg[key]
+    ]
+    if leg["released"] and not leg["handed_over"]:
+        done = [_("no longer set aside")]
+    got, paid = leg["received_amount"], leg["paid_minor"]
+    if leg["received"]:
+        differs = got is not None and leg["goods_unit"] and got != leg["goods_amount"]
+        done.append(
+            _("{amount} received", amount=formatting.amount(got, leg["goods_unit"]))
+            if differs
+            else _("received")
+        )
+    if leg["paid"] and (leg["total_minor"] or paid):
+        differs = paid is not None and leg["currency"] and paid != leg["total_minor"]
+        done.append(
+            _("{money} paid", money=formatting.money(paid, leg["currency"]))
+            if differs
+            else _("paid")
+        )
+    return done
+
+
+def _goods_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return who has the goods, and which request they are for."""
+    if not any(leg["handed_over"] or leg["received"] for leg in trade["legs"]):
+        return _fulfilled(trade)
+    holders = {held["number"]: clean(held["words"]) for held in trade.get("custody", [])}
+    names = {leg["number"]: clean(leg["name"] or _("something")) for leg in trade["legs"]}
+    are_apart = len(set(holders.values())) > 1
+    facts = [
+        ("the goods", f"{names[number]}: {words}" if are_apart else words)
+        for number, words in holders.items()
+    ]
+    # Several offers may have one name, and be in the same hands.
+    return list(dict.fromkeys(facts)) + _fulfilled(trade)
+
+
+def _fulfilled(trade: dict[str, Any]) -> list[tuple[str, str]]:
+    request = trade["request"]
+    return (
+        [("fulfils", _("your request {request}", request=formatting.short(request)))]
+        if request
+        else []
+    )
+
+
+def _step_facts(session: Session, trade: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return what the reader can do, and for whom the trade waits."""
+    facts = []
+    for step in trade["your_turn"]:
+        is_optional = _is_optional(step)
+        line = click.style(step_line(session, step), fg="yellow")
+        label = _("you may") if is_optional else _("your turn")
+        if step["step"] == "cancel" and trade["role"] != "taker":
+            label = _("to say no")
+        facts.append((label, line + _deadline(step)))
+        if is_optional and step["step"] == "receipt":
+            facts.append(("", _("only if the goods came after all")))
+    if trade.get("other_device") and trade["your_turn"]:
+        device = formatting.short(trade["other_device"])
+        facts.append(("device lost?", session.line(f"device take-over {device}")))
+    facts += [
+        ("waits for", _who_does_what(trade, step) + _deadline(step))
+        for step in trade["waiting_for"]
+    ]
+    # Several lots of one lister need the same steps.
+    facts = list(dict.fromkeys(facts))
+    if trade.get("queued"):
+        facts.append(("queued", _(_QUEUED)))
+    if (witnesses := trade.get("witnesses")) is not None:
+        facts.append(("witnesses", _witnesses(witnesses)))
+    return facts
+
+
+def _code_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return the words that the reader says when the goods change hands."""
+    facts = []
+    codes = {leg["code"]: leg for leg in trade["legs"] if leg["code"]}
+    for code, leg in codes.items():
+        giver = formatting.who(leg["lister_name"], leg["lister"])
+        for_whom = _(", for {giver}", giver=giver) if len(codes) > 1 else ""
+        facts.append(("your code", click.style(clean(code), bold=True) + for_whom))
+    if codes:
+        facts.append(("", _when_to_say(next(iter(codes.values())))))
+    if trade.get("return_code"):
+        facts.append(("return code", click.style(clean(trade["return_code"]), bold=True)))
+        facts.append(("", _("say it when what you gave is back in your hands, not before")))
+    return facts
+
+
+def _when_to_say(leg: dict[str, Any]) -> str:
+    """Return when the words are to be said: of a ride or a lesson nobody holds anything."""
+    if leg.get("way") and leg["unit"] == "IE":
+        return _("say it when you get in, not before")
+    if leg["unit"] == "MIN" or leg["category"].partition("/")[0] == "services":
+        return _("say it when you meet and begin, not before")
+    return _("say it when you have the goods in your hands, not before")
+
+
+def _warning_facts(trade: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return what is proven against somebody in this trade."""
+    facts = []
+    for warning in trade["warnings"]:
+        name = formatting.who(warning.get("name"), warning["author"])
+        text = _(
+            "{name} has broken a rule, which is proven from entry {false_from} on: {rule}",
+            name=name,
+            false_from=warning["false_from"],
+            rule=clean(warning["rule"]),
+        )
+        facts.append(("warning", click.style(text, fg="red")))
+        facts.append(("", _("finish what was agreed, and agree to nothing more")))
+    return facts + [
+        (
+            "broken rule",
+            _(
+                "{rule}, by {accused}",
+                rule=clean(fault["rule"]),
+                accused=formatting.short(fault["accused"]),
+            ),
+        )
+        for fault in trade["faults"]
+    ]
+
+
+def _entry_line(entry: dict[str, Any]) -> str:
+    return (
+        f"  {formatting.moment(entry['at_ms'])}  {clean(entry['words'])}"
+        + (_(" (after two histories began)") if entry["after_fork"] else "")
+        + (f": {clean(entry['text'])}" if entry.get("text") else "")
+    )
+
+
+def _witnesses(found: dict[str, Any]) -> str:
+    """Return how many witnesses have cosigned what was set aside, and who is missing."""
+    cosigned, lacking = found["cosigned"], found["lacking"]
+    text = _(
+        "{cosigned} of {asked} have cosigned",
+        cosigned=len(cosigned),
+        asked=len(cosigned) + len(lacking),
+    )
+    if lacking:
+        text += _("; lacking: {names}", names=", ".join(map(clean, lacking)))
+    return text + (f" ({clean(found['why'])})" if found["why"] else "")
+
+
+# --- goods and money -----------------------------------------------------------------------
+
+
+def _goods(legs: list[dict[str, Any]]) -> str:
+    return " + ".join(
+        _(
+            "{amount} of {thing}",
+            amount=formatting.amount(leg["amount"], leg["unit"]),
+            thing=clean(leg["name"] or "?"),
+        )
+        for leg in legs
+    )
+
+
+def _cost(leg: dict[str, Any]) -> str:
+    if leg["total_minor"] is None:
+        return _("a price not known here yet")
+    return formatting.money(leg["total_minor"], leg["currency"])
+
+
+def _sum(legs: list[dict[str, Any]]) -> str:
+    """Return what several lots cost together, with a sum for each currency."""
+    sums: dict[str, int] = {}
+    for leg in legs:
+        if leg["total_minor"] is None:
+            return _("not known yet")
+        sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]
+    paid = {currency: minor for currency, minor in sums.items() if minor} or sums
+    return " + ".join(formatting.money(minor, currency) for currency, minor in paid.items())

@@ -1,0 +1,41 @@
+"""answer: words for whoever has written, or the yes that somebody waits for."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import click
+
+from passby.node.cli.framework import Session, command, run_instead
+from passby.node.cli.messages import addressed, chosen_thread, say_in, thread_named
+from passby.node.cli.resolve import is_named
+from passby.node.cli.trade_steps import accept_command
+from passby.protocol.errors import LocalError
+from passby.protocol.i18n import gettext as _
+
+_YES: Final = frozenset({"yes", "ja", "oui", "si", "sí", "ok", "okay"})
+
+
+@command("answer", 'passby answer "yes, 45 cm"', 'passby answer bo "yes, 45 cm"')
+@click.argument("words", nargs=-1, required=True, metavar="[TO] TEXT")
+def answer_command(session: Session, *, words: tuple[str, ...]) -> None:
+    """Answer whoever has written to you; without TO, the only one who waits for it.
+
+    A yes to somebody who wants your offer is what `passby accept` says.
+    """
+    who, last = words[:-1], words[-1].casefold().strip(" .!")
+    if who and last in _YES and any(is_named(session, one, who) for one in ("accept", "quote")):
+        run_instead(session, accept_command, trade=who, queue=False)
+        return
+    to, text = addressed(session, words)
+    if to:
+        say_in(session, thread_named(session, to, text), text)
+        return
+    waiting = [
+        thread
+        for thread in session.get("/v1/threads")["threads"]
+        if thread["last"]["state"] == "in" and thread["last"]["kind"] == "say"
+    ]
+    if not waiting:
+        raise LocalError("Nobody waits for an answer.", "`passby messages` shows what was said.")
+    say_in(session, chosen_thread(session, _("Whom do you answer?"), waiting, (), text), text)

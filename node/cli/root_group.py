@@ -1,0 +1,454 @@
+"""The command line: every command by its task, and what a person reads when one fails.
+
+A command's module is imported when the command is called. `passby status` must answer at once, so
+nothing here may import the network, numpy or the database; tests/test_house.py checks that.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from contextlib import suppress
+from importlib import import_module
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from passby.node.cli.aliases import (
+    ALIASES,
+    MEANT,
+    NO_SENTENCE,
+    OPTIONS,
+    VAGUE,
+    CommandSuggestionError,
+    OpenSentenceError,
+    better_hint,
+    deed_instead,
+    is_rule,
+    no_command,
+    own_list,
+    words_end,
+)
+from passby.node.cli.command_table import COMMANDS, DAILY, FURTHER, SUMMARIES, UNLISTED
+from passby.node.cli.file_arguments import file_typed
+from passby.node.cli.framework import LocalisedCommand, Session, clean, home_option
+from passby.node.home.data_directory import default_path
+from passby.node.i18n.catalogue import catalogue, of_system
+from passby.protocol.errors import ChangedError, Exit, LocalError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+
+if TYPE_CHECKING:
+    from passby.node.cli.interpret import InterpretedLine
+
+
+__all__ = [
+    "COMMANDS",
+    "DAILY",
+    "FURTHER",
+    "MEANT",
+    "UNLISTED",
+    "Commands",
+    "complain",
+    "line_of",
+    "passby",
+    "run",
+]
+
+
+SHELL_WORDS: Final = frozenset({"passby", "chmod", "sudo", "kill", "pip"})
+"""The first words of hints that are commands to copy."""
+
+_ID: Final = re.compile(r"(?=.*[0-9])(?=.*[a-f])[0-9a-f]{6,64}")
+_BEGIN_SENTENCES: Final = frozenset(
+    {"offer", "give", "lend", "request", "swap", "buy", "bid", "quote", "edit"}
+    | {"accept", "cancel", "later", "handover", "receive", "return", "pay", "refund", "rate"}
+    | {"close", "say", "ask", "answer", "pause", "resume", "move"}
+)
+"""Commands behind which people go on as they speak."""
+INTERRUPTED: Final = 130
+"""128 + SIGINT, as in shells."""
+
+
+class Commands(LocalisedCommand, click.Group):
+    """All commands. The module of one is imported when it is asked for."""
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return all names, in the order of the help."""
+        del ctx
+        return list(COMMANDS)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Import and return the command, or None."""
+        del ctx
+        module_name = COMMANDS.get(cmd_name) or UNLISTED.get(cmd_name)
+        if module_name is None:
+            return None
+        is_feature = "." in module_name
+        module = import_module(module_name if is_feature else f"passby.node.cli.{module_name}")
+        found = getattr(module, f"{cmd_name}_command")
+        return found if isinstance(found, click.Command) else None
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Find the command, also by another name, or say which one was probably meant."""
+        args, home = _unquoted(args), _home_of(ctx, args)
+        if _is_sentence(args):
+            from passby.node.cli.sentence_actions import last_line
+
+            session = Session(home, as_json="--json" in args)
+            args = last_line(session, args, {*COMMANDS, *UNLISTED}, line_to_run)
+        elif args[0] != "read":  # which takes any sentence as it is
+            args = line_to_run(args, home)
+        if args[0] == "help":
+            click.echo(ctx.get_help())
+            ctx.exit()
+        return super().resolve_command(ctx, args)
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the commands, then the options: all of it fits one screen."""
+        self.format_commands(ctx, formatter)
+        click.Command.format_options(self, ctx, formatter)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """Explain the commands of every day in a sentence each, and name all others."""
+        del ctx
+        column = max(len(name) for names in DAILY.values() for name in names)
+        for task, names in DAILY.items():
+            with formatter.section(task):
+                formatter.write_dl([(f"{name:<{column}}", _(SUMMARIES[name])) for name in names])
+        with formatter.section(_("More commands")):
+            formatter.write_dl([(_(task), " ".join(names)) for task, names in FURTHER.items()])
+
+
+def _home_of(ctx: click.Context, args: list[str]) -> Path | None:
+    """Return what stands behind --home, wherever that is."""
+    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    return Path(told[0]) if told else ctx.params.get("home_path")
+
+
+def _unquoted(args: list[str]) -> list[str]:
+    """Return a line whose first words stood in quotes as if they had not: no command has two."""
+    return [*args[0].split(), *args[1:]] if args[0].split() else args
+
+
+def _is_sentence(args: list[str]) -> bool:
+    """Tell whether words are to be read against what is open.
+
+    Who names an id or an option behind a command says what they mean, and so does a program.
+    """
+    end, first = words_end(args), args[0].casefold()
+    if len(" ".join(args[:end]).split()) < 2 or first in NO_SENTENCE:
+        return False
+    if first == "help" and args[1:] and args[1].casefold() in {*COMMANDS, *UNLISTED, *ALIASES}:
+        return False
+    if first not in {*COMMANDS, *UNLISTED} - VAGUE:
+        return not (first in ALIASES and _has_id(args))
+    is_exact = "--json" in args or _options(args[end:]) - SAID_BESIDES or _has_id(args)
+    return first in _BEGIN_SENTENCES and not is_exact
+
+
+def line_to_run(args: list[str], home: Path | None) -> list[str]:
+    """Return what `line_of` does; words that begin with no command are about an offer."""
+    line = line_of(args, home)
+    if line[0] in {*COMMANDS, *UNLISTED, "help"} or line[0].startswith("-"):
+        return line
+    said = " ".join(line[: words_end(line)]).split()
+    # An id follows a command, and not the name of a thing.
+    if len(said) < 2 or (len(said) == 2 and _ID.fullmatch(said[1])):
+        raise no_command(line[0])
+    return ["edit", "--said", *line]  # "drill 28 euro"
+
+
+def line_of(args: list[str], home: Path | None = None) -> list[str]:
+    """Return a call with the command's own name: `sell` is `offer`, `help offer` its help.
+
+    Args:
+        args: as they were typed.
+        home: whose node knows the names in it; None for the usual one.
+
+    Raises:
+        UsageError: it has two meanings, or words that belong to nothing; or it is less sure, and
+            the hint has the line to copy.
+    """
+    args = _unquoted(args)
+    first = args[0].casefold().rstrip(".!")
+    if first == "help" and args[1:]:
+        return [*line_of(args[1:], home), "--help"]
+    end = words_end(args)
+    if not end:
+        return args
+    if end == 1 and first in COMMANDS:
+        return [first, *args[1:]]
+    if end == 1 and first not in {*UNLISTED, *ALIASES}:
+        from difflib import get_close_matches
+
+        if get_close_matches(first, COMMANDS, cutoff=0.8):
+            return args  # a misspelt command is no sentence: it is asked about
+    if first == "import" and (file := file_typed(args[1:end])):
+        return [first, file, *args[end:]]
+    is_command = first in COMMANDS or first in UNLISTED
+    if is_command and _options(args[end:]) - SAID_BESIDES:
+        return [first, *args[1:]]
+    if _has_id(args) and (is_command or first in ALIASES):
+        return [*([first] if is_command else ALIASES[first]), *args[1:]]
+    line = _meant(first, args[:end], home)
+    return [*(own_list(line) or line), *args[end:]]
+
+
+SAID_BESIDES: Final = frozenset({"--yes", "--json", "--home", "--text"})
+"""Options that change nothing of what a sentence says."""
+
+
+def _options(args: list[str]) -> set[str]:
+    return {word.partition("=")[0] for word in args if word.startswith("--")}
+
+
+def _has_id(args: list[str]) -> bool:
+    return len(args) > 1 and _ID.fullmatch(args[1].rstrip("…")) is not None
+
+
+def _meant(first: str, words: list[str], home: Path | None) -> list[str]:
+    """Return the command line that words mean; as they are, if they only name a thing."""
+    # Many words, which a command by itself does not need: `passby status` must answer at once.
+    from passby.node.cli.interpret import heard_line
+    from passby.node.nlu.phrase_commands import SPEAKERS, is_question
+    from passby.node.parsing.money_words import CURRENCIES
+
+    if first in NO_SENTENCE:
+        return [*ALIASES[first], *words[1:]]
+    session = Session(home, as_json=False)
+    heard = heard_line(session, words, {*COMMANDS, *UNLISTED})
+    if not heard.is_sure and not (heard.question and first in ALIASES):
+        from passby.node.nlu.time_slots import tells_time
+        from passby.node.nlu.tokenizer import words_of
+
+        is_hour = not heard.is_left and any(map(tells_time, words_of(heard.about)))
+        raise CommandSuggestionError(heard.line, heard.question if is_hour else "")
+    is_command = first in COMMANDS or first in UNLISTED
+    if heard.line[:1] in (["book"], ["buy"]) and is_rule(words):
+        return ["rule", "add", *words]  # "coffee under 200 g, buy more"
+    if not heard.line and first in VAGUE | {"remind"} and is_rule(words):
+        return ["rule", "add", *words]  # "remind me when the oil gets low"
+    line = heard.line or [*([first] if is_command else ALIASES.get(first, words[:1])), *words[1:]]
+    is_command = line[0] in COMMANDS or line[0] in UNLISTED
+    command = line[0] if is_command and (heard.line or first not in VAGUE) else None
+    near = None
+    if not heard.line or command == "book":
+        near = deed_instead(command, words)
+        line = near or line
+    if line[0] in COMMANDS or line[0] in UNLISTED:
+        if not heard.line and not near and _is_open(line[0], words, heard):
+            raise OpenSentenceError(heard.question or _("No command does all of that. Say less."))
+        return line
+    if heard.line:
+        return line
+    if is_rule(words):
+        return ["rule", "add", *words]
+    has_price = not CURRENCIES.keys().isdisjoint(" ".join(words).casefold().split())
+    if heard.question and first in SPEAKERS and heard.is_left == has_price:
+        raise OpenSentenceError(heard.question)  # no ad; and no menu settles it
+    return ["ask", *line] if is_question(words) else line
+
+
+def _is_open(command: str, words: list[str], heard: InterpretedLine) -> bool:
+    """Tell whether a command would leave out, or misread, a part of a sentence."""
+    rest = " ".join(words).split()[1:]
+    if heard.do or (command in BINDING and EITHER.intersection(map(str.casefold, rest))):
+        return True
+    if not heard.question:
+        return False
+    from passby.node.nlu.dispatch import is_plain, leaves_open
+
+    if command in BINDING:
+        return not is_plain(" ".join(rest))
+    if command not in PUBLISHING:
+        return False
+    left = " ".join(word for word in heard.about.split() if word != words[0])
+    is_name = not rest or rest[0].casefold() not in NO_NAME
+    return not is_name or (heard.is_left and leaves_open(left))
+
+
+NO_NAME: Final = frozenset({"to", "why", "how", "when", "if", "or", "whether"})
+"""Words with which no name of a thing begins."""
+EITHER: Final = frozenset({"or", "oder"})
+PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
+BINDING: Final = frozenset(
+    {"buy", "bid", "accept", "cancel", "later", "receive", "refund", "close"}
+)
+"""Commands by which somebody agrees to something: no word may be left over in what they take."""
+
+
+def _show_version(ctx: click.Context, _option: click.Parameter, is_asked: object) -> None:
+    if is_asked and not ctx.resilient_parsing:
+        from passby.node.version import own_version
+
+        click.echo(f"passby {own_version()}")
+        ctx.exit()
+
+
+@click.group(
+    cls=Commands,
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 96},
+    epilog="Examples and options of a command: passby help COMMAND",
+)
+@home_option
+@click.option(
+    "--version",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_show_version,
+    help="Show the version and exit.",
+)
+@click.pass_context
+def passby(ctx: click.Context, home_path: Path | None) -> None:
+    """Buy, sell, lend and give in your neighbourhood, with nobody in the middle."""
+    ctx.obj = home_path
+    if os.environ.get("NO_COLOR"):
+        ctx.color = False
+
+
+def run(args: list[str]) -> int:
+    """Run one command and return its exit code. An error takes two lines on stderr."""
+    as_json = "--json" in (args[: args.index("--")] if "--" in args else args)
+    # Programs read English, and so do those who look for what a message means.
+    with use_catalogue(None if as_json else catalogue(_language(args))):
+        return _run(args, as_json=as_json)
+
+
+def _language(args: list[str]) -> str:
+    """Return the language of the home that a command is for; without one, the system's."""
+    told = args[args.index("--home") + 1 :][:1] if "--home" in args else []
+    path = Path(told[0]).expanduser() if told else default_path()
+    try:
+        found = re.search(r'(?m)^language *= *"([^"]+)"', (path / "config.toml").read_text("utf-8"))
+    except (OSError, UnicodeDecodeError):
+        found = None
+    return found[1] if found else of_system()
+
+
+def _run(args: list[str], *, as_json: bool) -> int:
+    debug = bool(os.environ.get("PASSBY_DEBUG"))
+    try:
+        code = passby.main(args=args, prog_name="passby", standalone_mode=False)
+    except LocalError as error:
+        if debug:
+            raise
+        return complain(error if as_json else _hinted(error, args), as_json=as_json)
+    except click.exceptions.NoArgsIsHelpError as error:
+        click.echo(error.format_message())
+        return Exit.USAGE
+    except click.ClickException as error:
+        fault = _usage_error(error, args)
+        return complain(fault if as_json else _hinted(fault, args), as_json=as_json)
+    except click.Abort:
+        # The terminal shows ^C; the prompt shall stand on the next line.
+        click.echo(err=True)
+        return INTERRUPTED
+    except Exception as error:
+        if debug:
+            raise
+        return complain(unexpected(error), as_json=as_json)
+    return code if isinstance(code, int) else 0
+
+
+def _hinted(error: LocalError, args: list[str]) -> LocalError:
+    """Return an error with the line that was meant, if the sentence is clearly another deed."""
+    command = None
+    with suppress(LocalError, IndexError):
+        command = line_of(args)[0]
+    return better_hint(error, args, command)
+
+
+def complain(error: LocalError, *, as_json: bool) -> int:
+    """Write on stderr what is wrong and what to do; return the exit code."""
+    message, hint = _sentence(_(error.message)), _sentence(_(error.hint), hint=True)
+    if as_json:
+        fault: dict[str, Any] = {
+            "message": message,
+            "hint": hint,
+            "exit_code": int(error.exit_code),
+        }
+        if isinstance(error, ChangedError):
+            fault["now"] = error.now
+        click.echo(json.dumps({"error": fault}), err=True)
+        return error.exit_code
+    click.echo(click.style("passby: ", fg="red") + clean(message), err=True)
+    if hint:
+        for line in hint.splitlines():
+            click.echo(f"  {clean(line)}", err=True)
+    return error.exit_code
+
+
+def _sentence(text: str, *, hint: bool = False) -> str:
+    """Return `text` as a sentence. A hint that is a command stays as it must be typed."""
+    first = text.split(" ", 1)[0]
+    if first.isalpha() and not (hint and first in SHELL_WORDS):
+        text = text[0].upper() + text[1:]
+    # A hint may end in a command, and a full stop would be copied with it.
+    return text if hint or not text or text[-1] in ".!?:)" else f"{text}."
+
+
+def _usage_error(error: click.ClickException, args: list[str]) -> LocalError:
+    """Return what click could not read as an error of ours, with the help to look at."""
+    name = next((word for word in args if word in COMMANDS), None)
+    command = f"passby {name}" if name else "passby"
+    if isinstance(error, click.UsageError) and error.ctx is not None:
+        command = error.ctx.command_path
+    code = Exit.USAGE if error.exit_code == Exit.USAGE else Exit.FAILED
+    if name == "audit":
+        code = Exit.AUDIT_USAGE
+    message, hint = (
+        error.format_message(),
+        _("See how to use it: {command} --help", command=command),
+    )
+    if isinstance(error, click.MissingParameter) and error.ctx is not None:
+        examples = getattr(error.ctx.command, "examples", ())
+        if examples and isinstance(error.param, click.Argument):
+            message = _("Something is missing behind the command.")
+            hint = _("Like this: {examples}", examples=examples[0])
+    if isinstance(error, click.BadOptionUsage) and "requires" in message:
+        message = _("Something is missing behind {option_name}.", option_name=error.option_name)
+        meant_by = passby.get_command(click.Context(passby), name) if name else None
+        examples = getattr(meant_by, "examples", ())
+        if like := next((one for one in examples if f"{error.option_name} " in one), None):
+            hint = _("Like this: {examples}", examples=like)
+    if isinstance(error, click.NoSuchOption):
+        message = _("There is no option {option_name}.", option_name=error.option_name)
+        if meant := _option_meant(error):
+            hint = _("Did you mean {meant}? {hint}", meant=meant, hint=hint)
+    if "unexpected extra argument" in message:
+        message = " (".join(map(_, message.split(" (", 1)))
+        hint = _('Put words that belong together in quotes: "two words". {hint}', hint=hint)
+    # What click calls a number that has limits.
+    return LocalError(message.replace("a valid integer range", "a whole number"), hint, code)
+
+
+def _option_meant(error: click.NoSuchOption) -> str | None:
+    """Return the option of the command that is nearest to one that it does not have."""
+    import difflib
+
+    assert error.ctx is not None
+    known = [flag for one in error.ctx.command.get_params(error.ctx) for flag in one.opts]
+    meant = OPTIONS.get(error.option_name, "")
+    if meant.split(" ")[0] in known:
+        return meant
+    return next(iter(difflib.get_close_matches(error.option_name, known, n=1)), None)
+
+
+# What a person is told of an error that nobody foresaw.
+
+
+def unexpected(error: Exception) -> LocalError:
+    """Return an error that nobody foresaw: the system's, or a bug of passby."""
+    if isinstance(error, OSError) and error.strerror:
+        what = f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+        return LocalError(_("The system refused: {what}.", what=what), "", Exit.IO)
+    return LocalError(
+        _("This is a bug in passby: {name}: {error}", name=type(error).__name__, error=error),
+        "Please report it. With PASSBY_DEBUG=1 before the command you see where it happened.",
+    )

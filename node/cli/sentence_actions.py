@@ -1,0 +1,129 @@
+"""Takes the steps that the node reads in a sentence, one by one; asks where it may mean several."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING, Final
+
+import click
+
+from passby.node.cli.aliases import ALIASES, VAGUE, CommandSuggestionError, words_end
+from passby.node.cli.confirm_preview import show_first
+from passby.node.cli.framework import agree, clean, run_line
+from passby.node.cli.interpret import choices_of, heard
+from passby.node.cli.resolve import choice_lines, chosen_line
+from passby.node.nlu.phrase_matcher import words_along
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterable
+    from pathlib import Path
+
+    from passby.node.cli.framework import Session
+    from passby.node.parsing.json_value import Json
+
+    _LineToRun = Callable[[list[str], Path | None], list[str]]
+
+_SHOWN_BY_THEMSELVES: Final = frozenset(
+    {"cancel", "accept", "edit", "later", "offer", "give", "lend", "request", "bid"}
+    | {"buy", "rate"}
+)
+"""Commands of which `shown_first` has words for all that they may send."""
+
+
+def last_line(
+    session: Session, args: list[str], commands: Collection[str], line_to_run: _LineToRun
+) -> list[str]:
+    """Take all steps of a sentence but the last, and return the command line of that one.
+
+    At a terminal each is shown before it is sent, unless the sentence is a command and plain words.
+
+    Args:
+        session: this call.
+        args: all that was typed.
+        commands: every first word that is a command.
+        line_to_run: returns the command line that words mean by themselves, in a home.
+
+    Raises:
+        UsageError: nobody can be asked; the hint has a line for each step, or each meaning.
+        Abort: the person leaves it.
+    """
+    end = words_end([word if word != "-" else "" for word in args])  # a dash parts a sentence
+    words, options, is_agreed = args[:end], args[end:], "--yes" in args
+    answer = heard(session, words, commands, steps=True) if session.is_running else {}
+    *before, last = parts = answer.get("steps") or [None]
+    if last is None:
+        line, first = _line(session, words, options, line_to_run), words[0].casefold()
+        is_named = first not in VAGUE and line[0] in (first, *ALIASES.get(first, ())[:1])
+        is_named = is_named and answer.get("sure", True)
+        _tell_left_out(session, answer.get("besides", ()), line)
+        is_whole = not answer.get("besides")
+        show_first(
+            is_needed=not is_agreed and not (is_named and is_whole and "question" not in answer)
+        )
+        return line
+    # Nothing is begun that would stop half way. "Got it and paid" only tells what is so.
+    is_news = all(part["choices"][0]["line"][:1] == ["receive"] for part in parts)
+    is_clear = (is_agreed or is_news) and all(part["sure"] for part in parts)
+    if before and not (session.can_ask or is_clear):
+        lines = (line for part in parts for line in choice_lines(session, choices_of(part)))
+        raise UsageError(_("Those are several steps:"), "\n".join(lines))
+
+    def line_of(number: int, part: Json) -> list[str]:
+        if before:
+            session.note(click.style(f"{number}/{len(parts)}  {clean(part['words'])}", bold=True))
+        found = choices_of(part)
+        question = _("What do you mean?")
+        if session.can_ask:
+            question += " " + _("Only the step that you choose is taken.")
+        line = found[0][1] if part["sure"] else chosen_line(session, question, found)
+        if line[:2] == ["trade", "show"]:
+            session.note(_("Nothing is recorded by this. So it stands:"))
+        # What is chosen from a list has been seen there, unless its words are still to be read.
+        is_seen = not part["sure"] and line[0] not in _PUBLISHING and line != part["words"].split()
+        _tell_left_out(session, [one for one in answer["besides"] if one in part["words"]], line)
+        show_first(is_needed=not (is_seen or is_agreed))
+        return _line(session, line, options, line_to_run, is_seen=is_seen)
+
+    for number, part in enumerate(before, 1):
+        run_line(session, line_of(number, part))
+    return line_of(len(parts), last)
+
+
+_PUBLISHING: Final = frozenset({"offer", "give", "lend", "request", "ride", "edit"})
+
+
+def _tell_left_out(session: Session, besides: Iterable[str], line: list[str]) -> None:
+    """Show at a terminal what was taken for a reason and goes nowhere."""
+    left = [one for one in besides if session.can_ask and one not in " ".join(line)]
+    if left:
+        click.echo(_("Nothing is done about these words: “{text}”", text=clean(", ".join(left))))
+
+
+def _line(
+    session: Session,
+    words: list[str],
+    options: list[str],
+    line_to_run: _LineToRun,
+    *,
+    is_seen: bool = False,
+) -> list[str]:
+    """Return the command line of words; one that is not sure only for a person to say yes to."""
+    try:
+        line = line_to_run([*words, *options], session.told)
+    except CommandSuggestionError as error:
+        if error.question or not session.can_ask or "--yes" in options:
+            raise
+        line = [*error.line, *options]
+        if line[0] not in _SHOWN_BY_THEMSELVES:
+            agree(f"passby {shlex.join(error.line)}?")
+    if session.can_ask and not is_seen and (along := words_along(line)) != words_along(options):
+        click.echo(_("These words go with it: “{text}”", text=clean(along)))
+    ctx = click.get_current_context()
+    assert isinstance(ctx.command, click.Group)
+    command = ctx.command.get_command(ctx, line[0])
+    if command is None or isinstance(command, click.Group):
+        return line
+    has_yes = any("--yes" in one.opts for one in command.params)
+    return [word for word in line if has_yes or word != "--yes"]

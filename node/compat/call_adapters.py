@@ -1,0 +1,263 @@
+"""What `calls.py` needs: members that are gone, and new arguments from those of before."""
+# ruff: noqa: D103, SLF001 - the table says what each is for; members read what is their own
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from importlib import import_module
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+from passby.node import events
+from passby.node.api.app import make_app
+from passby.node.compat.node_components import OwnDevices, recalls_of
+from passby.node.compat.pages import FormerLocalApi
+from passby.node.compat.signature_adapters import at_once
+from passby.node.features.items.components import ChangingHands
+from passby.node.features.items.history_exchange import Histories
+from passby.node.features.items.inventory import OwnThings
+from passby.node.features.makers.owner_contact import MakerContact
+from passby.node.features.push.api import PushFeature
+from passby.node.features.saved_searches.components import WishParts
+from passby.node.features.sensors.components import tell_draft
+from passby.node.participant import Participant
+from passby.node.trade.open_trades import OpenSteps
+from passby.protocol.i18n import use_catalogue
+
+
+def feature(service: Any, path: str) -> Any:
+    """Return the feature "folder.Class" of a node."""
+    folder, kind = path.split(".")
+    return service.feature(getattr(import_module(f"passby.node.features.{folder}.api"), kind))
+
+
+# --- members of a participant: those of its service, or made when they are first asked for --------
+
+
+def things(node: Participant) -> Any:
+    if service := getattr(node, "service", None):
+        return feature(service, "things.Keeping").things
+    own = OwnThings(node.private.things_path, node.chains)
+    node.add("things", own)
+    hands = ChangingHands(own, node)
+    node.add("changing_hands", hands, hands.run)
+    for trade in node.desk.trades():
+        hands.see_trade(trade)
+    return own
+
+
+def changing_hands(node: Participant) -> Any:
+    if service := getattr(node, "service", None):
+        return service.tasks["the things that change hands"].__self__
+    things(node)
+    return node.part(ChangingHands)
+
+
+def makers(node: Any) -> Any:
+    if service := getattr(node, "service", None):
+        return feature(service, "makers.MakersAndOwners")._makers
+    contact = MakerContact(node, node.things)
+    node.add("makers", contact, contact.run)
+    return contact
+
+
+def tell_of_wish(node: Participant, wish: Any, match: Any) -> None:
+    node.events.tell(events.wish_matched(wish.id, match))
+
+
+def tell_of_taken(node: Participant, wish: Any, trade: Any) -> None:
+    node.events.tell(events.wish_proposed(wish.id, trade.id))
+
+
+def tell_of_stop(node: Participant, stop: Any) -> None:
+    node.events.tell(events.lot_on_the_way(stop.ride.id, stop.lot, stop.meeting))
+
+
+# --- members of other parts -----------------------------------------------------------------------
+
+
+def see_wish(news: Any, wish: Any, match: Any) -> None:
+    parts: Any = SimpleNamespace(_node=news._node, _language=news._language, _notices=news._book)
+    WishParts._tell_person(parts, wish, match)
+
+
+def see_draft(news: Any, draft: Any) -> None:
+    with use_catalogue(news._language):
+        tell_draft(news._book, draft, news._node.clock())
+
+
+def serves_street(news: Any) -> bool:
+    service = getattr(news._node, "service", None)
+    return bool(service and feature(service, "street.ServedStreet").is_on)
+
+
+def fault(told: Any) -> str:
+    return told._fault or ""
+
+
+def close(contact: Any) -> None:
+    contact._kept.close()
+
+
+def take_answer(answers: Any, mail: Any, came_from: str) -> Any:
+    return answers._take_answer(mail, came_from)
+
+
+def take_reply(answers: Any, mail: Any) -> Any:
+    return answers._take_reply(mail, "")
+
+
+def own_devices(node: Any) -> OwnDevices:
+    return OwnDevices(node.participant)
+
+
+def phones(home: Any) -> Any:
+    return at_once(feature(home._node.service, "phones.PushMessages").show())
+
+
+def tell(home: Any, pass_id: str, body: Any) -> Any:
+    pushing = feature(home._node.service, "phones.PushMessages")
+    return at_once(pushing.tell(pass_id, body.address, body.language))
+
+
+def api(visit: Any) -> FormerLocalApi:
+    return FormerLocalApi(make_app(visit._whole_node))
+
+
+# --- arguments, each from those of the call of before ---------------------------------------------
+
+
+def running(said: Any) -> Any:
+    """Return the running node of a participant; or as much of one as was given."""
+    node = getattr(said, "participant", None) or (getattr(said, "lots", None) and said.lots._node)
+    given = vars(said)
+    home = getattr(given.get("home"), "path", given.get("home"))
+    found = {"participant": node, "home": home and Path(home), "notices": given.get("book")}
+    daily = given.get("daily") or given.get("backups")
+    found["daily_backup"] = getattr(getattr(daily, "_running", None), "daily_backup", daily)
+    known = {name: one for name, one in (given | found).items() if one is not None}
+    return getattr(node, "service", None) or SimpleNamespace(**{"participant": None} | known)
+
+
+def service(said: Any) -> Any:
+    return said.participant.service
+
+
+def finder(said: Any) -> Any:
+    return said.service.feature
+
+
+def fields(said: Any) -> Any:
+    return {name: getattr(said.body, name) for name in ("text", "what", "value", "unit", "thing")}
+
+
+def service_of_api(said: Any) -> Any:
+    return said.api._app.state.service
+
+
+def own_things(said: Any) -> Any:
+    return (getattr(said, "node", None) or said.home).things
+
+
+def own_makers(said: Any) -> Any:
+    return said.node.makers
+
+
+def own_recalls(said: Any) -> Callable[[Any], Any]:
+    return lambda life: recalls_of(said.self._node, life)
+
+
+def carried(said: Any) -> Any:
+    return SimpleNamespace(way_back=said.way_back, kept=said.kept)
+
+
+def buying_node(said: Any) -> Any:
+    async def is_warned_of(_lot: bytes) -> bool:
+        return False
+
+    parts = {"messenger": said.talk, "quotes": said.quoting, "is_warned_of": is_warned_of}
+    return SimpleNamespace(**vars(said), **parts)
+
+
+def giving_node(said: Any) -> Any:
+    desk = SimpleNamespace(on_trade=lambda _see: None)  # the caller did that
+    return SimpleNamespace(part={Histories: said.histories}.get, chains=said.chains, desk=desk)
+
+
+def open_steps(said: Any) -> OpenSteps:
+    return OpenSteps(said.chains, said.clock)
+
+
+def no_refusal(_said: Any) -> Callable[[Any], None]:
+    return lambda _trade: None
+
+
+def same_lot(_said: Any) -> Callable[[bytes], bytes]:
+    return lambda lot: lot
+
+
+def free_as_before(said: Any) -> Any:
+    return said.self.yes.free
+
+
+def not_again(_said: Any) -> Any:
+    async def again(*_lot: Any) -> bool:
+        return False
+
+    return again
+
+
+def is_put_back(said: Any) -> bool:
+    custody = said.custody
+    leg = said.self._trade.legs[custody.number - 1]
+    return custody.holder == custody.number and leg.put_back is not None
+
+
+def state(said: Any) -> str:
+    return "open" if said.only_open else ""
+
+
+def size(said: Any) -> str:
+    return "small" if said.is_small else ""
+
+
+def percent(said: Any) -> int:
+    return round(100 * float(said.least))
+
+
+def is_dry(said: Any) -> bool:
+    return bool(said.body.dry_run)
+
+
+def nothing(_said: Any) -> None:
+    return None
+
+
+# --- what is left to do after today's call --------------------------------------------------------
+
+
+def up_to_limit(said: Any, found: Any) -> Any:
+    return {"trades": found["trades"][: getattr(said, "limit", None)]}
+
+
+def own_histories(said: Any, _found: None) -> None:
+    said.self.own = said.own
+
+
+def with_phones(said: Any, _found: None) -> None:
+    if said.phones is not None:
+        PushFeature.tell_by(said.self, said.phones)
+
+
+def with_error(said: Any, found: Any) -> Any:
+    said.visit.refused = said.error or said.visit.refused  # the page is made when it is awaited
+    return found
+
+
+def as_record(said: Any) -> None:
+    vars(said.self).update(vars(said))
+
+
+def without_hint(_said: Any, found: tuple[bool, str, str]) -> tuple[bool, str]:
+    return found[0], " ".join(filter(None, found[1:]))

@@ -1,0 +1,219 @@
+"""What a store in memory was made of: one author's chain, private notes, and topic cells."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+
+from passby.ledger.checkpoint import SignedCheckpoint
+from passby.ledger.limits import SPOKEN_CELLS_MAX
+from passby.ledger.merkle import BLOCK, HashReader, chain_rows
+from passby.ledger.retention import Dropped
+from passby.ledger.rows_sqlite import CALLS_KEPT_MAX, IMPORT_STEPS_MAX
+from passby.ledger.store_types import PrunedHistory, SignatureResults, Stored, bounded_run, id8
+from passby.ledger.topic_cells import NAMED, Spoken
+from passby.ledger.verdicts import Head
+from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
+from passby.protocol.entry import Entry, Record
+from passby.protocol.limits import RUN_MAX
+
+
+@dataclass(slots=True)
+class HeldChain:
+    """The methods are those of `ledger.reader_sqlite.SqliteReader`, of one author.
+
+    Attributes:
+        records: in order; None where one was pruned.
+        checked: seqs of the entries whose own signatures were found good.
+        checked_to: up to where that was asked of each.
+        garbled: seqs of the entries whose signatures are none.
+        blocks: the roots of pruned blocks, by the seq of their last entry.
+        pruned_lots: lots that went with them, by seq.
+        pruned_under: the checkpoint by which the last of it went.
+    """
+
+    records: list[Record | None] = field(default_factory=list)
+    checked: set[int] = field(default_factory=set)
+    checked_to: int = 0
+    garbled: set[int] = field(default_factory=set)
+    blocks: dict[int, bytes] = field(default_factory=dict)
+    pruned_lots: set[int] = field(default_factory=set)
+    pruned_under: SignedCheckpoint | None = None
+
+    # --- writing -----------------------------------------------------------------------
+    def append(self, record: Record, *, checked: bool) -> None:
+        seq = record.entry.seq
+        assert seq == len(self.records) + 1, "a batch committed to a store it was not made for"
+        self.records.append(record)
+        if checked:
+            self.checked.add(seq)
+            if self.checked_to == seq - 1:
+                self.checked_to = seq
+
+    def replace(self, record: Record) -> None:
+        """Put a record in the place of the one at its seq."""
+        self.records[record.entry.seq - 1] = record
+
+    def mark_checked(self, looked: SignatureResults) -> None:
+        length = len(self.records)
+        self.checked_to = length if looked.to_seq is None else min(looked.to_seq, length)
+        self.checked.update(looked.good)
+        self.garbled.update(looked.garbled)
+
+    def drop(self, dropped: Dropped) -> None:
+        """Let go of a block."""
+        for record in dropped.records:
+            self.records[record.entry.seq - 1] = None
+        self.blocks[dropped.last] = dropped.root
+        self.pruned_lots.update(dropped.lots)
+        self.pruned_under = dropped.under
+        if dropped.vouched is not None:
+            self.checked.add(dropped.vouched)
+
+    def cut(self, after_seq: int) -> list[Record]:
+        """Let go of all behind `after_seq`, and return it."""
+        gone = [record for record in self.records[after_seq:] if record is not None]
+        del self.records[after_seq:]
+        self.checked = {seq for seq in self.checked if seq <= after_seq}
+        self.checked_to = min(self.checked_to, after_seq)
+        self.garbled = {seq for seq in self.garbled if seq <= after_seq}
+        return gone
+
+    # --- reading -----------------------------------------------------------------------
+    def held(self) -> Iterator[Record]:
+        """Yield what is held, in order."""
+        return (record for record in self.records if record is not None)
+
+    def in_a_row(self, start: int, end: int | None = None) -> Iterator[Record]:
+        """Yield the records from index `start` on, up to the first that was pruned."""
+        for record in self.records[start:end]:
+            if record is None:
+                return
+            yield record
+
+    def at(self, seq: int) -> Record | None:
+        return self.records[seq - 1] if 1 <= seq <= len(self.records) else None
+
+    def head(self) -> Head | None:
+        last = self.records[-1] if self.records else None
+        return Head(last.entry.seq, last.entry.id, last.entry.at_ms) if last is not None else None
+
+    def run(self, from_seq: int, to_seq: int, max_bytes: int) -> list[Record]:
+        start = max(from_seq, 1) - 1
+        found = (
+            (record, record.entry.seq, record.size, record.entry.seq in self.checked)
+            for record in self.in_a_row(start, start + RUN_MAX)
+        )
+        return bounded_run(found, to_seq, max_bytes)
+
+    def stored(self, from_seq: int, most: int) -> list[Stored]:
+        found: list[Stored] = []
+        row = self.in_a_row(from_seq - 1, from_seq - 1 + most)
+        for seq, record in enumerate(row, from_seq):
+            carried = record.salt + record.payload if record.salt and record.payload else None
+            entry = record.entry
+            found.append((seq, entry.raw, carried, id8(entry.id), seq in self.checked))
+        return found
+
+    def log(self, before_seq: int | None, limit: int) -> list[Record]:
+        below = self.records if before_seq is None else self.records[: max(before_seq - 1, 0)]
+        return [record for record in below[::-1] if record is not None][:limit]
+
+    def stretch(self, from_seq: int, most: int) -> list[tuple[Entry, bool]]:
+        found = self.records[from_seq - 1 :][:most]
+        return [(one.entry, one.entry.seq in self.checked) for one in found if one is not None]
+
+    def tree(self) -> HashReader:
+        return chain_rows(
+            lambda start, end: [record.entry.id for record in self.in_a_row(start, end)],
+            lambda start, end: {
+                at: self.blocks[last]
+                for at in range(start, end)
+                if (last := (at + 1) * BLOCK) in self.blocks
+            },
+            len(self.records),
+        )
+
+    def pruned(self) -> PrunedHistory:
+        return PrunedHistory(frozenset(self.blocks), frozenset(self.pruned_lots), self.pruned_under)
+
+
+class MemoryNotes:
+    """Notes in dictionaries."""
+
+    def __init__(self) -> None:
+        self.rows: dict[RowKey, ListedRow] = {}
+        self.steps: dict[int, tuple[str, ImportStep]] = {}
+        self.calls: dict[str, None] = {}
+        self._number = 0
+
+    def change(self, changes: NoteChanges) -> None:
+        for place, row in changes.rows.items():
+            if row is None:
+                self.rows.pop(place, None)
+            else:
+                self.rows[place] = row
+        for place in [at for at, row in self.rows.items() if row.until_ms < changes.ended_ms]:
+            del self.rows[place]
+        for step in changes.steps:
+            self._number += 1
+            self.steps[self._number] = (changes.run, step)
+            self.steps.pop(self._number - IMPORT_STEPS_MAX, None)
+        for number in changes.undone:
+            self.steps.pop(number, None)
+        if changes.call:
+            self.calls[changes.call] = None
+            while len(self.calls) > CALLS_KEPT_MAX:
+                del self.calls[next(iter(self.calls))]
+
+
+class SpokenCells:
+    """In which cells each author speaks, in dictionaries.
+
+    Args:
+        held: looks up an entry; each is held before it is taken.
+    """
+
+    def __init__(self, held: Callable[[bytes], Entry | None]) -> None:
+        self._held = held
+        self._spoken: dict[bytes, dict[int, int]] = {}
+        self._awaited: dict[bytes, dict[bytes, tuple[int, bool]]] = {}
+        self._number = 0
+        self._numbers: dict[tuple[bytes, int], int] = {}
+
+    def take(self, entry: Entry) -> None:
+        spoken = Spoken()
+        spoken.take(entry, self._held)
+        self._add(entry.author, entry.at_ms, spoken)
+        if entry.body.type in NAMED:
+            for author, (at_ms, through) in self._awaited.pop(entry.id, {}).items():
+                spoken = Spoken()
+                spoken.follow(entry.id, self._held, through=through)
+                self._add(author, at_ms, spoken)
+
+    def _add(self, author: bytes, at_ms: int, spoken: Spoken) -> None:
+        cells = self._spoken.setdefault(author, {})
+        for cell in spoken.cells:
+            if cell not in cells:
+                self._number += 1
+                self._numbers[author, cell] = self._number
+            cells[cell] = max(at_ms, cells.get(cell, 0))
+        latest = sorted(cells, key=lambda cell: (cells[cell], cell), reverse=True)
+        for cell in latest[SPOKEN_CELLS_MAX:]:
+            del cells[cell], self._numbers[author, cell]
+        for named, through in spoken.awaited.items():
+            waiting = self._awaited.setdefault(named, {})
+            before_ms, before = waiting.get(author, (0, False))
+            waiting[author] = max(at_ms, before_ms), through or before
+
+    def drop(self, author: bytes) -> None:
+        for cell in self._spoken.pop(author, {}):
+            del self._numbers[author, cell]
+        for waiting in self._awaited.values():
+            waiting.pop(author, None)
+
+    def of(self, author: bytes) -> dict[int, int]:
+        return dict(self._spoken.get(author, {}))
+
+    def since(self, number: int) -> list[tuple[int, bytes, int]]:
+        return [(its, *pair) for pair, its in self._numbers.items() if its > number]

@@ -1,0 +1,144 @@
+"""Parts of a node that were made or asked by other calls."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from inspect import isawaitable
+from types import SimpleNamespace
+from typing import Any, NamedTuple, TypeVar, cast
+
+from starlette.requests import Request
+
+from passby.node.api.device_forwarding import _have_done, taken_elsewhere
+from passby.node.api.ledger import find_entry, find_lot
+from passby.node.api.service import Service
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.inventory import OwnThings
+from passby.node.features.items.provenance_checks import ThingJudge
+from passby.node.features.makers.anonymous_replies import MakerNotices
+from passby.node.features.makers.owner_contact import MakerContact
+from passby.node.features.rides.api import RidesFeature
+from passby.node.features.rides.ride_planner import Rides
+from passby.node.features.saved_searches.api import SavedSearchesFeature
+from passby.node.features.saved_searches.auto_buy import AutoBuy
+from passby.node.features.sensors.components import LearntWays, make_parts
+from passby.node.features.sensors.registry import Sensors
+from passby.node.features.sensors.rule_drafts import RuleDrafts
+from passby.node.features.sensors.sources import SensorSources
+from passby.node.home.config import Config
+from passby.node.home.data_directory import Home
+from passby.node.i18n.catalogue import HomeLanguage
+from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import Life
+
+_T = TypeVar("_T")
+Answer = Callable[[_T, Request], Any]
+
+
+class OwnDevices:
+    """Sends the steps that another device of this person has to sign to that device."""
+
+    def __init__(self, participant: Participant) -> None:
+        self._node = participant
+
+    def sign_lot(self, answer: Answer[_T]) -> Answer[_T]:
+        """Return `answer` as it is for own lots, and for those of the other devices."""
+
+        async def answered(body: _T, request: Request) -> Json:
+            lot = find_lot(self._node, request.path_params["id"]).entry
+            if not self._node.orders.is_own(lot.author):
+                return await _awaited(answer(body, request))
+            path = f"/v1/lots/{lot.id.hex()}/{request.url.path.rpartition('/')[2]}"
+            return await _have_done(self._node, lot.author, lot.id, path, body)
+
+        return answered
+
+    def sign_trade(self, answer: Answer[_T], show: Callable[[str], Json]) -> Answer[_T]:
+        """Return `answer` as it is for own trades, and for those of the other devices.
+
+        Args:
+            answer: takes a step here.
+            show: returns a trade by its id.
+        """
+
+        async def answered(body: _T, request: Request) -> Json:
+            trade, step = request.path_params["id"], request.path_params["step"]
+            if await taken_elsewhere(self._node, trade, step, body, getattr(body, "code", None)):
+                return show(find_entry(self._node.chains, trade).entry.id.hex())
+            return await _awaited(answer(body, request))
+
+        return answered
+
+
+async def _awaited(found: Any) -> Json:
+    answer: Json = await found if isawaitable(found) else found
+    return answer
+
+
+class SensingParts(NamedTuple):
+    """What a node does with sensors: it hears, keeps, and drafts."""
+
+    sensors: Sensors
+    sources: SensorSources
+    drafts: RuleDrafts
+    ways: LearntWays
+
+
+def make_sensing(home: Home, config: Config, node: Participant, rides: Rides) -> SensingParts:
+    """Return what the node does with sensors; nothing runs yet."""
+    things = OwnThings(home.things_path, node.chains)
+    features = {
+        ItemsFeature: SimpleNamespace(things=things),
+        RidesFeature: SimpleNamespace(rides=rides),
+    }
+    service = SimpleNamespace(
+        participant=node,
+        home=home.path,
+        config=lambda: config,
+        spoken=HomeLanguage(config.language),
+        feature=features.__getitem__,
+        notices=NoticeStore(None, node.clock),  # whoever calls this tells the person
+        at_end=[],
+        tasks={},
+    )
+    return SensingParts(*make_parts(cast("Service", service)))
+
+
+def make_auto_buy(home: Home, service: Service) -> AutoBuy:
+    """Return what lets saved wishes bid and propose by the person's rules.
+
+    It is the one that the service has: a second one would buy everything twice.
+    """
+    del home
+    return service.feature(SavedSearchesFeature)._parts.buying  # noqa: SLF001 - nobody else asks for it
+
+
+def recalls_of(node: Participant, life: Life) -> list[Json]:
+    """Return the recalls that are about a thing with this life, the most urgent first."""
+    # Who knows the makers of the things here also holds notices against things.
+    contact = getattr(node.part(MakerNotices).held.is_known, "__self__", None)
+    if not isinstance(contact, MakerContact):
+        contact = MakerContact(node, OwnThings(None, node.chains))
+    judge = cast("ThingJudge", SimpleNamespace(_recalls=contact.concerned.recalls))
+    return ThingJudge.recalls_of(judge, filter(None, [life.product]), life.opened_ms)
+
+
+def tell_mailbox(book: NoticeStore, node: Participant, gone: str, now_at: str | None) -> None:
+    """Note that a neighbour no longer keeps this device's messages, and who does now."""
+    who, other = (_name(node, peer) for peer in (gone, now_at))
+    text = _("{who} no longer keeps your messages while you are away.", who=who)
+    then = (
+        _("{other} does now.", other=other)
+        if now_at
+        else _("Ask another neighbour: `passby mailbox use NAME`")
+    )
+    named = notice_id("mailbox", gone, now_at or "", str(node.clock() // 86_400_000))
+    book.add(Notice(named, "mailbox", shortened(f"{text} {then}"), node.clock()))
+
+
+def _name(node: Participant, peer: str | None) -> str:
+    author = None if peer is None else node.peer_identities.of(peer)
+    return _("Your mailbox") if author is None else node.names.shown(author)

@@ -1,0 +1,86 @@
+"""What pages showed of makers, of what may suit somebody, and of things on offer."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from passby.node.api.device_forwarding import LocalApi
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.learning.api import LearningFeature
+from passby.node.features.learning.report_text import reason_words
+from passby.node.features.makers.pages import MakerWord, _notices, _word
+from passby.node.web.lot_view import thing_view
+from passby.node.web.request_context import RequestContext
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+
+class FormerLocalApi(LocalApi):
+    """Also asks for what is no JSON, as pages did."""
+
+    async def post_photo(self, photo: bytes) -> str:
+        """Hand a photo in for an offer; return what its listing says of it."""
+        return str((await self._json("POST", "/v1/pictures", "", photo))["picture"])
+
+    async def code_in(self, photo: bytes) -> str:
+        """Return the text of the bar code in a photo."""
+        codes = (await self._json("POST", "/v1/code", "", photo))["codes"]
+        if not codes:
+            raise UsageError(
+                _("No bar code can be seen in this photo."), _("Go nearer, or type its digits.")
+            )
+        return str(codes[0]["text"])
+
+    async def photo(self, picture: str, *, is_small: bool) -> bytes:
+        """Return the JPEG of a photo."""
+        return await self._ask("GET", f"/v1/pictures/{picture}", "size=small" * is_small, b"")
+
+    async def backup(self) -> bytes:
+        """Return a copy of the home, which only the 24 words open."""
+        return await self._ask("GET", "/v1/backup", "", b"")
+
+
+async def notices_about(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
+    """Return the notices about a thing at home, as the local API has them."""
+    return await _notices(visit, thing)
+
+
+def words_about(
+    visit: RequestContext, notices: Sequence[dict[str, Any]], thing: str
+) -> list[MakerWord]:
+    """Return what notices say about a thing at home, the most urgent first."""
+    return [
+        _word(visit, one, about)
+        for one in notices
+        for about in one["things"]
+        if about["id"] == thing
+    ]
+
+
+async def recalled(visit: RequestContext) -> list[tuple[dict[str, Any], MakerWord]]:
+    """Return the things at home whose recall is still to be answered, each with that."""
+    notices = await _notices(visit)
+    found = [(about, _word(visit, one, about)) for one in notices for about in one["things"]]
+    things = visit.node.feature(ItemsFeature)
+    return [(await things.get(about["id"]), word) for about, word in found if word.is_open]
+
+
+def recalls_in(notices: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return the recalls among notices, but for those of makers whom the person does not hear."""
+    return [one for one in notices if one["kind"] == "recall" and not one["muted"]]
+
+
+async def suited(visit: RequestContext, most: int) -> list[dict[str, Any]]:
+    """Return offers that may suit this person, as things to show, each with its reason."""
+    found = await visit.node.feature(LearningFeature).suited()
+    return [
+        {"thing": thing_view(one["lot"], visit.now_ms, visit.zone), "because": reason_words(one)}
+        for one in found["offers"][:most]
+    ]
+
+
+async def home_path(visit: RequestContext, lot: dict[str, Any]) -> str:
+    """Return the path of the thing at home that an own offer is about; "" for none."""
+    entry = lot.get("thing")
+    return f"/at-home/{visit.node.entries.entry(entry)['facts'][0]}" if entry else ""

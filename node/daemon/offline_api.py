@@ -1,0 +1,79 @@
+"""Answers from the home of a node that is down, for a command that only reads.
+
+Nothing listens to the network, calls anybody or takes a step in a trade meanwhile.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import contextmanager
+from typing import Final
+
+import trio
+
+from passby.node.api.app import make_app, serve_on
+from passby.node.clock import machine_clock
+from passby.node.daemon.main import witness_guard
+from passby.node.daemon.watchdog import local_error_in
+from passby.node.daemon.wiring import keep_backups, make_network, make_participant, make_service
+from passby.node.home.crash_log import DaemonRuns
+from passby.node.home.data_directory import Home
+from passby.node.home.restore import take_prepared
+from passby.node.storage.upgrade import Upgrade
+from passby.node.storage.writer_thread import open_storage
+from passby.node.trust.policy_file import PolicyFile
+
+_LOOK_EVERY_S: Final = 0.02
+
+
+@contextmanager
+def answering(home: Home) -> Iterator[None]:
+    """Have the socket of a home answer within the block; the home is locked for so long.
+
+    Raises:
+        LocalError: its node runs, or could not start either.
+    """
+    ready: Future[None] = Future()
+    done = threading.Event()
+    with home.lock(), ThreadPoolExecutor(1) as thread:
+        take_prepared(home)
+        Upgrade(home.path).run(lambda: None)
+        served = thread.submit(trio.run, _answer, home, lambda: ready.set_result(None), done)
+        try:
+            wait((ready, served), return_when=FIRST_COMPLETED)
+            fault = served.exception() if served.done() else None
+            if isinstance(fault, BaseExceptionGroup):
+                fault = local_error_in(fault) or fault
+            if fault is not None:
+                raise fault
+            yield
+        finally:
+            done.set()
+
+
+async def _answer(home: Home, tell_ready: Callable[[], None], done: threading.Event) -> None:
+    async def while_asked() -> None:
+        while not node.market.is_whole and not done.is_set():  # noqa: ASYNC110 - no event
+            await trio.sleep(_LOOK_EVERY_S)
+        tell_ready()
+        await trio.to_thread.run_sync(done.wait, abandon_on_cancel=True)
+
+    config, network = home.config(), make_network(home, (), ())
+    async with (
+        open_storage(home.database_path, home.ledger_key().public) as storage,
+        witness_guard(home, storage) as guard,
+        trio.open_nursery() as nursery,
+    ):
+        node = make_participant(home, config, storage, network, PolicyFile(home.policy_path), guard)
+        runs, backups = DaemonRuns(home.runs_path, machine_clock), keep_backups(home, node).store
+        service = make_service(
+            home, config, node, storage, runs, done.set, done.set, network, backups
+        )
+        nursery.start_soon(node.circle.run)
+        nursery.start_soon(node.market.run)
+        await serve_on(home.prepare_socket(), make_app(service), while_asked)
+        nursery.cancel_scope.cancel()
+        for close in service.at_end:
+            close()

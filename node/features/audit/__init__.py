@@ -1,0 +1,1 @@
+"""Ledger auditing: the `audit`, `proof` and `ledger` commands, and the HTML audit report."""

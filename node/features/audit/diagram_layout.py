@@ -1,0 +1,392 @@
+"""Placing the marks of the picture: a lane for each chain, columns for time, and strips of columns.
+
+Columns are not to scale, so that a minute of trade can be read beside a month of silence: an entry
+stands to the right of the entries it refers to, and never left of an earlier one. The columns are
+cut into strips, one below the other, like the lines of a text. Long rows of unimportant entries are
+drawn as one mark (a run).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from enum import StrEnum
+from heapq import heapify, heappop, heappush
+from typing import Any, Final
+
+import msgspec
+from msgspec import structs
+
+from passby.ledger.audit_chain import Finding, Severity
+from passby.node.features.audit.diagram_selection import (
+    ChainTrace,
+    DrawnEntry,
+    Gap,
+    GapKind,
+    Traced,
+)
+from passby.protocol.entry_types import TRADE_TYPES
+
+PICTURE_MARKS_MAX: Final = 480
+"""Marks in a picture, divided among its lanes: some twenty strips, half a megabyte of page."""
+PICTURE_LINKS_MAX: Final = 800
+"""Lines between marks, some for each: a confirm of six lots draws seven."""
+COLUMNS: Final = 24
+"""Columns of one strip: what fits the width of a screen and of a printed page."""
+RUN_LEAST: Final = 3
+"""Entries in a row that become one mark; two take no more room than the mark would."""
+_ITEMS: Final = 64
+"""Entry types from here on are not about lots, trades or devices."""
+_PLAIN: Final = 3
+"""The weight of an entry that matters least."""
+
+
+class DrawnMarkKind(StrEnum):
+    """What a mark stands for."""
+
+    ENTRY = "entry"
+    RUN = "run"
+    GAP = "gap"
+    STRAY = "stray"
+
+
+class DrawnMark(msgspec.Struct, frozen=True):
+    """One thing that is drawn: an entry, a run of entries, a gap, or a stray.
+
+    `refs` are the entries that it names. `column` counts within the strip; both are known once all
+    marks are placed. `findings` are the numbers, from 1, of the findings about it; `above` marks an
+    entry above its chain's seal.
+    """
+
+    lane: int
+    strip: int
+    column: int
+    kind: DrawnMarkKind
+    from_seq: int
+    to_seq: int
+    at_ms: int
+    point: DrawnEntry | None = None
+    gap: GapKind | None = None
+    findings: tuple[int, ...] = ()
+    above: bool = False
+    refs: tuple[bytes, ...] = ()
+
+    @property
+    def count(self) -> int:
+        """For how many entries it stands."""
+        return self.to_seq - self.from_seq + 1
+
+
+class MarkLink(msgspec.Struct, frozen=True):
+    """A line between two marks, by their places among the marks: `source` refers to `target`.
+
+    It is grave if `source` is proven to break a rule.
+    """
+
+    source: int
+    target: int
+    grave: bool
+
+
+class Tick(msgspec.Struct, frozen=True):
+    """The time at a column of a strip: that of the earliest mark there."""
+
+    column: int
+    at_ms: int
+
+
+class Strip(msgspec.Struct, frozen=True):
+    """A stretch of time: the lanes that have marks in it, and its times."""
+
+    number: int
+    lanes: tuple[int, ...]
+    branches: frozenset[int]
+    """Its lanes with a stray, which need a second row."""
+    ticks: tuple[Tick, ...]
+
+
+class Picture(msgspec.Struct, frozen=True):
+    """All that is drawn. `collapsed` counts the entries within runs."""
+
+    traces: tuple[ChainTrace, ...]
+    marks: tuple[DrawnMark, ...]
+    links: tuple[MarkLink, ...]
+    strips: tuple[Strip, ...]
+    collapsed: int
+    unlinked: int
+    """Links beyond PICTURE_LINKS_MAX."""
+
+
+def lay_out(traced: Traced) -> Picture:
+    """Return the picture of `traced`; the same for the same."""
+    findings = _Findings(traced)
+    most = PICTURE_MARKS_MAX // max(1, len(traced.traces))
+    drafts: list[DrawnMark] = []
+    for lane, trace in enumerate(traced.traces):
+        grave = {point.seq for point in trace.points if findings.of(trace.author, point)}
+        drafts += _squeezed(list(_drafts(lane, trace, _kept(trace, grave, most))), most)
+    owner = _owners(traced.traces, drafts)
+    columns = _columns(drafts, owner)
+    order = sorted(range(len(drafts)), key=lambda at: (columns[at], drafts[at].lane, at))
+    place = {at: number for number, at in enumerate(order)}
+    marks = tuple(
+        _mark(drafts[at], columns[at], traced.traces[drafts[at].lane], findings) for at in order
+    )
+    links, unlinked = _links(drafts, owner, place, marks, traced.findings)
+    return Picture(
+        traced.traces,
+        marks,
+        links,
+        tuple(_strips(marks)),
+        sum(mark.count for mark in marks if mark.kind is DrawnMarkKind.RUN),
+        unlinked,
+    )
+
+
+# --- findings ----------------------------------------------------------------------------
+
+
+class _Findings:
+    """Finds the numbers of findings, from 1, about an entry or a part of a chain."""
+
+    def __init__(self, traced: Traced) -> None:
+        self._by_id: dict[bytes, list[int]] = {}
+        self._by_place: dict[tuple[bytes, int], list[int]] = {}
+        for number, finding in enumerate(traced.findings, 1):
+            for entry_id in finding.entries:
+                self._by_id.setdefault(entry_id, []).append(number)
+            if finding.author is not None and not finding.entries:
+                for seq in finding.seqs:
+                    self._by_place.setdefault((finding.author, seq), []).append(number)
+        self._all = {place: list(numbers) for place, numbers in self._by_place.items()}
+        for trace in traced.traces:
+            for point in trace.points:
+                if point.id in self._by_id:
+                    place = self._all.setdefault((trace.author, point.seq), [])
+                    place += self._by_id[point.id]
+
+    def of(self, author: bytes, point: DrawnEntry) -> tuple[int, ...]:
+        """Return those about an entry, or about its place in the chain."""
+        place = self._by_place.get((author, point.seq), ())
+        return tuple(sorted({*self._by_id.get(point.id, ()), *place}))
+
+    def within(self, author: bytes, from_seq: int, to_seq: int) -> tuple[int, ...]:
+        """Return those about any entry between two numbers."""
+        found = (
+            numbers
+            for (whose, seq), numbers in self._all.items()
+            if whose == author and from_seq <= seq <= to_seq
+        )
+        return tuple(sorted({number for numbers in found for number in numbers}))
+
+
+# --- what is drawn alone, and what in a run ----------------------------------------------
+
+
+def _kept(trace: ChainTrace, grave: set[int], most: int) -> set[int]:
+    """Return the entries that are drawn alone, by number: the most important, the newest first."""
+    strays = {stray.seq for stray in trace.strays}
+    marked = grave | strays | {seq - 1 for seq in strays} | {1, trace.head_seq}
+    if trace.word is not None:
+        marked |= {seq for seq in (trace.word.sealed_at, trace.word.healed_at) if seq}
+
+    def weight(point: DrawnEntry) -> tuple[int, int]:
+        if point.seq in marked:
+            return 0, point.seq
+        if point.type in TRADE_TYPES:
+            return 1, -point.seq
+        return (2 if point.type < _ITEMS else _PLAIN), -point.seq
+
+    if len(trace.points) <= most:
+        return {point.seq for point in trace.points if weight(point)[0] < _PLAIN}
+    # Between two of them there may be a run, or two entries that are too few for one.
+    return {point.seq for point in sorted(trace.points, key=weight)[: most // 4]}
+
+
+def _squeezed(drafts: list[DrawnMark], most: int) -> list[DrawnMark]:
+    """If a lane has too many marks, replace the oldest by one gap."""
+    chain = [draft for draft in drafts if draft.kind is not DrawnMarkKind.STRAY]
+    if len(chain) <= most:
+        return drafts
+    old, new = chain[: 1 - most], chain[1 - most :]
+    first, last = old[0], old[-1]
+    stretch = _unplaced(
+        first.lane, DrawnMarkKind.GAP, first.from_seq, last.to_seq, last.at_ms, gap=GapKind.UNDRAWN
+    )
+    return [stretch, *new, *(draft for draft in drafts if draft.kind is DrawnMarkKind.STRAY)]
+
+
+def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]:
+    """Yield the marks of a chain in order, then its strays."""
+    strays = sorted(trace.strays, key=lambda stray: (stray.seq, stray.id))
+    pieces: list[DrawnEntry | Gap] = sorted(
+        [*trace.points, *trace.gaps],
+        key=lambda piece: piece.seq if isinstance(piece, DrawnEntry) else piece.from_seq,
+    )
+    run: list[DrawnEntry] = []
+    at_ms = 0
+    for piece in pieces:
+        if isinstance(piece, DrawnEntry) and piece.seq not in kept:
+            run.append(piece)
+            continue
+        yield from _run(lane, run, at_ms)
+        at_ms = max(at_ms, *(point.at_ms for point in run)) if run else at_ms
+        run = []
+        if isinstance(piece, Gap):
+            gap = piece
+            yield _unplaced(lane, DrawnMarkKind.GAP, gap.from_seq, gap.to_seq, at_ms, gap=gap.kind)
+            continue
+        at_ms = max(at_ms, piece.at_ms)
+        yield _single(lane, DrawnMarkKind.ENTRY, piece, at_ms)
+    yield from _run(lane, run, at_ms)
+    for stray in strays:
+        yield _single(lane, DrawnMarkKind.STRAY, stray, stray.at_ms)
+
+
+def _unplaced(lane: int, *fields: Any, **named: Any) -> DrawnMark:
+    """Return a mark that has no strip and column yet."""
+    return DrawnMark(lane, 0, 0, *fields, **named)
+
+
+def _single(lane: int, kind: DrawnMarkKind, point: DrawnEntry, at_ms: int) -> DrawnMark:
+    return _unplaced(lane, kind, point.seq, point.seq, at_ms, point, refs=point.refs)
+
+
+def _run(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark]:
+    if len(run) < RUN_LEAST:
+        for point in run:
+            at_ms = max(at_ms, point.at_ms)
+            yield _single(lane, DrawnMarkKind.ENTRY, point, at_ms)
+        return
+    refs = tuple(dict.fromkeys(ref for point in run for ref in point.refs))
+    first, last = run[0], run[-1]
+    yield _unplaced(
+        lane, DrawnMarkKind.RUN, first.seq, last.seq, max(at_ms, first.at_ms), refs=refs
+    )
+
+
+# --- columns -----------------------------------------------------------------------------
+
+
+def _owners(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> dict[bytes, int]:
+    """Return entry id -> the mark in which it is drawn."""
+    owner: dict[bytes, int] = {}
+    runs: dict[tuple[int, int], int] = {}
+    for number, draft in enumerate(drafts):
+        if draft.point is not None:
+            owner[draft.point.id] = number
+        elif draft.kind is DrawnMarkKind.RUN:
+            runs |= {(draft.lane, seq): number for seq in range(draft.from_seq, draft.to_seq + 1)}
+    for lane, trace in enumerate(traces):
+        for point in trace.points:
+            if (lane, point.seq) in runs:
+                owner.setdefault(point.id, runs[lane, point.seq])
+    return owner
+
+
+def _before(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[set[int]]:
+    """Return for each mark those to its left: those it refers to, and the last of its own chain."""
+    before: list[set[int]] = []
+    last: dict[int, int] = {}
+    for at, draft in enumerate(drafts):
+        named = {owner[ref] for ref in draft.refs if ref in owner} - {at}
+        if draft.kind is DrawnMarkKind.STRAY:
+            named |= {
+                other
+                for other in range(at)
+                if drafts[other].lane == draft.lane
+                and drafts[other].from_seq < draft.from_seq <= drafts[other].to_seq + 1
+            }
+        elif draft.lane in last:
+            named.add(last[draft.lane])
+        if draft.kind is not DrawnMarkKind.STRAY:
+            last[draft.lane] = at
+        before.append(named)
+    return before
+
+
+def _columns(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[int]:
+    """Return a column for each mark: to the right of those before it, and in order of time.
+
+    Clocks differ, so an entry may be dated earlier than one it refers to; then the reference
+    counts. Runs can refer to each other in a circle; then the earliest of them is placed first.
+    """
+    before = _before(drafts, owner)
+    after: dict[int, list[int]] = {}
+    for at, named in enumerate(before):
+        for other in named:
+            after.setdefault(other, []).append(at)
+    awaited = [len(named) for named in before]
+    columns = [-1] * len(drafts)
+    ready = [(draft.at_ms, at) for at, draft in enumerate(drafts) if not awaited[at]]
+    heapify(ready)
+    by_time = sorted((draft.at_ms, at) for at, draft in enumerate(drafts))
+    front = 0
+    for _ in drafts:
+        while ready and columns[ready[0][1]] >= 0:
+            heappop(ready)
+        at = ready[0][1] if ready else next(at for _, at in by_time if columns[at] < 0)
+        placed = (columns[other] for other in before[at])
+        front = columns[at] = max([front, *(column + 1 for column in placed)])
+        for other in after.get(at, ()):
+            awaited[other] -= 1
+            if not awaited[other]:
+                heappush(ready, (drafts[other].at_ms, other))
+    return columns
+
+
+def _mark(draft: DrawnMark, column: int, trace: ChainTrace, findings: _Findings) -> DrawnMark:
+    sealed_at = trace.word.sealed_at if trace.word is not None else None
+    if draft.point is not None:
+        found = findings.of(trace.author, draft.point)
+    else:
+        found = findings.within(trace.author, draft.from_seq, draft.to_seq)
+    strip, place = divmod(column, COLUMNS)
+    return structs.replace(
+        draft,
+        strip=strip,
+        column=place,
+        findings=found,
+        above=sealed_at is not None and draft.from_seq > sealed_at,
+    )
+
+
+def _links(
+    drafts: Sequence[DrawnMark],
+    owner: dict[bytes, int],
+    place: dict[int, int],
+    marks: Sequence[DrawnMark],
+    findings: Sequence[Finding],
+) -> tuple[tuple[MarkLink, ...], int]:
+    """Return the lines between lanes, each once, and how many are left out."""
+    found: dict[tuple[int, int], None] = {}
+    for at, draft in enumerate(drafts):
+        for ref in draft.refs:
+            named = owner.get(ref)
+            if named is not None and drafts[named].lane != draft.lane:
+                found.setdefault((place[at], place[named]))
+    proven = {
+        number for number, finding in enumerate(findings, 1) if finding.severity is Severity.PROVEN
+    }
+    links = [
+        MarkLink(
+            source,
+            target,
+            grave=bool(proven.intersection(marks[source].findings)),
+        )
+        for source, target in sorted(found)
+    ]
+    return tuple(links[:PICTURE_LINKS_MAX]), max(0, len(links) - PICTURE_LINKS_MAX)
+
+
+def _strips(marks: Sequence[DrawnMark]) -> Iterator[Strip]:
+    for number in sorted({mark.strip for mark in marks}):
+        here = [mark for mark in marks if mark.strip == number]
+        first: dict[int, int] = {}
+        for mark in here:
+            first[mark.column] = min(first.get(mark.column, mark.at_ms), mark.at_ms)
+        yield Strip(
+            number,
+            tuple(sorted({mark.lane for mark in here})),
+            frozenset(mark.lane for mark in here if mark.kind is DrawnMarkKind.STRAY),
+            tuple(Tick(column, at_ms) for column, at_ms in sorted(first.items())),
+        )

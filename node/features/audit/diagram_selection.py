@@ -1,0 +1,343 @@
+"""Choosing what a report draws: which chains, and which of their entries and gaps.
+
+First step of the picture: traces (which entries) -> layout (where) -> drawing (SVG). Chains of
+those who broke a rule come first, then those they dealt with. Further chains are only counted. Of a
+long chain the newest entries are read, and those that findings name.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from enum import StrEnum
+from itertools import groupby, pairwise
+from typing import Final
+
+import msgspec
+
+from passby.ledger.audit_chain import Finding, Report, RootWord, Severity
+from passby.ledger.lot_views import said_in
+from passby.ledger.reader_sqlite import SqliteReader
+from passby.ledger.verdicts import Head
+from passby.node.features.audit.proof_bundle import Bundle
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import DamagedError, RemoteError
+from passby.protocol.limits import CREDIT_MAX
+from passby.protocol.payloads import Genesis, decode_payload
+
+REPORT_FINDINGS_MAX: Final = 200
+"""Findings on a report's page: a reader needs the gravest, and the exit code."""
+PICTURE_LANES_MAX: Final = 16
+"""Chains in an audit's picture: more lanes than fit a screen are no picture."""
+PICTURE_READ_MAX: Final = 5000
+"""Entries of one chain that are read for a picture; older ones are drawn as one gap."""
+ORDER: Final = (Severity.PROVEN, Severity.CORRUPT, Severity.INCOMPLETE, Severity.NOTED)
+"""Findings are listed, and chains chosen, in this order: the gravest first."""
+_PARTNER_REFS: Final = 100
+"""References looked up to find out with whom an author has dealt."""
+
+
+class GapKind(StrEnum):
+    """Why a part of a chain has no entries to draw."""
+
+    MISSING = "missing"
+    DAMAGED = "unreadable"
+    TRUSTED = "trusted through witnesses"
+    UNDRAWN = "not drawn"
+    ELSEWHERE = "not in the bundle"
+
+
+class Gap(msgspec.Struct, frozen=True):
+    """A part of a chain without entries to draw, both ends included."""
+
+    from_seq: int
+    to_seq: int
+    kind: GapKind
+
+
+class DrawnEntry(msgspec.Struct, frozen=True):
+    """What the picture needs of an entry; `name` is that of an offer or a request."""
+
+    seq: int
+    at_ms: int
+    type: int
+    id: bytes
+    refs: tuple[bytes, ...] = ()
+    name: str = ""
+
+
+class ChainTrace(msgspec.Struct, frozen=True):
+    """One chain: its entries in order, its gaps, and `strays`.
+
+    Strays are entries that only proofs show: the other branch of a fork, and entries that broke a
+    rule and were not appended.
+    """
+
+    author: bytes
+    head_seq: int
+    points: tuple[DrawnEntry, ...]
+    gaps: tuple[Gap, ...] = ()
+    strays: tuple[DrawnEntry, ...] = ()
+    name: str = ""
+    word: RootWord | None = None
+
+
+class Traced(msgspec.Struct, frozen=True):
+    """The chains that are drawn, and how many are not."""
+
+    traces: tuple[ChainTrace, ...]
+    undrawn: int
+    findings: tuple[Finding, ...]
+    """The report's, the gravest first, REPORT_FINDINGS_MAX at most."""
+
+
+def trace_store(
+    source: SqliteReader,
+    report: Report,
+    trusted: Callable[[bytes], Iterable[tuple[int, int]]] = lambda _: (),
+) -> Traced:
+    """Return what is drawn of the chains that `report` is about.
+
+    Args:
+        source: what was audited.
+        report: what the audit found; its `authors` are the chains to choose from.
+        trusted: gives stretches of an author's chain that only witnesses vouch for.
+    """
+    findings = graver_first(report.findings)
+    named = _places(source, findings)
+    heads = _heads(source)
+    words = {word.author: word for word in report.root_words}
+    rank = dict(_gravity(findings, named, words))
+
+    def order(author: bytes) -> tuple[int, int, bytes]:
+        head = heads.get(author)
+        return rank.get(author, len(ORDER) + 1), -head.at_ms if head else 0, author
+
+    authors = sorted(set(report.authors), key=order)
+    chosen: dict[bytes, ChainTrace] = {}
+    queue = deque(authors)
+    while queue and len(chosen) < PICTURE_LANES_MAX:
+        author = queue.popleft()
+        if author in chosen:
+            continue
+        seqs = named.get(author, set())
+        trace = _trace(source, author, heads.get(author), seqs, words, trusted)
+        chosen[author] = trace
+        if not rank.get(author):
+            # Next to the worst, draw those they dealt with.
+            queue.extendleft(reversed(_partners(source, trace, set(authors))))
+    return Traced(tuple(chosen.values()), len(authors) - len(chosen), findings)
+
+
+def trace_bundle(bundle: Bundle, report: Report) -> Traced:
+    """Return what is drawn of a bundle, which holds only parts of chains: its gaps are no fault."""
+    findings = graver_first(report.findings)
+    rank = dict(_gravity(findings, {}, {}))
+    records = [record for run in bundle.runs for record in run]
+    by_author = {
+        author: list(chain) for author, chain in groupby(records, lambda one: one.entry.author)
+    }
+    strays: dict[bytes, list[DrawnEntry]] = {}
+    held = {record.entry.id for record in records}
+    for proof in bundle.proofs:
+        for entry in proof.accused:
+            if entry.id not in held:
+                held.add(entry.id)
+                strays.setdefault(entry.author, []).append(_point(Record(entry)))
+    authors = sorted(
+        by_author.keys() | strays.keys(),
+        key=lambda author: (rank.get(author, len(ORDER)), author),
+    )
+    traces = []
+    for author in authors[:PICTURE_LANES_MAX]:
+        chain = by_author.get(author, [])
+        head_seq = chain[-1].entry.seq if chain else 0
+        points = tuple(_point(record) for record in chain[-PICTURE_READ_MAX:])
+        cut = len(chain) > len(points)
+        ranges = [(1, points[0].seq - 1, GapKind.UNDRAWN)] if cut else []
+        traces.append(
+            ChainTrace(
+                author,
+                head_seq,
+                points,
+                tuple(_gaps(points, head_seq, {}, ranges, GapKind.ELSEWHERE)),
+                tuple(strays.get(author, ())),
+                _name(chain[0] if chain else None),
+            )
+        )
+    return Traced(tuple(traces), len(authors) - len(traces), findings)
+
+
+def graver_first(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    """Return the findings to list, the gravest first."""
+    ordered = sorted(findings, key=lambda finding: ORDER.index(finding.severity))
+    return tuple(ordered[:REPORT_FINDINGS_MAX])
+
+
+# --- which chains, which entries ---------------------------------------------------------
+
+
+def _places(source: SqliteReader, findings: Sequence[Finding]) -> dict[bytes, set[int]]:
+    """Return author -> the numbers of its entries that findings name."""
+    named: dict[bytes, set[int]] = {}
+    for finding in findings:
+        if finding.author is not None:
+            named.setdefault(finding.author, set()).update(finding.seqs)
+        for entry_id in finding.entries:
+            try:
+                record = source.record(entry_id)
+            except DamagedError:
+                continue
+            if record is not None:
+                named.setdefault(record.entry.author, set()).add(record.entry.seq)
+    return named
+
+
+def _gravity(
+    findings: Sequence[Finding],
+    named: Mapping[bytes, set[int]],
+    words: Mapping[bytes, RootWord],
+) -> Iterator[tuple[bytes, int]]:
+    """Yield (author, rank); the last one of an author counts, and is its gravest."""
+    for author in (*named, *words):
+        yield author, len(ORDER)
+    for finding in reversed(findings):
+        if finding.author is not None:
+            yield finding.author, ORDER.index(finding.severity)
+
+
+def _heads(source: SqliteReader) -> dict[bytes, Head]:
+    """Return the heads that can be read; damage is among the findings already."""
+    heads: dict[bytes, Head] = {}
+    try:
+        heads.update(source.heads())
+    except DamagedError:
+        return heads
+    return heads
+
+
+def _partners(source: SqliteReader, trace: ChainTrace, among: set[bytes]) -> list[bytes]:
+    """Return the authors whose entries the newest ones of a chain refer to."""
+    refs = [ref for point in (*trace.points, *trace.strays) for ref in point.refs]
+    found: dict[bytes, None] = {}
+    for ref in refs[-_PARTNER_REFS:]:
+        try:
+            record = source.record(ref)
+        except DamagedError:
+            continue
+        if record is not None and record.entry.author in among:
+            found.setdefault(record.entry.author)
+    return list(found)
+
+
+def _trace(
+    source: SqliteReader,
+    author: bytes,
+    head: Head | None,
+    named: set[int],
+    words: Mapping[bytes, RootWord],
+    trusted: Callable[[bytes], Iterable[tuple[int, int]]],
+) -> ChainTrace:
+    head_seq = head.seq if head is not None else 0
+    first = max(1, head_seq - PICTURE_READ_MAX + 1)
+    wanted = {1, *(seq for seq in named if seq < first)} if head_seq else set()
+    damaged: dict[int, GapKind] = {}
+    found: dict[int, Record] = {}
+    for seq in sorted(wanted)[:PICTURE_READ_MAX]:
+        _read(source, author, seq, found, damaged)
+    seq = first
+    while seq <= head_seq:
+        try:
+            run = source.run(author, seq, head_seq, CREDIT_MAX)
+        except DamagedError:
+            run = []
+        found.update((record.entry.seq, record) for record in run)
+        if not run:
+            _read(source, author, seq, found, damaged)
+        seq += len(run) or 1
+    points = tuple(_point(found[seq]) for seq in sorted(found))
+    undrawn = [(2, first - 1)] if first > 2 else []  # the genesis is drawn
+    ranges = [(start, end, GapKind.TRUSTED) for start, end in trusted(author)]
+    ranges += [(start, end, GapKind.UNDRAWN) for start, end in undrawn]
+    return ChainTrace(
+        author,
+        head_seq,
+        points,
+        tuple(_gaps(points, head_seq, damaged, ranges, GapKind.MISSING)),
+        tuple(_strays(source, author, {record.entry.id for record in found.values()})),
+        _name(found.get(1)),
+        words.get(author),
+    )
+
+
+def _read(
+    source: SqliteReader,
+    author: bytes,
+    seq: int,
+    found: dict[int, Record],
+    damaged: dict[int, GapKind],
+) -> None:
+    try:
+        record = source.record_at(author, seq)
+    except DamagedError:
+        damaged[seq] = GapKind.DAMAGED
+        return
+    if record is not None:
+        found[seq] = record
+
+
+def _gaps(
+    points: Sequence[DrawnEntry],
+    head_seq: int,
+    damaged: Mapping[int, GapKind],
+    ranges: Sequence[tuple[int, int, GapKind]],
+    otherwise: GapKind,
+) -> Iterator[Gap]:
+    """Yield the gaps between entries, cut where their reason changes."""
+    edges = {edge for start, end, _ in ranges for edge in (start, end + 1)}
+    edges.update(edge for seq in damaged for edge in (seq, seq + 1))
+    before = 0
+    for seq in (*(point.seq for point in points), head_seq + 1):
+        cuts = sorted({before + 1, seq, *(edge for edge in edges if before + 1 < edge < seq)})
+        last: Gap | None = None
+        for start, end in pairwise(cuts):
+            kind = damaged.get(start) or next(
+                (kind for low, high, kind in ranges if low <= start <= high), otherwise
+            )
+            if last is not None and last.kind is not kind:
+                yield last
+                last = None
+            last = Gap(last.from_seq if last is not None else start, end - 1, kind)
+        if last is not None:
+            yield last
+        before = max(before, seq)
+
+
+def _strays(source: SqliteReader, author: bytes, held: set[bytes]) -> Iterator[DrawnEntry]:
+    try:
+        proofs = source.evidence(author)
+    except DamagedError:
+        return
+    for evidence in proofs:
+        for element in evidence.elements:
+            for entry in element[:1]:
+                if entry.id not in held:
+                    held.add(entry.id)
+                    yield _point(Record(entry))
+
+
+def _point(record: Record) -> DrawnEntry:
+    body = record.entry.body
+    said = said_in(record)
+    name = said.name if said else ""
+    return DrawnEntry(body.seq, body.at_ms, body.type, record.entry.id, body.refs, name)
+
+
+def _name(genesis: Record | None) -> str:
+    if genesis is None or genesis.payload is None or genesis.entry.body.type != EntryType.GENESIS:
+        return ""
+    try:
+        return decode_payload(genesis.payload, Genesis).name or ""
+    except RemoteError:
+        return ""

@@ -1,0 +1,137 @@
+"""What an audit found, in sentences and as JSON."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from passby.ledger.audit import AllScope, AuditScope, AuthorScope, ItemScope, LotScope, TradeScope
+from passby.ledger.audit_chain import Finding, Report
+from passby.node.cli.formatting import count
+from passby.protocol.i18n import gettext as _
+
+VERDICT: Final = {
+    0: "Clean: nothing is altered, oversold or out of order.",
+    1: "Misbehaviour is proven; the entries named prove it to anybody.",
+    2: "What lies on this disk is not what was written: run passby doctor.",
+    3: "Incomplete: not everything needed is held here yet.",
+}
+"""By exit code."""
+
+
+def plain(report: Report, scope: AuditScope | None = None) -> dict[str, Any]:
+    """Return a report as JSON has it; docs/API.md describes each key."""
+    kind, subject = scope_of(scope)
+    return {
+        "exit": int(report.exit_code),
+        "scope": kind,
+        "subject": subject.hex() if subject else None,
+        "chains": report.chains,
+        "entries": report.verified + report.unverified,
+        "verified": report.verified,
+        "unverified": report.unverified,
+        "trusted": report.trusted,
+        "on_word": report.on_word,
+        "erased": report.erased,
+        "unsent": report.unsent,
+        "missing": report.missing,
+        "named": report.named,
+        "trades": report.trades,
+        "handovers": report.handovers,
+        "secrets": report.secrets,
+        "signatures": report.signatures,
+        "checkpoints": report.checkpoints,
+        "cosigned": report.cosigned,
+        "statements": report.statements,
+        "seals": report.seals,
+        "heals": report.heals,
+        "root_words": [
+            {
+                "author": word.author.hex(),
+                "sealed_at": word.sealed_at,
+                "healed_at": word.healed_at,
+                "kept": word.kept.hex() if word.kept else None,
+                "above": word.above,
+                "obliged": word.obliged,
+            }
+            for word in report.root_words
+        ],
+        "findings": [_plain_finding(finding) for finding in report.findings],
+        "unlisted": report.unlisted,
+    }
+
+
+def _plain_finding(finding: Finding) -> dict[str, Any]:
+    return {
+        "severity": str(finding.severity),
+        "text": finding.text,
+        "author": finding.author.hex() if finding.author else None,
+        "seqs": list(finding.seqs),
+        "entries": [entry.hex() for entry in finding.entries],
+    }
+
+
+def scope_of(scope: AuditScope | None) -> tuple[str, bytes | None]:
+    """Return what an audit looked at: its kind, and the id or key of it."""
+    match scope:
+        case None | AllScope():
+            return "all", None
+        case AuthorScope(author=author):
+            return "author", author
+        case LotScope(offer_id=offer_id):
+            return "lot", offer_id
+        case TradeScope(propose_id=propose_id):
+            return "trade", propose_id
+        case ItemScope(item_id=item_id):
+            return "item", item_id
+
+
+def counted(report: Report) -> list[str]:
+    """Return sentences with the counts that are not 0."""
+    told = {
+        "entries": count(report.verified + report.unverified, "entry", "entries"),
+        "chains": count(report.chains, "chain"),
+        "trades": count(report.trades, "trade"),
+        "signed": count(report.signatures, "signature"),
+        "verified": report.verified,
+    }
+    lines = [_("{entries} in {chains}, {trades}; {verified:,} verified by {signed}.", **told)]
+    if report.named:
+        named = count(report.named, "entry names", "entries name")
+        lines.append(_("{named} what was asked for.", named=named))
+    if report.handovers:
+        held = count(report.handovers, "hand-over")
+        lines.append(_("{held}, {so:,} with the receiver's secret.", held=held, so=report.secrets))
+    if report.checkpoints:
+        held = count(report.checkpoints, "checkpoint")
+        lines.append(
+            _("{held}, {so:,} cosigned as the policy asks.", held=held, so=report.cosigned)
+        )
+    if report.statements:
+        said, sealed = count(report.statements, "root statement"), count(report.seals, "chain")
+        told = {"said": said, "sealed": sealed, "heals": report.heals}
+        lines.append(_("{said}: {sealed} sealed, {heals:,} healed.", **told))
+    apart = {
+        _("trusted through witnesses"): report.trusted,
+        _("resting on their author's word alone"): report.on_word,
+        _("erased"): report.erased,
+        _("whose payload never came"): report.unsent,
+        _("missing"): report.missing,
+        _("unverified"): report.unverified,
+    }
+    shown = ", ".join(f"{number:,} {what}" for what, number in apart.items() if number)
+    return [*lines, _("Counted apart: {shown}.", shown=shown)] if shown else lines
+
+
+def sealed_and_healed(report: Report) -> list[tuple[bytes, str]]:
+    """Return (author, text) for each chain that was sealed or healed by its root."""
+    said: list[tuple[bytes, str]] = []
+    for word in report.root_words:
+        if word.sealed_at is not None:
+            text = f"sealed behind entry {word.sealed_at}"
+            if word.above:
+                text += f"; {word.above:,} above it, {word.obliged:,} of them relied on by others"
+            said.append((word.author, text))
+        if word.healed_at is not None:
+            kept = word.kept.hex()[:8] if word.kept else "a branch"
+            said.append((word.author, f"healed at entry {word.healed_at}, where {kept} is kept"))
+    return said

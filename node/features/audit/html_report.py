@@ -1,0 +1,333 @@
+"""The report of an audit as one HTML file: verdict, findings, a picture of the chains, and tables.
+
+What the picture draws also stands in a table, for people who cannot see it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from itertools import pairwise
+from typing import Any, Final
+
+from markupsafe import Markup
+
+from passby.ledger.audit_chain import Finding, Report
+from passby.node.cli.framework import clean
+from passby.node.features.audit import findings_text
+from passby.node.features.audit.diagram_layout import (
+    COLUMNS,
+    DrawnMark,
+    DrawnMarkKind,
+    Picture,
+    Strip,
+    lay_out,
+)
+from passby.node.features.audit.diagram_selection import ChainTrace, GapKind, Traced
+from passby.node.features.audit.report_templates import template
+from passby.protocol.entry_types import EntryType
+
+LABEL_PX: Final = 168
+COLUMN_PX: Final = 38
+ROW_PX: Final = 50
+BRANCH_PX: Final = 36
+TOP_PX: Final = 34
+WIDTH_PX: Final = LABEL_PX + COLUMNS * COLUMN_PX + 8
+NAME_MAX: Final = 18
+"""Characters of a name beside its lane; the table has the whole name."""
+TICK_LEAST: Final = 4
+"""The fewest columns between two times."""
+_DATED_MAX_MS: Final = 253_402_300_799_999
+"""The end of the year 9999; Python has no dates after it."""
+_GAPS_TOLD: Final = 4
+
+GLYPHS: Final[dict[int, tuple[str, str, str]]] = {
+    EntryType.GENESIS: ("G", "chain", "genesis"),
+    EntryType.OFFER: ("O", "market", "offer"),
+    EntryType.REQUEST: ("W", "market", "request"),
+    EntryType.ADJUST: ("A", "market", "adjust"),
+    EntryType.CLOSE: ("X", "market", "close"),
+    EntryType.PROPOSE: ("P", "trade", "propose"),
+    EntryType.RESERVE: ("R", "trade", "reserve"),
+    EntryType.CONFIRM: ("C", "trade", "confirm"),
+    EntryType.COMMIT: ("K", "trade", "commit"),
+    EntryType.HANDOVER: ("H", "handover", "handover"),
+    EntryType.RECEIPT: ("T", "handover", "receipt"),
+    EntryType.RELEASE: ("L", "end", "release"),
+    EntryType.CANCEL: ("N", "end", "cancel"),
+    EntryType.STATEMENT: ("S", "chain", "statement"),
+}
+"""Entry type -> its letter, its family (which gives it shape and colour), and its name."""
+_GAPS: Final = {
+    GapKind.MISSING: ("?", "entries that are missing"),
+    GapKind.DAMAGED: ("!", "unreadable"),
+    GapKind.TRUSTED: ("w", "pruned behind a checkpoint"),
+    GapKind.UNDRAWN: ("…", "entries that are not drawn"),
+    GapKind.ELSEWHERE: ("…", "entries that are not in the bundle"),
+}
+"""The sign of a gap, and what the legend says of it."""
+
+
+def page(report: Report, traced: Traced, *, about: str, now_ms: int, bundle: bool = False) -> str:
+    """Return the whole file; the same for the same arguments.
+
+    Of a `bundle` it says that a file cannot show what came later.
+    """
+    picture = lay_out(traced)
+    said: dict[bytes, list[str]] = {}
+    for author, text in findings_text.sealed_and_healed(report):
+        said.setdefault(author, []).append(text)
+    linked: dict[int, list[str]] = {}
+    for link in picture.links:
+        target = picture.marks[link.target]
+        kind = "" if target.point is None else f" {type_name(target.point.type)}"
+        name = f"{called(picture.traces[target.lane])} #{target.from_seq}{kind}"
+        linked.setdefault(link.source, []).append(name)
+    return template("report_audit.html").render(
+        about=about,
+        bundle=bundle,
+        code=int(report.exit_code),
+        counted="{:,}".format,
+        drawing=Drawing(picture, traced.findings),
+        findings=traced.findings,
+        further=len(report.findings) - len(traced.findings) + report.unlisted,
+        legend=list(_legend(picture)),
+        linked=linked,
+        moment=moment,
+        names={trace.author: called(trace) for trace in traced.traces},
+        now_ms=now_ms,
+        picture=picture,
+        remarks=[_remarks(trace, said.get(trace.author, [])) for trace in picture.traces],
+        report=report,
+        sentences=findings_text.counted(report),
+        undrawn=traced.undrawn,
+        verdict=findings_text.VERDICT[report.exit_code],
+        words_of=words_of,
+    )
+
+
+def _remarks(trace: ChainTrace, said: list[str]) -> str:
+    gaps = [
+        f"{gap.to_seq - gap.from_seq + 1:,} {gap.kind}, #{gap.from_seq} to #{gap.to_seq}"
+        for gap in trace.gaps
+    ]
+    if more := len(gaps[_GAPS_TOLD:]):
+        gaps[_GAPS_TOLD:] = [f"{more:,} more gaps"]
+    strays = [f"{len(trace.strays)} shown by a proof beside it"] if trace.strays else []
+    return "; ".join([*said, *gaps, *strays])
+
+
+def _legend(picture: Picture) -> Iterator[tuple[str, str, str]]:
+    """Yield letter, family and meaning of what occurs in the picture."""
+    types = {mark.point.type for mark in picture.marks if mark.point is not None}
+    kinds, gaps = ({getattr(mark, of) for mark in picture.marks} for of in ("kind", "gap"))
+    yield from (GLYPHS[kind] for kind in sorted(types & GLYPHS.keys()))
+    if types - GLYPHS.keys():
+        yield "·", "other", "another type"
+    if DrawnMarkKind.RUN in kinds:
+        yield "+3", "run", "so many entries in a row"
+    for gap, (sign, said) in _GAPS.items():
+        if gap in gaps:
+            yield sign if gap is GapKind.DAMAGED else f"{sign} 3", _family(gap), said
+    if DrawnMarkKind.STRAY in kinds:
+        yield "O", "market stray", "shown by a proof, not in the chain"
+
+
+def _family(gap: GapKind) -> str:
+    return f"gap {gap.name.lower()}"
+
+
+# --- in words ------------------------------------------------------------------------------
+
+
+def moment(at_ms: int) -> str:
+    """Return a time in UTC, or its number if it is beyond the year 9999."""
+    if at_ms > _DATED_MAX_MS:
+        return f"{at_ms} ms"
+    return f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d %H:%M:%S}"
+
+
+def type_name(kind: int) -> str:
+    """Return what a type is called."""
+    return GLYPHS[kind][2] if kind in GLYPHS else f"type {kind}"
+
+
+def called(trace: ChainTrace) -> str:
+    """Return the name of a chain's author and the beginning of its key."""
+    key = trace.author.hex()[:8]
+    return f"{trace.name} ({key})" if trace.name else key
+
+
+def cut(text: str, most: int) -> str:
+    """Return text without hidden characters, cut to `most` characters."""
+    shown = clean(text)
+    return shown if len(shown) <= most else shown[: most - 1] + "…"
+
+
+def compact(number: int) -> str:
+    """Return a count in few characters, rounded down: 37, 1k, 45k, 3M."""
+    for size, letter in ((1_000_000_000, "G"), (1_000_000, "M"), (1000, "k")):
+        if number >= size:
+            return f"{number // size}{letter}"
+    return str(number)
+
+
+def words_of(picture: Picture, mark: DrawnMark) -> str:
+    """Return what a mark stands for, as a sentence would."""
+    who = called(picture.traces[mark.lane])
+    places = f"#{mark.from_seq}" if mark.count == 1 else f"#{mark.from_seq} to #{mark.to_seq}"
+    if mark.point is not None:
+        named = f" “{cut(mark.point.name, 60)}”" if mark.point.name else ""
+        what = f"{type_name(mark.point.type)}{named}"
+        aside = ", not of the chain that is held" if mark.kind is DrawnMarkKind.STRAY else ""
+        above = ", above the seal" if mark.above else ""
+        return f"{who} {places}: {what}{aside}{above}, {moment(mark.point.at_ms)}"
+    kind = f"{mark.count:,} entries" if mark.gap is None else f"{mark.count:,} {mark.gap}"
+    return f"{who} {places}: {kind}"
+
+
+# --- the picture ---------------------------------------------------------------------------
+
+
+class Drawing:
+    """Draws the strips of one picture as SVG."""
+
+    def __init__(self, picture: Picture, findings: tuple[Finding, ...]) -> None:
+        self._picture = picture
+        self._findings = findings
+
+    def strip(self, strip: Strip) -> Markup:
+        tops: dict[int, int] = {}
+        height = TOP_PX
+        for lane in strip.lanes:
+            tops[lane] = height + ROW_PX // 2
+            height += ROW_PX + (BRANCH_PX if lane in strip.branches else 0)
+        here = {
+            at: mark for at, mark in enumerate(self._picture.marks) if mark.strip == strip.number
+        }
+        strays = (mark for mark in here.values() if mark.kind is DrawnMarkKind.STRAY)
+        drawn = template("report_strip.html").render(
+            first=moment(strip.ticks[0].at_ms),
+            height=height + 4,
+            lanes=[self._lane(lane, tops[lane], strip, here) for lane in strip.lanes],
+            last=moment(strip.ticks[-1].at_ms),
+            marks=[self._mark(mark, tops) for mark in here.values()],
+            names=", ".join(called(self._picture.traces[lane]) for lane in strip.lanes),
+            number=strip.number,
+            ticks=list(self._ticks(strip)),
+            ways=[*self._links(tops, here), *(self._branch(one, tops) for one in strays)],
+            width=WIDTH_PX,
+        )
+        return Markup(drawn)  # noqa: S704  # a template has escaped what others wrote
+
+    @staticmethod
+    def _x(column: int) -> int:
+        return LABEL_PX + column * COLUMN_PX + COLUMN_PX // 2
+
+    def _place(self, mark: DrawnMark, tops: dict[int, int]) -> tuple[int, int]:
+        below = BRANCH_PX if mark.kind is DrawnMarkKind.STRAY else 0
+        return self._x(mark.column), tops[mark.lane] + below
+
+    def _ticks(self, strip: Strip) -> Iterator[tuple[int, str, str]]:
+        """Yield place, time and, where it is another, the date."""
+        shown, day, before = -TICK_LEAST, "", ""
+        for tick in strip.ticks:
+            date, _, time = moment(tick.at_ms).partition(" ")
+            if tick.column - shown < TICK_LEAST or (date, time) == (day, before):
+                continue
+            yield self._x(tick.column), time, "" if date == day else date
+            shown, day, before = tick.column, date, time
+
+    def _lane(self, lane: int, y: int, strip: Strip, here: dict[int, DrawnMark]) -> dict[str, Any]:
+        trace = self._picture.traces[lane]
+        marks = [
+            mark
+            for mark in here.values()
+            if mark.lane == lane and mark.kind is not DrawnMarkKind.STRAY
+        ]
+        ends = [
+            (self._x(mark.column), "" if mark.gap is None else mark.gap.name.lower())
+            for mark in marks
+        ]
+        others = {mark.strip for mark in self._picture.marks if mark.lane == lane}
+        if ends and min(others) < strip.number:
+            ends.insert(0, (LABEL_PX, ends[0][1]))
+        if ends and max(others) > strip.number:
+            ends.append((WIDTH_PX - 4, ends[-1][1]))
+        under = [trace.author.hex()[:8]] if trace.name else []
+        under.append(f"#{trace.head_seq}" if trace.head_seq else "nothing held")
+        if trace.word is not None:
+            under += ["sealed"] * (trace.word.sealed_at is not None)
+            under += ["healed"] * (trace.word.healed_at is not None)
+        return {
+            "y": y,
+            "title": called(trace),
+            "name": cut(trace.name, NAME_MAX) if trace.name else trace.author.hex()[:8],
+            "under": " · ".join(under),
+            "lines": [
+                (from_x, to_x, kind or next_kind or "held")
+                for (from_x, kind), (to_x, next_kind) in pairwise(ends)
+            ],
+        }
+
+    def _links(self, tops: dict[int, int], here: dict[int, DrawnMark]) -> Iterator[tuple[str, str]]:
+        for link in self._picture.links:
+            if link.source not in here:
+                continue
+            x, y = self._place(here[link.source], tops)
+            kind = "link grave" if link.grave else "link"
+            if link.target not in here:
+                # The other end is in another strip: only the beginning of the line is drawn.
+                yield f"M {x - 10} {y - 7} q -9 -4 -13 -13", f"{kind} stub"
+                continue
+            from_x, from_y = self._place(here[link.target], tops)
+            bend = max(14, abs(x - from_x) // 2)
+            yield f"M {from_x} {from_y} C {from_x + bend} {from_y} {x - bend} {y} {x} {y}", kind
+
+    def _branch(self, mark: DrawnMark, tops: dict[int, int]) -> tuple[str, str]:
+        """Return the line on which a stray branches off its chain."""
+        (x, y), main = self._place(mark, tops), tops[mark.lane]
+        before = (
+            self._x(other.column)
+            for other in self._picture.marks
+            if other.lane == mark.lane
+            and other.strip == mark.strip
+            and other.kind is not DrawnMarkKind.STRAY
+            and other.from_seq < mark.from_seq <= other.to_seq + 1
+        )
+        from_x = next(before, LABEL_PX)
+        to_x = min(x, from_x + 30)
+        way = f"M {from_x} {main} C {from_x + 18} {main} {from_x + 8} {y} {to_x} {y} L {x} {y}"
+        return way, f"branch {self._gravest(mark) or 'proven'}"
+
+    def _gravest(self, mark: DrawnMark) -> str:
+        found = mark.findings
+        return self._findings[min(found) - 1].severity.name.lower() if found else ""
+
+    def _mark(self, mark: DrawnMark, tops: dict[int, int]) -> dict[str, Any]:
+        letter, family = "·", "other"
+        if mark.point is not None and mark.point.type in GLYPHS:
+            letter, family, _ = GLYPHS[mark.point.type]
+        elif mark.kind is DrawnMarkKind.RUN:
+            letter, family = f"+{compact(mark.count)}", "run"
+        elif mark.gap is not None:
+            sign, family = _GAPS[mark.gap][0], _family(mark.gap)
+            letter = f"{sign} {compact(mark.count)}" if mark.count > 1 else sign
+        is_stray = mark.kind is DrawnMarkKind.STRAY
+        classes = (family, "stray" * is_stray, "above" * mark.above, self._gravest(mark))
+        word, root = self._picture.traces[mark.lane].word, ""
+        if word is not None and not is_stray:
+            if word.sealed_at is not None and mark.from_seq <= word.sealed_at <= mark.to_seq:
+                root = "sealed"
+            elif word.healed_at is not None and mark.from_seq <= word.healed_at <= mark.to_seq:
+                root = "kept"
+        x, y = self._place(mark, tops)
+        return {
+            "x": x,
+            "y": y,
+            "letter": letter,
+            "family": " ".join(filter(None, classes)),
+            "words": words_of(self._picture, mark),
+            "findings": mark.findings,
+            "root": root,
+        }

@@ -1,0 +1,497 @@
+"""ledger, witness, policy, erase: who wrote what in which order, and who has seen it so."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import FILE, writing
+from passby.node.cli.framework import CommandGroup, Session, clean, command
+from passby.node.cli.options import change, limit_option
+from passby.node.home.atomic_files import whole_file
+from passby.protocol.errors import ConfigError, Exit, UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.ledger.witness_policy import Policy
+
+
+ledger_command = CommandGroup(
+    "ledger", help="Look at the entries that your node holds, yours and others'."
+)
+ledger_command.examples = ("passby ledger log --limit 5", "passby ledger heads")
+
+
+@ledger_command.add("log", "passby ledger log --limit 5", "passby ledger log --author Ben")
+@click.option("--author", metavar="AUTHOR|NAME", help="Whose entries; without it, your own.")
+@limit_option(20, most=10_000)
+@click.option(
+    "--before", type=click.IntRange(0), metavar="SEQ", help="Only entries before this number."
+)
+def ledger_log(session: Session, *, author: str | None, limit: int, before: int | None) -> None:
+    """List the entries of one person's chain, the newest first."""
+    answer = session.get("/v1/ledger/log", author=author, limit=limit, before=before)
+
+    def lines() -> list[str]:
+        rows = [
+            [
+                formatting.moment(entry["at_ms"]),
+                formatting.who(entry.get("author_name"), entry["author"]),
+                str(entry["seq"]),
+                clean(entry["type_name"]),
+                formatting.short(entry["id"]),
+                _subject(entry),
+            ]
+            for entry in answer["entries"]
+        ]
+        return formatting.table(
+            ["when", "author", ">number", "type", "id", "about"], rows, squeeze=5
+        )
+
+    session.out_each(answer["entries"], lines)
+
+
+def _subject(entry: dict[str, Any]) -> str:
+    match entry.get("payload"):
+        case {"name": str(name)}:
+            return clean(name)
+        case _ if entry.get("refs"):
+            return "-> " + " ".join(_reference(ref) for ref in entry["refs"])
+        case _:
+            return ""
+
+
+def _reference(ref: Any) -> str:
+    return formatting.short(ref if isinstance(ref, str) else str(ref.get("id", ref)))
+
+
+@ledger_command.add("heads", "passby ledger heads")
+def ledger_heads(session: Session) -> None:
+    """List all chains here, and the last entry of each."""
+    answer = session.get("/v1/ledger/heads")
+
+    def lines() -> list[str]:
+        rows = [
+            [
+                clean(head.get("name") or "-"),
+                formatting.short(head["author"]),
+                str(head["seq"]),
+                formatting.short(head["id"]),
+                formatting.moment(head["at_ms"]),
+                ""
+                if head.get("frozen_from") is None
+                else _("forked at #{frozen_from}", frozen_from=head["frozen_from"]),
+            ]
+            for head in answer["heads"]
+        ]
+        return formatting.table(["name", "author", ">entries", "last", "when", ""], rows, squeeze=0)
+
+    session.out_each(answer["heads"], lines)
+
+
+@ledger_command.add("show", "passby ledger show 7d21e09b")
+@click.argument("entry")
+def ledger_show(session: Session, *, entry: str) -> None:
+    """Show all of one entry."""
+    found = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
+
+    def lines() -> list[str]:
+        plain = {key: value for key, value in found.items() if key not in {"payload", "raw"}}
+        payload = found.get("payload") or {}
+        author = formatting.who(found.get("author_name"), found["author"])
+        at = formatting.moment(found["at_ms"])
+        return [
+            _(
+                "{type_name} #{seq} by {author}, {at}",
+                type_name=clean(found["type_name"]),
+                seq=found["seq"],
+                author=author,
+                at=at,
+            ),
+            *formatting.facts(
+                [(key, _plain(value)) for key, value in plain.items() if value not in (None, [])]
+            ),
+            *formatting.facts(
+                [(f"payload.{key}", _plain(value)) for key, value in payload.items()]
+            ),
+        ]
+
+    session.out(found, lines)
+
+
+def _plain(value: Any) -> str:
+    return clean(value if isinstance(value, str) else json.dumps(value, ensure_ascii=False))
+
+
+@ledger_command.add(
+    "export", "passby ledger export > chains.ndjson", "passby ledger export --out chains.ndjson"
+)
+@click.option(
+    "--out",
+    "target",
+    type=FILE,
+    metavar="FILE",
+    help="Write into FILE, which appears when it is complete.",
+)
+def ledger_export(session: Session, *, target: Path | None) -> None:
+    """Write all entries, each as a line of JSON.
+
+    Keep them as an archive, or give them to another node.
+    """
+    if target is None:
+        for line in session.client.lines("/v1/ledger/export"):
+            click.echo(line)
+        return
+    count = 0
+    with writing(target), whole_file(target) as file:
+        for line in session.client.lines("/v1/ledger/export"):
+            file.write(line.encode() + b"\n")
+            count += 1
+    session.out(
+        {"file": str(target), "records": count},
+        lambda: [
+            _(
+                "{count} written to {target}.",
+                count=formatting.count(count, "entry", "entries"),
+                target=target,
+            )
+        ],
+    )
+
+
+@ledger_command.add(
+    "prune", "passby ledger prune --dry-run", "passby ledger prune --older-than 90d"
+)
+@click.option(
+    "--older-than", metavar="DAYS", help="Like 90d; without it, `retention_days` of your settings."
+)
+@click.option("--dry-run", is_flag=True, help="Only show what would be deleted.")
+def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> None:
+    """Delete old entries of others, to save space.
+
+    Only what witnesses have cosigned is deleted, and you can get it again from its author. Your
+    own entries stay, and those of people you follow; so do open offers and trades, disputes and
+    proofs.
+    """
+    keep_days = _days(older_than)
+    if session.home.daemon_pid() is None:
+        answer = _prune_stopped_node(session, keep_days, dry=dry_run)
+    else:
+        body = {"keep_days": keep_days, "dry_run": dry_run}
+        answer = session.post("/v1/ledger/prune", body)
+        while answer["more"] and not dry_run:
+            more = session.post("/v1/ledger/prune", body)
+            answer = _sum(answer, more)
+            if not more["entries"]:
+                break
+
+    def lines() -> list[str]:
+        rows = [
+            [
+                formatting.who(chain["name"], chain["author"]),
+                f"{chain['entries']:,}",
+                f"{chain['bytes']:,}",
+            ]
+            for chain in answer["chains"]
+        ]
+        entries = formatting.count(answer["entries"], "entry", "entries")
+        if not rows:
+            return [
+                _("There is nothing to delete: all is too new, or too few witnesses cosigned it.")
+            ]
+        end = _("would be deleted") if dry_run else _("deleted; new entries use the space")
+        return [
+            *formatting.table([_("chain of"), ">entries", ">bytes"], rows, squeeze=0),
+            _("{entries}, {bytes:,} bytes {end}.", entries=entries, bytes=answer["bytes"], end=end),
+        ]
+
+    session.out(answer, lines)
+
+
+def _sum(one: dict[str, Any], more: dict[str, Any]) -> dict[str, Any]:
+    """Return what two calls have deleted together, with each chain once."""
+    chains = {chain["author"]: dict(chain) for chain in one["chains"]}
+    for chain in more["chains"]:
+        total = chains.setdefault(chain["author"], {**chain, "entries": 0, "bytes": 0})
+        for key in ("entries", "bytes"):
+            total[key] += chain[key]
+    return {
+        **more,
+        "entries": one["entries"] + more["entries"],
+        "bytes": one["bytes"] + more["bytes"],
+        "chains": sorted(chains.values(), key=lambda chain: -int(chain["bytes"])),
+    }
+
+
+def _days(typed: str | None) -> int | None:
+    if typed is None:
+        return None
+    found = re.fullmatch(r"\s*([1-9][0-9]{0,4})\s*(?:d|days?)?\s*", typed)
+    if found is None:
+        raise UsageError(
+            _("{typed!r} is not a number of days.", typed=typed), "Write it like this: 90d"
+        )
+    return int(found[1])
+
+
+def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -> dict[str, Any]:
+    from passby.ledger.store_sqlite import SqliteStore
+    from passby.node.home.follow_list import FollowedAuthors
+    from passby.node.storage.prune import DAY_MS, bound, checked_keep_ms, plain_freed, prune_alone
+    from passby.node.storage.upgrade import Upgrade
+    from passby.node.trust.display_names import held_name
+    from passby.node.trust.policy_file import PolicyFile
+    from passby.protocol.keys import Certificate
+
+    home, now_ms = session.home, formatting.now_ms()
+    days = home.config().retention_days if keep_days is None else keep_days
+    before_ms = now_ms - checked_keep_ms(days * DAY_MS)
+    policy = PolicyFile(home.policy_path)()
+    with ExitStack() as stack:
+        stack.enter_context(home.lock())
+        Upgrade(home.path).run()
+        store = stack.enter_context(closing(SqliteStore(home.database_path)))
+        certificate = Certificate.parse(home.certificate)
+        own = {certificate.device, *(one.key for one in store.devices(certificate.root))}
+        kept = own | bound(store, own, now_ms) | set(FollowedAuthors(home.followed_path).authors())
+        freed = prune_alone(store, kept, policy, before_ms, now_ms, dry=dry)
+        return plain_freed(freed, lambda author: held_name(store, author), dry=dry)
+
+
+# witness and policy: whose chains this node cosigns, and whose cosignatures it asks for.
+
+witness_command = CommandGroup(
+    "witness", help="Cosign your neighbours' chains, so that nobody can change the past."
+)
+witness_command.examples = ("passby witness key", "passby witness list", "passby witness off")
+
+
+@witness_command.add("on", "passby witness on")
+def witness_on(session: Session) -> None:
+    """Cosign the checkpoints of your neighbours' chains, from now on."""
+    _switch(session, on=True)
+
+
+@witness_command.add("off", "passby witness off")
+def witness_off(session: Session) -> None:
+    """Cosign no longer. Your node remembers what it has cosigned."""
+    _switch(session, on=False)
+
+
+def _switch(session: Session, *, on: bool) -> None:
+    change(session, "witness", "true" if on else "false")
+    if session.home.daemon_pid() is not None:
+        session.post("/v1/witness", {"on": on})
+    session.out(
+        {"on": on},
+        lambda: [
+            _("Your node cosigns its neighbours' checkpoints.")
+            if on
+            else _("Your node cosigns nobody's checkpoints.")
+        ],
+    )
+
+
+@witness_command.add("key", "passby witness key")
+def witness_key(session: Session) -> None:
+    """Show the line that makes your node a witness for others.
+
+    They put it into their policy.txt.
+    """
+    from passby.ledger.checkpoint import WitnessKey
+    from passby.node.trust.witness_key import witness_seed
+    from passby.protocol.keys import SigningKey
+
+    home = session.home
+    vkey = str(WitnessKey(SigningKey(witness_seed(home))).verifier)
+    line = f"witness {_policy_name(home.config().name)} {vkey}"
+    session.out({"vkey": vkey, "line": line}, lambda: [line])
+
+
+def _policy_name(name: str) -> str:
+    """Return a person's name as a policy file can hold it, in one word."""
+    word = "".join(letter if letter.isalnum() else "-" for letter in name.lower()).strip("-")
+    return word if word and word != "none" else "neighbour"
+
+
+@witness_command.add("list", "passby witness list")
+def witness_list(session: Session) -> None:
+    """List what your node has cosigned, and who else is a witness."""
+    answer = session.get("/v1/witnesses")
+    on = session.line("witness on")
+
+    def lines() -> list[str]:
+        rows = [
+            [
+                formatting.who(chain.get("name"), chain["author"]),
+                formatting.short(chain["author"]),
+                f"{chain['size']:,}",
+                formatting.moment(chain["at_ms"]),
+            ]
+            for chain in answer["cosigned"]
+        ]
+        found = (
+            formatting.table([_("chain of"), "key", ">entries", "last"], rows, squeeze=0)
+            if rows
+            else [_("Your node has cosigned nothing yet.")]
+        )
+        if not answer["on"]:
+            found.append(_("It cosigns nobody's checkpoints now. To change that: {on}", on=on))
+        witnesses = [
+            [clean(one["policy_name"] or "-"), clean(one["peer"]), clean(one["vkey"])]
+            for one in answer["witnesses"]
+        ]
+        if witnesses:
+            table = formatting.table(
+                ["witness in your policy", "peer", "key"], witnesses, squeeze=2
+            )
+            found += ["", *table]
+        return found
+
+    session.out(answer, lines)
+
+
+policy_command = CommandGroup(
+    "policy", help="See which witnesses must cosign before you trade: the file policy.txt."
+)
+policy_command.examples = ("passby policy show", "passby policy check")
+
+
+@policy_command.add("show", "passby policy show")
+def policy_show(session: Session) -> None:
+    """Show whose cosignatures your trades need.
+
+    You also see in which file you can change that.
+    """
+    path = session.home.policy_path
+    policy = _read(path, missing=True)
+    session.out(
+        {"file": str(path), **_plain_policy(policy)},
+        lambda: (
+            _lines(policy)
+            if policy.witnesses
+            else [
+                _("Your trades need nobody's cosignature."),
+                _("To change that, write a line for each witness into {path},", path=path),
+                _("and then who of them must cosign: quorum NAME"),
+                _("A witness gets the line from `passby witness key`, on their own computer."),
+            ]
+        ),
+    )
+
+
+@policy_command.add("check", "passby policy check", "passby policy check new-policy.txt")
+@click.argument("file", required=False, type=click.Path(path_type=Path, dir_okay=False))
+def policy_check(session: Session, *, file: Path | None) -> None:
+    """Check a policy, and show which witnesses are connected."""
+    from passby.ledger.witness_policy import readable
+
+    path = file or session.home.policy_path
+    policy = _read(path, missing=False)
+    running = session.home.daemon_pid() is not None
+    found = session.get("/v1/witnesses") if running else None
+    here = {found["vkey"]: _("this node")} if found and found["on"] else {}
+    here |= {one["vkey"]: one["peer"] for one in found["witnesses"]} if found else {}
+    reach = {readable(name): here.get(str(key)) for name, key in policy.witnesses.items()}
+    answer = {"file": str(path), **_plain_policy(policy), "reachable": reach if running else None}
+
+    def lines() -> list[str]:
+        found = [_("{path} is in order.", path=path), *_lines(policy)]
+        if not running:
+            return [*found, _("Your node is not running, so it does not know who is connected.")]
+        rows = [[clean(name), clean(peer or _("not connected"))] for name, peer in reach.items()]
+        return [*found, *(formatting.table(["witness", "peer"], rows) if rows else [])]
+
+    session.out(answer, lines)
+
+
+def _read(path: Path, *, missing: bool) -> Policy:
+    from passby.ledger.witness_policy import NO_POLICY, parse_policy
+    from passby.node.trust.policy_file import read_policy
+
+    try:
+        return parse_policy(read_policy(path))
+    except FileNotFoundError:
+        if missing:
+            return NO_POLICY
+        raise ConfigError(
+            _("There is no file {path}.", path=path),
+            "`passby policy show` says how to write yours.",
+        ) from None
+
+
+def _plain_policy(policy: Policy) -> dict[str, Any]:
+    from passby.ledger.witness_policy import readable
+
+    return {
+        "quorum": readable(policy.quorum),
+        "witnesses": {readable(name): str(key) for name, key in policy.witnesses.items()},
+        "groups": {
+            readable(name): {"k": group.k, "members": [readable(one) for one in group.members]}
+            for name, group in policy.groups.items()
+        },
+    }
+
+
+def _lines(policy: Policy) -> list[str]:
+    plain = _plain_policy(policy)
+    pairs = [("quorum", clean(plain["quorum"]))]
+    pairs += [
+        (
+            clean(name),
+            _(
+                "{needed} of {names}",
+                needed=group["k"],
+                names=", ".join(map(clean, group["members"])),
+            ),
+        )
+        for name, group in plain["groups"].items()
+    ]
+    pairs += [(clean(name), clean(key)) for name, key in plain["witnesses"].items()]
+    return formatting.facts(pairs)
+
+
+# erase: delete the text of an entry from this computer, for good.
+
+
+@command("erase", "passby erase 7d21e09b", "passby erase 7d21e09b --yes --json")
+@click.argument("entry")
+@click.option("--yes", is_flag=True, help="Do not ask. You cannot undo this.")
+def erase_command(session: Session, *, entry: str, yes: bool) -> int:
+    """Delete what an entry says, from this computer and for good.
+
+    ENTRY may be yours or somebody else's. Its text is overwritten, and your node neither takes it
+    from others again nor gives it to them. Its place in the chain stays, so the ledger can still be
+    checked. You cannot delete copies that others hold.
+    """
+    found = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
+    if not yes and not _is_confirmed(session, found):
+        return Exit.REFUSED
+    answer = session.post(f"/v1/ledger/entries/{found['id']}/erase")
+    session.out(
+        answer,
+        lambda: [
+            _(
+                "The text of entry {id} is deleted here, for good.",
+                id=formatting.short(answer["id"]),
+            ),
+            *([_("Others who got it before may still have it.")] if answer["own"] else []),
+        ],
+    )
+    return Exit.DONE
+
+
+def _is_confirmed(session: Session, found: dict[str, Any]) -> bool:
+    what = f"{clean(found['type_name'])} #{found['seq']}"
+    if not session.can_ask:
+        raise UsageError(
+            _("This would delete what {what} says. You cannot undo that.", what=what),
+            "If you are sure, add --yes",
+        )
+    return click.confirm(_("Delete what {what} says, for good?", what=what))

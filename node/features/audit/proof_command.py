@@ -1,0 +1,189 @@
+"""proof: a file about an entry, a lot, a trade or a broken rule, which anybody can check."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import FILE, unreadable
+from passby.node.cli.framework import Session, clean, command
+from passby.protocol.errors import Exit, LocalError, RefusedError, RemoteError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.ledger.reader_sqlite import SqliteReader
+    from passby.node.features.audit.proof_bundle import About, Checked
+
+
+@command(
+    "proof",
+    "passby proof 5c77aa01 --out trade.proof",
+    "passby proof 4be1f0 --out liar.proof",
+)
+@click.argument("identity", metavar="ID")
+@click.option(
+    "--out",
+    "path",
+    required=True,
+    type=FILE,
+    metavar="FILE",
+    help="The file to write.",
+)
+@click.option(
+    "--entry", "alone", is_flag=True, help="Prove only this entry, not its offer or trade."
+)
+@click.option("--force", is_flag=True, help="Replace the file if there is one.")
+def proof_command(session: Session, *, identity: str, path: Path, alone: bool, force: bool) -> None:
+    """Write a file with which anybody can check a trade, an offer or an entry.
+
+    ID is the id of one of these, or the key of somebody who has broken a rule. To check the file
+    on any computer: `passby audit --bundle FILE`
+    """
+    from passby.ledger.reader_sqlite import SqliteReader
+    from passby.ledger.schema import faults, open_reader
+    from passby.node.features.audit.proof_bundle import encode_bundle, gather
+
+    database = session.database()
+    connection = open_reader(database)
+    try:
+        with faults(database):
+            # One snapshot: the running node may go on writing.
+            connection.execute("BEGIN")
+        reader = SqliteReader(database, connection)
+        about, subject = _subject(session, reader, identity, alone=alone)
+        bundle = gather(reader, about, subject)
+    finally:
+        connection.close()
+    data = encode_bundle(bundle)
+    try:
+        with path.open("wb" if force else "xb") as file:
+            file.write(data)
+    except FileExistsError:
+        raise RefusedError(
+            _("{path} exists already.", path=path), "Choose another name, or add --force."
+        ) from None
+    entries = sum(len(run) for run in bundle.runs)
+    answer = {
+        "file": str(path),
+        "about": about.name.lower(),
+        "subject": subject.hex(),
+        "entries": entries,
+        "proofs": len(bundle.proofs),
+        "bytes": len(data),
+    }
+    session.out(answer, lambda: _lines(answer))
+
+
+def _lines(answer: dict[str, Any]) -> list[str]:
+    entries = formatting.count(answer["entries"], "entry", "entries")
+    # Most trades have none: only somebody who broke a rule is proven to have done so.
+    proofs = _(
+        ", {count} of a broken rule", count=formatting.count(answer["proofs"], "proof")
+    ) * bool(answer["proofs"])
+    subject = f"{_(answer['about'])} {formatting.short(answer['subject'])}"
+    return [
+        _(
+            "{file}: {subject}, {entries}{proofs}, {bytes:,} bytes.",
+            file=answer["file"],
+            subject=subject,
+            entries=entries,
+            proofs=proofs,
+            bytes=answer["bytes"],
+        ),
+        _("Anybody can check it: passby audit --bundle {file}", file=answer["file"]),
+    ]
+
+
+def _subject(
+    session: Session, reader: SqliteReader, text: str, *, alone: bool
+) -> tuple[About, bytes]:
+    from passby.node.features.audit.proof_bundle import About
+    from passby.protocol.entry_types import EntryType
+
+    prefix = session.identity(text)
+    keys = [key for key, _ in reader.heads() if key.hex().startswith(prefix)]
+    record = reader.find(prefix)
+    if len(keys) + (record is not None) > 1:
+        raise RefusedError(
+            _("Several ids begin with {text}.", text=text), "Give more digits of it."
+        )
+    if keys:
+        return About.AUTHOR, keys[0]
+    if record is None:
+        raise RefusedError(
+            _("No id here begins with {text}.", text=text), "`passby ledger log` lists ids."
+        )
+    kind = record.entry.body.type
+    if alone or kind not in (EntryType.OFFER, EntryType.PROPOSE):
+        return About.ENTRY, record.entry.id
+    return About.LOT if kind == EntryType.OFFER else About.TRADE, record.entry.id
+
+
+def read_bundle(path: Path) -> Checked:
+    """Read and verify a bundle, with no network and no database."""
+    from passby.node.features.audit.proof_bundle import check_bundle
+    from passby.protocol.limits import BUNDLE_MAX
+
+    try:
+        with path.open("rb") as file:
+            data = file.read(BUNDLE_MAX + 1)
+    except OSError as error:
+        raise unreadable(path, error) from error
+    try:
+        return check_bundle(data, formatting.now_ms())
+    except RemoteError as error:
+        # The exit code of an audit that finds a damaged file.
+        raise LocalError(
+            _("{path} proves nothing: {detail}.", path=path, detail=error.detail),
+            "The file is damaged or was changed. Ask for it again.",
+            Exit.USAGE,
+        ) from error
+
+
+def plain(checked: Checked) -> dict[str, Any]:
+    """Return what a bundle is about, for JSON."""
+    return {
+        "about": checked.bundle.about.name.lower(),
+        "subject": checked.bundle.subject.hex(),
+        "state": str(checked.state) if checked.state else None,
+        "lots": [
+            {
+                "lot": lot.lot_id.hex(),
+                "remaining": lot.remaining,
+                "reserved": lot.reserved,
+                "closed": lot.closed,
+            }
+            for lot in checked.lots
+        ],
+        "proven": [
+            {"author": at.author.hex(), "seq": at.seq, "kind": at.kind.name, "rule": at.rule}
+            for at in checked.proven
+        ],
+    }
+
+
+def lines(checked: Checked) -> list[str]:
+    """Return what a bundle is about, for people."""
+    about = checked.bundle.about.name.lower()
+    state = f", {clean(str(checked.state))}" if checked.state else ""
+    return [
+        _(
+            "A bundle about {about} {subject}{state}.",
+            about=about,
+            subject=formatting.short(checked.bundle.subject.hex()),
+            state=state,
+        ),
+        *(
+            _(
+                "Lot {lot_id}: {remaining:,} left, {reserved:,} set aside",
+                lot_id=formatting.short(lot.lot_id.hex()),
+                remaining=lot.remaining,
+                reserved=lot.reserved,
+            )
+            + (", closed." if lot.closed else ".")
+            for lot in checked.lots
+        ),
+    ]

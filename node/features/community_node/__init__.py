@@ -1,0 +1,1 @@
+"""Community nodes: services for neighbours, metrics, and reports of unsafe offers."""

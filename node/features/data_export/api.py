@@ -1,0 +1,35 @@
+"""Reports, which are read without passby: audits, receipts, and a copy of everything one has."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from passby.node.feature import NodeFeature, route
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator
+
+    from starlette.responses import Response
+
+    from passby.node.api.service import Service
+
+
+class DataExportFeature(NodeFeature):
+    """Gives all that the person has, for a copy of it."""
+
+    def __init__(self, node: Service) -> None:
+        self._node = node
+
+    @route("GET /v1/everything")
+    async def everything(self) -> Response:
+        """Return a line `{kind, record}` for each thing that you have; nothing secret."""
+        import msgspec
+        from starlette.responses import StreamingResponse
+
+        from passby.node.features.data_export.records import EverythingApi
+
+        async def lines() -> AsyncIterator[bytes]:
+            async for kind, record in EverythingApi(self._node).records():
+                yield msgspec.json.encode({"kind": kind, "record": record}) + b"\n"
+
+        return StreamingResponse(lines(), media_type="application/x-ndjson")

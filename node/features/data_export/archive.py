@@ -1,0 +1,279 @@
+"""A copy of everything one has, as files that are read without passby.
+
+    index.html        where a person begins
+    everything.txt    all of it as text
+    pages/            the same as pages, COPY_PAGE_MAX entries each
+    receipts/         a page for each trade that is finished
+    tables/           a CSV file for each kind, for spreadsheets; photos/ has what they name
+    data/             a JSON file for each kind, with every field, for programs
+
+Each record is written as it comes; no more than a page of each kind is held.
+"""
+
+from __future__ import annotations
+
+import csv
+import json
+import os
+import shlex
+import shutil
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from types import TracebackType
+from typing import IO, Any, Final, Self
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import writing
+from passby.node.cli.framework import Session, clean, command_hooks
+from passby.node.features.audit.report_templates import template
+from passby.node.features.data_export.record_text import (
+    COLUMNS,
+    KINDS,
+    CopyEntry,
+    CopyWords,
+    pictures_of,
+)
+from passby.node.features.data_export.trade_receipt import receipt
+from passby.node.home.atomic_files import place_to_write
+from passby.node.parsing.lot_row import photo_name
+from passby.node.parsing.spreadsheet import cell, text_cell
+from passby.node.parsing.times import local_zone
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+
+COPY_PAGE_MAX: Final = 200
+"""Entries on one page: what a phone still scrolls, and a browser finds."""
+_WORDS: Final = frozenset({"thing", "brand"})
+LEFT_OUT: Final = (
+    "Nothing secret is in this copy: not your 24 words, no keys, and no hand-over codes. It does"
+    " hold your messages and your address, if you told them: keep it as you keep letters."
+)
+
+
+def write_everything(session: Session, target: Path | None) -> None:
+    """Write all that the person has into a new folder, or a new zip file.
+
+    Either all of it is there in the end, or nothing.
+
+    Args:
+        session: whose node is asked.
+        target: what to make; a folder in the home, named for today, if None.
+    """
+    path = _place(session, target)
+    with writing(path):
+        path = place_to_write(path)
+    is_zip = path.suffix.lower() == ".zip"
+    if path.exists() and (is_zip or not path.is_dir() or any(path.iterdir())):
+        raise UsageError(
+            _("{path} is there already.", path=path),
+            "Name a new folder, or a new file that ends in .zip.",
+        )
+    whose = session.get("/v1/id")["name"]
+    event_words = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
+    words = CopyWords(zone=local_zone(), event=event_words, now_ms=formatting.now_ms())
+    with writing(path), _beside(path) as folder:
+        with CopyFiles(folder, words, whose, formatting.now_ms()) as files:
+            for line in session.client.lines("/v1/everything"):
+                found = json.loads(line)
+                files.add(found["kind"], found["record"])
+        _add_photos(session, folder / "tables", files.pictures)
+        if is_zip:
+            _pack(folder, path)
+        else:
+            folder.replace(path)
+    answer: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
+    begin = _("Begin with index.html in {path}", path=path)
+    session.out(answer, lambda: [begin, _(LEFT_OUT)])
+
+
+def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None:
+    """Put photos where the tables name them, as far as the node still has them."""
+    for picture in pictures:
+        file = tables / photo_name(picture)
+        with suppress(RefusedError):
+            photo = session.client.content(f"/v1/pictures/{picture}")
+            file.parent.mkdir(exist_ok=True)
+            file.write_bytes(photo)
+
+
+def _place(session: Session, target: Path | None) -> Path:
+    """Return what to make; where somebody only happens to stand, nothing unless they say so."""
+    name = time.strftime("passby-%Y-%m-%d")
+    if target is None:
+        places = (
+            session.path / f"{name}{more}" for more in ("", *(f"-{n}" for n in range(2, 100)))
+        )
+        return next((place for place in places if not place.exists()), session.path / name)
+    if target.is_dir() and target.resolve() == Path.cwd() and target.resolve() != session.path:
+        here = Path.cwd() / name
+        question = _("Write it into the folder where you are, as {path}?", path=here)
+        if not session.can_ask:
+            raise UsageError(
+                question, session.line(shlex.join(["export", "everything", str(here)]))
+            )
+        click.confirm(question, abort=True)
+        return here
+    return target
+
+
+@contextmanager
+def _beside(path: Path) -> Iterator[Path]:
+    """Give a private folder on the disk of `path`; what is still there afterwards is removed."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    folder = Path(tempfile.mkdtemp(prefix=f".{path.name}.", dir=path.parent))
+    try:
+        yield folder
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def _pack(folder: Path, path: Path) -> None:
+    """Write the files of a folder into a zip file that only its owner can read."""
+    from zipfile import ZIP_DEFLATED, ZipFile
+
+    packed = folder / "packed.zip"
+    files = sorted(one for one in folder.rglob("*") if one.is_file())
+    with (
+        os.fdopen(os.open(packed, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as out,
+        ZipFile(out, "w", ZIP_DEFLATED) as archive,
+    ):
+        for one in files:
+            archive.write(one, Path(path.stem) / one.relative_to(folder))
+    packed.replace(path)
+
+
+class CopyFiles:
+    """Writes records into a folder as they come; the index once all are there."""
+
+    def __init__(self, folder: Path, words: CopyWords, whose: str, now_ms: int) -> None:
+        self._folder = folder
+        self._words = words
+        self._now_ms = now_ms
+        self._about = _(
+            "Everything that {name} has on passby, as of {time}. Times are those of {zone}.",
+            name=whose,
+            time=words.moment(now_ms),
+            zone=words.zone,
+        )
+        self._open = ExitStack()
+        self._tables: dict[str, Any] = {}
+        self._data: dict[str, IO[str]] = {}
+        self._pages: dict[str, list[CopyEntry]] = {kind: [] for kind in KINDS}
+        self._full_pages: Counter[str] = Counter()
+        self._in_text = ""
+        self.counts: Counter[str] = Counter()
+        """How many records of each kind were written."""
+        self.pictures: set[str] = set()
+        """The photos of things and of open offers."""
+
+    def __enter__(self) -> Self:
+        with self._open as opening:
+            self._make()
+            self._open = opening.pop_all()
+        return self
+
+    def _make(self) -> None:
+        for name in ("pages", "receipts", "tables", "data"):
+            (self._folder / name).mkdir()
+        self._text = self._file("everything.txt")
+        self._text.write(f"{clean(self._about)}\n\n{LEFT_OUT}\n")
+        for kind, columns in COLUMNS.items():
+            # With the mark at its beginning a spreadsheet reads it as Unicode.
+            table = self._tables[kind] = csv.writer(
+                self._file(f"tables/{kind}.csv", "utf-8-sig"), quoting=csv.QUOTE_ALL
+            )
+            table.writerow(columns)
+        for kind in KINDS:
+            self._data[kind] = self._file(f"data/{kind}.json")
+            self._data[kind].write("[")
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        """Finish the files, if all has gone well; close them in any case."""
+        with self._open:
+            if error is not None:
+                return
+            for name, data in self._data.items():
+                data.write("\n]\n")
+                self._write_page(name, is_last=True)
+            index = template("report_copy_index.html").render(
+                about=self._about, counts=self.counts, kinds=KINDS, left_out=LEFT_OUT
+            )
+            self._write("index.html", index)
+
+    def _file(self, name: str, encoding: str = "utf-8") -> IO[str]:
+        path = self._folder / name
+        return self._open.enter_context(path.open("x", encoding=encoding, newline=""))
+
+    def _write(self, name: str, page: str) -> None:
+        (self._folder / name).write_text(page, encoding="utf-8")
+
+    def add(self, kind: str, record: dict[str, Any]) -> None:
+        """Write one record, and what it says of other kinds."""
+        if kind not in KINDS:
+            return  # a newer node may know more kinds
+        rows = list(self._words.rows(kind, record))
+        for table, row in rows:
+            self._tables[table].writerow(
+                (text_cell if column in _WORDS else cell)(value) for column, value in row.items()
+            )
+            if row.get("photo") and row.get("state") != "closed":
+                self.pictures.update(pictures_of(record))
+        entry = self._words.entry(kind, record, rows[0][1])
+        self._add(kind, record, entry)
+        self._add_text(kind, entry)
+        if entry.receipt:
+            page = receipt(record, self._now_ms, zone=self._words.zone)
+            self._write(f"receipts/{entry.receipt[:16]}.html", page)
+        deals = [row for table, row in rows if table == "money"] if kind == "trades" else []
+        for deal, row in zip(record.get("deals", ()), deals, strict=True):
+            self._add("money", deal, self._words.entry("money", deal, row))
+
+    def _add(self, kind: str, record: dict[str, Any], entry: CopyEntry) -> None:
+        """Write a record for programs, and keep it for the next page."""
+        self._data[kind].write(",\n" if self.counts[kind] else "\n")
+        self._data[kind].write(json.dumps(record, ensure_ascii=False))
+        self.counts[kind] += 1
+        if len(self._pages[kind]) == COPY_PAGE_MAX:
+            self._write_page(kind, is_last=False)
+        self._pages[kind].append(entry)
+
+    def _add_text(self, kind: str, entry: CopyEntry) -> None:
+        write = self._text.write
+        if kind != self._in_text:
+            self._in_text = kind
+            write(f"\n\n{KINDS[kind].upper()}\n")
+        write(f"\n{_plain(entry.title)}\n")
+        for label, value in entry.facts.items():
+            if value:
+                write(f"  {label}: {_plain(value)}\n")
+        for head, lines in entry.lists:
+            write(f"  {head}:\n")
+            for line in lines:
+                write(f"    - {_plain(line)}\n")
+
+    def _write_page(self, kind: str, *, is_last: bool) -> None:
+        entries, self._pages[kind] = self._pages[kind], []
+        if not entries:
+            return
+        self._full_pages[kind] += 1
+        number = self._full_pages[kind]
+        page = template("report_copy_page.html").render(
+            entries=entries, is_last=is_last, kind=kind, number=number, title=KINDS[kind]
+        )
+        self._write(f"pages/{kind}-{number}.html", page)
+
+
+def _plain(text: str) -> str:
+    """Return text of several lines with each line behind the same margin."""
+    return "\n      ".join(clean(line) for line in text.splitlines())

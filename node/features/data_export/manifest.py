@@ -1,0 +1,44 @@
+"""Manifest of the data export feature."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from passby.node.manifest import Manifest
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from pathlib import Path
+
+    import click
+
+    from passby.node.cli.framework import Session
+    from passby.node.feature import NodeFeature
+
+
+def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.data_export.api import DataExportFeature
+
+    return [DataExportFeature]
+
+
+def _trade_subcommands() -> Sequence[click.Command]:
+    from passby.node.features.data_export.trade_commands import COMMANDS
+
+    return COMMANDS
+
+
+def _export_all(session: Session, target: Path | None) -> None:
+    from passby.node.features.data_export.archive import write_everything
+
+    write_everything(session, target)
+
+
+FEATURE: Final = Manifest(
+    package=__package__,
+    requires=("audit",),
+    services=_services,
+    trade_subcommands=_trade_subcommands,
+    templates="templates",
+    export_all=_export_all,
+)

@@ -1,0 +1,314 @@
+"""What people read of everything they have: each record as an entry of a page, and as table rows.
+
+A record is what `GET /v1/everything` gives. Times are on the wall clock of the person.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from datetime import UTC, tzinfo
+from typing import Any, Final, NamedTuple
+
+from passby.node.cli import formatting
+from passby.node.cli.trade_state import state_words
+from passby.node.parsing.lot_row import cells_of, photo_name
+from passby.node.parsing.spreadsheet import Cell, decimal
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.parsing.times import show_moment
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.picture import NAMED_BYTES
+
+_TABLES: Final = tables(__file__)
+
+Record = dict[str, Any]
+Row = dict[str, Cell]
+"""Column -> its cell."""
+KINDS: Final = lines_of(_TABLES["kinds"])
+COLUMNS: Final = {
+    table: tuple(titles.split(", ")) for table, titles in lines_of(_TABLES["columns"]).items()
+}
+
+
+class CopyEntry(NamedTuple):
+    """A record as people read it.
+
+    Attributes:
+        title: what it is.
+        facts: labels and values; empty values are left out.
+        lists: further lines, each list under its heading.
+        receipt: the id of a trade that has a receipt, or "".
+    """
+
+    title: str
+    facts: Mapping[str, str]
+    lists: tuple[tuple[str, tuple[str, ...]], ...] = ()
+    receipt: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class CopyWords:
+    """How records are written for people."""
+
+    amount: Callable[[int, str | None], str] = formatting.amount
+    money: Callable[[int, str], str] = formatting.money
+    price: Callable[[dict[str, Any], str], str] = formatting.price
+    state: Callable[[Record], str] = state_words
+    zone: tzinfo = UTC
+    event: Callable[[Record, str], str] = lambda event, _unit: str(event["kind"])
+    now_ms: int = 0
+
+    def entry(self, kind: str, record: Record, row: Row) -> CopyEntry:
+        """Return a record, whose first row is `row`, as an entry of a page."""
+        if kind == "trades":
+            return self._trade(record)
+        facts = {column: "" if value is None else str(value) for column, value in row.items()}
+        if kind in ("offers", "requests") and record.get("price"):
+            facts |= {"price": self.price(record["price"], record["unit"]), "cell": ""}
+        title = facts.get("thing") or facts.get("name") or facts.get("from") or ""
+        lists: tuple[tuple[str, tuple[str, ...]], ...] = ()
+        if kind == "belongings":
+            unit = (record["product"] or {}).get("unit", "H87")
+            happened = (
+                f"{self._day(event['at_ms'])} {self.event(event, unit)}"
+                for event in record["events"]
+            )
+            lists = (("What has happened", tuple(happened)),)
+        told = {label: value for label, value in facts.items() if value != title}
+        return CopyEntry(title, told, lists)
+
+    def rows(self, kind: str, record: Record) -> Iterator[tuple[str, Row]]:
+        """Yield the rows that a record has, each with the table in which it stands."""
+        match kind:
+            case "trades":
+                yield from self._trade_rows(record)
+            case "offers" | "requests":
+                yield kind, self._lot(record)
+            case "wishes":
+                lot = {**record["lot"], "at_ms": record["saved_ms"]}
+                yield kind, {column: self._lot(lot)[column] for column in COLUMNS[kind]}
+            case "money":
+                yield kind, self._deal(record)
+            case "messages":
+                yield kind, self._message(record)
+            case "belongings":
+                yield kind, self._belonging(record)
+            case "people":
+                known = (record[how] for how in ("traded", "vouched", "followed", "blocked"))
+                name, key = record["name"] or record["author"][:12], record["author"]
+                yield kind, _row(kind, name, *("yes" if one else "" for one in known), key)
+            case "rides":
+                places = "; ".join(f"{place[0]:.5f}, {place[1]:.5f}" for place in record["places"])
+                from_, until = self.moment(record["from_ms"]), self.moment(record["until_ms"])
+                yield kind, _row(kind, from_, until, record["vehicle"], places)
+            case _:
+                values = {column: _plain(record.get(column)) for column in COLUMNS[kind]}
+                yield kind, dict(values)
+
+    def _trade(self, record: Record) -> CopyEntry:
+        legs = record["legs"]
+        facts = {
+            "asked": self.moment(record["at_ms"]),
+            "state": self.state(record),
+            "taker": record["taker_name"] or record["taker"][:12],
+        }
+        said = [
+            _(
+                "{time} {name}: {text}",
+                time=self.moment(one["at_ms"]),
+                name=one["author_name"] or one["author"][:12],
+                text=self._said(one),
+            )
+            for one in record["talk"]
+        ]
+        ratings = [
+            _(
+                "{name}: {stars} of 5 stars. {text}",
+                name=one["author_name"] or "?",
+                stars=one["stars"],
+                text=one["text"] or "",
+            )
+            for one in record["ratings"]
+        ]
+        lists = {
+            "What was agreed": [self._leg(leg) for leg in legs],
+            "Steps": [
+                f"{self.moment(step['at_ms'])} {step['words']}"
+                + (f": {step['text']}" if step["text"] else "")
+                for step in record["entries"]
+            ],
+            "Messages": said,
+            "Ratings": ratings,
+        }
+        title = ", ".join(leg["name"] or "something" for leg in legs)
+        kept = tuple((head, tuple(lines)) for head, lines in lists.items() if lines)
+        return CopyEntry(title, facts, kept, record["id"] if record["fulfilled"] else "")
+
+    def _leg(self, leg: Record) -> str:
+        unit = leg["unit"]
+        line = _(
+            "{amount} of {thing}, from {name}",
+            amount=self.amount(leg["amount"], unit),
+            thing=leg["name"] or "something",
+            name=leg["lister_name"] or "?",
+        )
+        if leg["total_minor"] is not None:
+            line += f": {self.money(leg['total_minor'], leg['currency'])}"
+        if leg["received_amount"] is not None:
+            came = self.amount(leg["received_amount"], leg["goods_unit"])
+            line += _("; {amount} came", amount=came)
+        if leg["paid_minor"] and leg["currency"]:
+            line += _("; {money} paid", money=self.money(leg["paid_minor"], leg["currency"]))
+        return line
+
+    def _trade_rows(self, record: Record) -> Iterator[tuple[str, Row]]:
+        for leg in record["legs"]:
+            currency = leg["currency"]
+            row = _row(
+                "trades",
+                self._day(record["at_ms"]),
+                self.state(record),
+                leg["name"],
+                leg["amount"],
+                self._unit(leg["unit"]),
+                leg["received_amount"],
+                self._unit(leg["goods_unit"]),
+                _money(leg["total_minor"], currency),
+                _money(leg["paid_minor"], currency),
+                currency,
+                leg["lister_name"],
+                record["taker_name"],
+                record["id"],
+            )
+            yield "trades", row
+        for step in record["entries"]:
+            at = self.moment(step["at_ms"])
+            row = _row("steps", at, step["words"], step["text"], record["id"], step["id"])
+            yield "steps", row
+        for deal in record["deals"]:
+            yield "money", self._deal(deal)
+
+    def _deal(self, deal: Record) -> Row:
+        currency = deal["currency"]
+        return _row(
+            "money",
+            self._day(deal["at_ms"]),
+            deal["kind"],
+            deal["name"],
+            deal["category"],
+            deal["amount"],
+            self._unit(deal["unit"]),
+            _money(deal["minor"], currency) if deal["minor"] else None,
+            _money(deal["saved_minor"], currency),
+            currency if deal["minor"] or deal["saved_minor"] is not None else None,
+            deal["author_name"],
+            deal["trade"],
+        )
+
+    def _lot(self, lot: Record) -> Row:
+        unit = lot.get("unit")
+        found: Row = {
+            "day": self._day(lot["at_ms"]),
+            "thing": lot.get("name") or "(erased)",
+            "kind": lot.get("category"),
+            "amount": lot.get("amount"),
+            "unit": self._unit(unit),
+            "price": self.price(lot["price"], unit) if lot.get("price") and unit else None,
+            "until": self.moment(lot.get("until_ms")),
+            "text": lot.get("text"),
+            "id": lot.get("id"),
+        }
+        if "remaining" in lot:  # a wish has none
+            is_over = lot.get("closed") or lot.get("is_over") or lot.get("is_erased")
+            found |= {"left": lot["remaining"], "state": "closed" if is_over else "open"}
+        if "remaining" in lot and lot.get("price"):
+            said = lot | {"carry_to": lot.get("carriage", {}).get("to"), "until_ms": None}
+            found |= cells_of(said, self.now_ms)
+            found["photo"] = "; ".join(map(photo_name, pictures_of(lot)))
+        return {column: found.get(column) for column in COLUMNS[f"{lot['side']}s"]}
+
+    def _belonging(self, record: Record) -> Row:
+        product, notes = record["product"] or {}, record["notes"]
+        currency = notes.get("currency") or None
+        return _row(
+            "belongings",
+            product.get("name") or "(erased)",
+            record["amount"],
+            self._unit(product.get("unit", "H87")),
+            " / ".join(notes.get("place", ())),
+            self._day(record["best_before_ms"]),
+            product.get("brand"),
+            product.get("serial"),
+            product.get("batch"),
+            self._day(notes.get("bought_ms")),
+            _money(notes.get("paid_minor"), currency),
+            currency,
+            notes.get("text"),
+            record["id"],
+            product.get("model"),
+            product.get("gtin"),
+            self._day(product.get("warranty_until_ms")),
+            notes.get("bought_at"),
+            "; ".join(notes.get("tags", ())),
+            "; ".join(map(photo_name, pictures_of(record))),
+        )
+
+    def _message(self, record: Record) -> Row:
+        other = record["other_name"] or record["other"][:12]
+        author = record["author_name"] or record["author"][:12]
+        to = "you" if record["state"] in ("in", "done") else other
+        at, said = self.moment(record["at_ms"]), self._said(record)
+        return _row("messages", at, author, to, said, record["about"])
+
+    def _said(self, message: Record) -> str:
+        """Return a message in words, whatever kind it is."""
+        parts = [message.get("text") or ""]
+        if message.get("total_minor") is not None and message.get("currency"):
+            parts.append(self.money(message["total_minor"], message["currency"]))
+        if message.get("iban"):
+            parts.append(_("pay to {name}, {iban}", name=message.get("name"), iban=message["iban"]))
+        return " ".join(part for part in parts if part) or str(message["kind"])
+
+    def _unit(self, unit: str | None) -> str | None:
+        """Return what people call a unit: what stands behind an amount of 2."""
+        return self.amount(2, unit).partition(" ")[2] if unit else None
+
+    def moment(self, at_ms: int | None) -> str:
+        """Return a time on the person's wall clock; "" where there is none."""
+        if at_ms is None:
+            return ""
+        try:
+            return show_moment(at_ms, self.zone)
+        except UsageError:  # whoever signed it may have written any number
+            return ""
+
+    def _day(self, at_ms: int | None) -> str:
+        return self.moment(at_ms).partition(" ")[0]
+
+
+def pictures_of(record: Record) -> list[str]:
+    """Return the photos of an offer or a thing; other programs may have left only file names."""
+    named = record.get("notes", record).get("pictures", ())
+    return [one for one in named if re.fullmatch(f"[0-9a-f]{{{2 * NAMED_BYTES}}}", one)]
+
+
+def _row(table: str, *values: Cell) -> Row:
+    return dict(zip(COLUMNS[table], values, strict=True))
+
+
+def _money(minor: int | None, currency: str | None) -> str | None:
+    return None if minor is None or currency is None else decimal(minor, currency)
+
+
+def _plain(value: Any) -> Cell:
+    match value:
+        case bool():
+            return "yes" if value else "no"
+        case list():
+            return ", ".join(map(str, value))
+        case None | str() | int() | float():
+            return value
+        case _:
+            return str(value)

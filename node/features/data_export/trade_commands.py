@@ -1,0 +1,48 @@
+"""trade receipt: a page to print, with all that was agreed and signed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import FILE, writing
+from passby.node.cli.framework import Command, Session, command
+from passby.node.cli.resolve import which
+from passby.protocol.i18n import gettext as _
+
+
+@command("receipt", "passby trade receipt 5c77aa01 --html receipt.html")
+@click.argument("trade", nargs=-1)
+@click.option(
+    "--html",
+    "path",
+    required=True,
+    type=FILE,
+    metavar="FILE",
+    help="The page to write. You can print it from a browser.",
+)
+def trade_receipt(session: Session, *, trade: tuple[str, ...], path: Path) -> None:
+    """Write a receipt to print.
+
+    It shows what was agreed, given and paid, and the signed entries.
+    """
+    write_receipt(session, which(session, "trade", trade), path)
+
+
+def write_receipt(session: Session, trade: str, path: Path) -> None:
+    """Write a trade's receipt as HTML."""
+    from passby.node.features.data_export.trade_receipt import receipt
+
+    found = session.get(f"/v1/trades/{session.identity(trade)}")
+    page = receipt(found, formatting.now_ms())
+    with writing(path):
+        path.write_text(page, encoding="utf-8")
+    answer = {"id": found["id"], "state": found["state"], "file": str(path)}
+    note = "" if found["fulfilled"] else _(" The trade is not finished, so it is no receipt yet.")
+    session.out(answer, lambda: [_("Written: {path}.{note}", path=path, note=note)])
+
+
+COMMANDS: Final[tuple[Command, ...]] = (trade_receipt,)

@@ -1,0 +1,122 @@
+"""The receipt of a trade as one HTML file: who gave what to whom, for how much.
+
+It names the signed entries, so that anybody who holds the chains can check it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import UTC, tzinfo
+from functools import partial
+from typing import Any, Final
+
+from passby.node.cli import formatting
+from passby.node.cli.trade_state import state_words
+from passby.node.features.audit.report_templates import template
+from passby.node.parsing.prices import decimals_of
+from passby.node.parsing.times import from_ms
+from passby.protocol.errors import UsageError
+
+_SIGNED: Final = frozenset(
+    {"propose", "reserve", "confirm", "commit", "handover", "receipt", "release", "cancel"}
+)
+"""Entry types that a receipt lists."""
+_ONES: Final = (
+    "zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven",
+    "twelve", "thirteen", "fourteen", "fifteen", "sixteen", "seventeen", "eighteen", "nineteen",
+)  # fmt: skip
+_TENS: Final = (
+    "-", "-", "twenty", "thirty", "forty", "fifty", "sixty", "seventy", "eighty", "ninety",
+)  # fmt: skip
+_GROUPS: Final = (
+    (10**15, "quadrillion"),
+    (10**12, "trillion"),
+    (10**9, "billion"),
+    (10**6, "million"),
+    (1000, "thousand"),
+    (100, "hundred"),
+)
+
+
+def receipt(
+    trade: dict[str, Any],
+    now_ms: int,
+    *,
+    amount: Callable[[int, str], str] = formatting.amount,
+    money: Callable[[int, str], str] = formatting.money,
+    state: str = "",
+    zone: tzinfo = UTC,
+) -> str:
+    """Return the whole file; the same for the same arguments.
+
+    Args:
+        trade: the trade with its entries, as the local API shows it.
+        now_ms: when.
+        amount: writes an amount of a unit for people.
+        money: writes minor units of a currency for people.
+        state: where the trade stands, in words for people, if others than usual.
+        zone: whose wall clock the times are on.
+    """
+    parties = [("takes", trade.get("taker_name"), trade["taker"])]
+    sums: dict[str, int] = {}
+    for leg in trade["legs"]:
+        if leg["lister"]:
+            does = "carries" if leg.get("carries") else "gives"
+            parties.append((does, leg.get("lister_name"), leg["lister"]))
+        if leg["total_minor"] is not None:
+            sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]
+
+    def size(value: int | None, unit: str | None) -> str:
+        if value is None:
+            return "-"
+        return amount(value, unit) if unit else str(value)
+
+    return template(
+        "report_receipt.html"
+    ).render(
+        in_words=in_words,
+        moment=partial(_moment, zone=zone),
+        money=money,
+        now_ms=now_ms,
+        parties=dict.fromkeys(parties),  # one that gives several lots is listed once
+        short=trade["id"][:12],
+        signed=_SIGNED,
+        size=size,
+        state=state or state_words(trade).capitalize(),
+        sums=sorted(sums.items()),
+        trade=trade,
+        zone=zone,
+    )
+
+
+def _moment(at_ms: int, zone: tzinfo) -> str:
+    try:
+        return f"{from_ms(at_ms, zone):%Y-%m-%d %H:%M:%S}"
+    except UsageError:  # beyond the year 9999: whoever signed it may have written any number
+        return f"{at_ms} ms"
+
+
+def in_words(minor: int, currency: str) -> str:
+    """Return money as it is written on a cheque: "four and 05/100 EUR"."""
+    try:
+        decimals = decimals_of(currency)
+    except UsageError:
+        return f"{spelled(minor)} minor units of {currency}"
+    if not decimals:
+        return f"{spelled(minor)} {currency}"
+    whole, part = divmod(minor, 10**decimals)
+    return f"{spelled(whole)} and {part:0{decimals}}/{10**decimals} {currency}"
+
+
+def spelled(number: int) -> str:
+    """Return a number from 0 to 10**18 - 1 in English words."""
+    if number < len(_ONES):
+        return _ONES[number]
+    if number < 100:
+        tens, ones = divmod(number, 10)
+        return _TENS[tens] + (f"-{_ONES[ones]}" if ones else "")
+    for size, name in _GROUPS:
+        if number >= size:
+            many, rest = divmod(number, size)
+            return f"{spelled(many)} {name}" + (f" {spelled(rest)}" if rest else "")
+    raise AssertionError("every number from 100 has a group")

@@ -1,0 +1,284 @@
+"""The devices of one person, as this home's ledger knows them, and the 24 words that prove it."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.backup import open_ledger, root_of_words, words_option
+from passby.node.cli.framework import CommandGroup, Session, clean
+from passby.node.cli.trade_state import state_words
+from passby.node.parsing.ids import is_id
+from passby.protocol.errors import (
+    DamagedError,
+    NotRunningError,
+    RefusedError,
+    RemoteError,
+    UsageError,
+)
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.ledger.device_status import Device
+    from passby.ledger.reader_sqlite import SqliteReader
+    from passby.protocol.keys import Certificate, SigningKey
+
+
+def own_certificate(session: Session) -> Certificate:
+    """Return this device's certificate."""
+    from passby.protocol.keys import Certificate
+
+    try:
+        return Certificate.parse(session.home.certificate)
+    except RemoteError as error:
+        raise DamagedError(
+            _("{path} is damaged: {error}.", path=session.path / "certificate", error=error),
+            "Put it back from a copy of your home.",
+        ) from None
+
+
+def own_devices(reader: SqliteReader, mine: Certificate) -> list[Device]:
+    """Return the person's devices; this one too, if its chain does not show whose it is."""
+    from passby.ledger.device_status import Device
+
+    devices = reader.devices(mine.root)
+    if all(device.key != mine.device for device in devices):
+        begun = reader.head(mine.device) is not None
+        devices.append(Device(mine.device, mine.at_ms, begun=begun, seal=None))
+    return devices
+
+
+def own_device_key(session: Session, reader: SqliteReader, mine: Certificate, text: str) -> bytes:
+    """Return the key of the one device of the person that begins with `text`, or is called so."""
+    if not is_id(text):
+        return _device_named(session, reader, mine, text)
+    prefix = session.identity(text)
+    found = [one for one in own_devices(reader, mine) if one.key.hex().startswith(prefix)]
+    if len(found) != 1:
+        count = (
+            _("{number} of your devices begin", number=len(found))
+            if found
+            else _("None of your devices begins")
+        )
+        raise UsageError(
+            _("{count} with {prefix}.", count=count, prefix=prefix),
+            _("See your devices: {command}", command=session.line("device list")),
+        )
+    return found[0].key
+
+
+def _device_named(session: Session, reader: SqliteReader, mine: Certificate, text: str) -> bytes:
+    from passby.node.api.resolve_matching import Candidate, named_by, question, telling_words
+    from passby.node.trust.display_names import name_in
+
+    devices = []
+    for device in own_devices(reader, mine):
+        with suppress(LookupError):
+            name, key = name_in(reader, device.key), device.key.hex()
+            devices.append(Candidate(key, "device", name, detail=key[:8]))
+    named = named_by(telling_words(text), devices)
+    if len(named.found) == 1 and not named.is_guess:
+        return bytes.fromhex(named.found[0].id)
+    none = _("No device of yours is called “{name}”.", name=text)
+    raise UsageError(
+        question(named.found, text) if named.found else none,
+        _("See your devices: {command}", command=session.line("device list")),
+    )
+
+
+def own_root_key(session: Session, mine: Certificate, words_file: Path | None) -> SigningKey:
+    """Return the person's root key, from the 24 words."""
+    root = root_of_words(session, words_file)
+    if root.public != mine.root:
+        raise UsageError(
+            "These words are of another person than this device.",
+            "Use the words that `passby init` showed you on your first device.",
+        )
+    return root
+
+
+def publish_statement(session: Session, statement: bytes, *, must: bool = False) -> str | None:
+    """Have the running node write a statement into its chain; return the entry's id."""
+    try:
+        answer = session.post("/v1/statements", {"statement": statement.hex()})
+    except NotRunningError:
+        if must:
+            raise
+        session.note(_("  Your node is not running; neighbours learn of it from the new device."))
+        return None
+    entry: str | None = answer["entry"]
+    return entry
+
+
+# A lost device: block it, and have this one go on with what it has left.
+
+
+NEWEST_AWAITED_S: Final = 30
+"""How long neighbours have to send the newest entries of the lost device: they come within seconds
+of the first contact."""
+
+
+def take_over_from(session: Session, device: str, words_file: Path | None, *, yes: bool) -> None:
+    """Show what a lost device has left; then block it, and go on with that here."""
+    mine = own_certificate(session)
+    with open_ledger(session) as reader:
+        key = own_device_key(session, reader, mine, device).hex()
+    left = _whole(session, key)
+    if not yes:
+        if not session.can_ask:
+            raise UsageError("This blocks the lost device for good.", "If you are sure, add --yes.")
+        for line in _left_lines(left):
+            click.echo(line)
+        if not click.confirm(_("Is this right, and the device lost? It is blocked for good")):
+            return
+    if not left["sealed"]:
+        _seal(session, bytes.fromhex(key), words_file)
+    done = session.post(f"/v1/devices/{key}/take-over")
+    session.out(done, lambda: _done_lines(session, done))
+
+
+def _whole(session: Session, key: str) -> dict[str, Any]:
+    """Return what the device has left, once its newest entries are here."""
+    deadline = time.monotonic() + NEWEST_AWAITED_S
+    while True:
+        left: dict[str, Any] = session.get(f"/v1/devices/{key}/left")
+        if left["newest"] or left["sealed"]:
+            return left
+        if time.monotonic() > deadline:
+            raise RefusedError(
+                "No neighbour has said yet whether it holds later entries of that device.",
+                _(
+                    "Join one and try again; or block it as it is known here: {command}",
+                    command=session.line(f"device seal {key[:12]}"),
+                ),
+            )
+        time.sleep(0.2)
+
+
+def _seal(session: Session, key: bytes, words_file: Path | None) -> None:
+    from passby.protocol.root_statements import Revocation
+
+    mine = own_certificate(session)
+    root = own_root_key(session, mine, words_file)
+    with open_ledger(session) as reader:
+        head = reader.head(key)
+    if head is None:
+        raise RefusedError("That device has written nothing.", "There is nothing to take over.")
+    seal = Revocation.issue(root, key, head.seq, head.id, formatting.now_ms())
+    publish_statement(session, seal.raw, must=True)
+
+
+def _left_lines(left: dict[str, Any]) -> list[str]:
+    device = formatting.short(left["device"])
+    if not left["lots"] and not left["trades"]:
+        return [_("Device {device} has nothing on offer, and nothing agreed.", device=device)]
+    return [
+        _("Device {device} has left:", device=device),
+        *(f"  {_lot_words(lot)}" for lot in left["lots"]),
+        *(
+            _(
+                "  trade {id}: {state_words}",
+                id=formatting.short(one["id"]),
+                state_words=state_words(one),
+            )
+            for one in left["trades"]
+        ),
+        _("It may have known of a hand-over that nobody else has seen."),
+    ]
+
+
+def _lot_words(lot: dict[str, Any]) -> str:
+    name = clean(lot["name"] or "?")
+    if lot["side"] == "request":
+        return _("wanted: {name}", name=name)
+    paused = _(", paused") if lot["paused"] else ""
+    free = (
+        formatting.amount(lot["amount"], lot["unit"]) if lot["amount"] else _("all of it promised")
+    )
+    return f"{name}, {free}{paused}"
+
+
+def _done_lines(session: Session, done: dict[str, Any]) -> list[str]:
+    lines = [
+        _(
+            "Device {device} is blocked, and this one goes on.",
+            device=formatting.short(done["device"]),
+        )
+    ]
+    lines += [_("  on offer again: {lot_words}", lot_words=_lot_words(lot)) for lot in done["lots"]]
+    for trade in done["trades"]:
+        mark = formatting.short(trade["id"])
+        if trade["asked"]:
+            lines.append(_("  trade {mark}: the other side is asked to agree again", mark=mark))
+        else:
+            write = session.line(f'say {mark} "..."')
+            lines.append(
+                _(
+                    "  trade {mark}: {why} Tell them: {write}",
+                    mark=mark,
+                    why=clean(trade["why"]),
+                    write=write,
+                )
+            )
+    return [*lines, _("See what is agreed: {command}", command=session.line("trade list"))]
+
+
+# trip: new keys for a device on the road, so that nobody can link one day to the next.
+
+
+trip_command = CommandGroup(
+    "trip", help="Get new keys for a device on the road, so that nobody can follow it."
+)
+trip_command.examples = ("passby trip new",)
+
+
+@trip_command.add("new", "passby trip new", "passby trip new --words-file words.txt")
+@click.option(
+    "--mine",
+    is_flag=True,
+    help="Use your 24 words, so that you can seal it with them if it is lost.",
+)
+@click.option(
+    "--leave", is_flag=True, help="Do it even if trades or offers are open, and leave them behind."
+)
+@words_option
+def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | None) -> None:
+    """Begin again with new keys, a new address and an empty ledger.
+
+    Your neighbours cannot see that it is the same device. Your old home stays next to the new one;
+    use it with --home. Without --mine you cannot seal this device if you lose it.
+    """
+    from passby.node.home.initialize import bindings, finish, renew
+
+    finish(session.path)
+    home = session.home
+    root = root_of_words(session, words_file) if mine or words_file is not None else None
+    open_trades, open_lots = bindings(home, formatting.now_ms())
+    if (open_trades or open_lots) and not leave:
+        raise RefusedError(
+            _(
+                "{trades} and {lots} of this device are open, and nobody would look after them.",
+                trades=formatting.count(open_trades, "trade"),
+                lots=formatting.count(open_lots, "lot"),
+            ),
+            _(
+                "Finish them first ({command}), or leave them: --leave",
+                command=session.line("trade list"),
+            ),
+        )
+    former = renew(home, formatting.now_ms(), root)
+    author = session.home.ledger_key().public.hex()
+    answer = {"author": author, "former": str(former), "mine": root is not None}
+    session.out(
+        answer,
+        lambda: [
+            _("This device begins again, as {author}.", author=formatting.short(author)),
+            _("Your old home is {former}. Delete it when you no longer need it.", former=former),
+            _("Next: {command}", command=session.line("up")),
+        ],
+    )

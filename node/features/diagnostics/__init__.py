@@ -1,0 +1,1 @@
+"""Diagnostics: check the installation, repair damaged files and roll back upgrades."""

@@ -1,0 +1,133 @@
+"""repair, upgrade: what in your home cannot be read, and the way back to the version before."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import CommandGroup, Session, asks, clean, command
+from passby.node.features.diagnostics.api import DiagnosticsFeature
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.features.diagnostics.responses import HomeFaults
+    from passby.node.storage.upgrade import Upgrade
+
+repair_command = CommandGroup(
+    "repair", help="See which files of your home cannot be read, and bring them back."
+)
+repair_command.examples = ("passby repair list", "passby repair back wishes.json.damaged-1")
+
+
+@asks(DiagnosticsFeature.show, "list", "passby repair list", within=repair_command)
+def repair_list(session: Session, answer: HomeFaults) -> list[str]:
+    """Say which files cannot be read, and what helps."""
+    lines = []
+    for one in answer["faults"]:
+        lines.append(_("{file}: {held}", file=clean(one["file"]), held=clean(one["held"])))
+        lines += [f"  {clean(one['means'])}", f"  {clean(session.addressed(one['mend']))}"]
+    return lines or [_("All files of your home can be read.")]
+
+
+@repair_command.add("back", "passby repair back wishes.json.damaged-1")
+@click.argument("file")
+def repair_back(session: Session, *, file: str) -> None:
+    """Bring a mended file back, at the next start of your node.
+
+    What stands in its place by then stays in the home, under another name.
+    """
+    answer = session.call(DiagnosticsFeature.decide, file)
+    again = _("{stop}, then {start}", stop=session.line("down"), start=session.line("up"))
+    session.out(answer, lambda: [_("It comes back at the next start: {again}", again=again)])
+
+
+@repair_command.add("leave", "passby repair leave wishes.json.damaged-1")
+@click.argument("file")
+def repair_leave(session: Session, *, file: str) -> None:
+    """Go on without a file, and hear of it no more. It stays in the home, under another name."""
+    answer = session.call(DiagnosticsFeature.decide, file, leave=True)
+    session.out(answer, lambda: [_("You hear of it no more.")])
+
+
+# upgrade: what is kept from before the last one, and the way back to the version before.
+
+
+@command("upgrade", "passby upgrade", "passby upgrade --undo")
+@click.option(
+    "--undo", is_flag=True, help="Give your home the form that the version before can read."
+)
+def upgrade_command(session: Session, *, undo: bool) -> None:
+    """Show how to get a new version, and whether you can go back to the one before.
+
+    Stop your node, install the new version, and start it again. It changes your home at its first
+    start, and keeps what was there for two weeks.
+    """
+    from passby.node.storage.upgrade import Upgrade
+    from passby.node.version import own_version
+
+    home = session.home
+    upgrade = Upgrade(home.path)
+    said_since = upgrade.said_since(home.ledger_key().public)
+    if undo:
+        if said_since:
+            session.note(_reads_only(said_since))
+            if session.can_ask:
+                click.confirm(_("Go back all the same?"), abort=True)
+        with home.lock():
+            upgrade.go_back(home.ledger_key().public)
+        session.out(
+            {"undone": True},
+            lambda: [
+                _("Your home has the form of the version before. Nothing that you said is lost."),
+                _("Install that version now, before you start your node again."),
+            ],
+        )
+        return
+    session.out(
+        {
+            "version": own_version(),
+            "kept_until_ms": upgrade.kept_until_ms(),
+            "said_since": said_since,
+        },
+        lambda: _upgrade_lines(session, upgrade, said_since),
+    )
+
+
+def _reads_only(said_since: int) -> str:
+    """Say what the version before cannot do at first, and until when."""
+    return _(
+        "An old version may only read at first: you see all that it knows, and cannot offer, ask or"
+        " answer. That ends once a neighbour's node has given back what yours has signed since the"
+        " upgrade: {count}.",
+        count=formatting.count(said_since, "entry", "entries"),
+    )
+
+
+def _upgrade_lines(session: Session, upgrade: Upgrade, said_since: int) -> list[str]:
+    from passby.node.version import own_version
+
+    until_ms = upgrade.kept_until_ms()
+    if until_ms is None:
+        return [
+            _(
+                "This is passby {version}. There is no version before to go back to.",
+                version=own_version(),
+            ),
+            *formatting.facts(
+                [
+                    ("for a new one", session.line("down")),
+                    ("then", _("install it, as you installed this one")),
+                    ("and", session.line("up")),
+                ]
+            ),
+        ]
+    return [
+        _("This is passby {version}.", version=own_version()),
+        _("You can go back to the version before until {time}.", time=formatting.moment(until_ms)),
+        *formatting.facts(
+            [("first", session.line("down")), ("then", session.line("upgrade --undo"))],
+        ),
+        *([_reads_only(said_since)] if said_since else []),
+    ]

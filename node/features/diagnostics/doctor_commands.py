@@ -1,0 +1,447 @@
+"""doctor: check all that a node needs, and repair a damaged ledger. Works with the node stopped."""
+
+from __future__ import annotations
+
+import shutil
+import socket
+import time
+from contextlib import closing
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
+from passby.node.home.corrupt_files import all_aside
+from passby.node.home.rollback_guard import own_loss
+from passby.protocol.errors import (
+    ConfigError,
+    DamagedError,
+    Exit,
+    LocalError,
+    NotRunningError,
+    RemoteError,
+    UsageError,
+)
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from passby.ledger.audit_chain import Finding
+    from passby.node.home.data_directory import Home
+
+
+@command(
+    "doctor",
+    "passby doctor",
+    "passby doctor --json",
+    "passby doctor --mend",
+    "passby doctor --accept-clock",
+)
+@click.option("--mend", is_flag=True, help="Repair a damaged ledger, as far as it can be read.")
+@click.option(
+    "--accept-clock",
+    is_flag=True,
+    help="Say that this computer's clock is right, whatever others say.",
+)
+def doctor_command(session: Session, *, mend: bool, accept_clock: bool) -> int:
+    """Check all that your node needs, and say how to fix what is wrong.
+
+    The exit code is 0 if all checks pass, and 1 if one fails.
+    """
+    if mend and accept_clock:
+        raise UsageError("Use --mend or --accept-clock, not both at once.")
+    if mend:
+        return _repair(session)
+    if accept_clock:
+        return _accept_clock(session)
+    results: dict[str, CheckResult] = {}
+    for result in all_checks(session):
+        # The node checks some things too; if one of the two fails, that one is shown.
+        if result["name"] not in results or results[result["name"]]["ok"]:
+            results[result["name"]] = result
+    checks = list(results.values())
+    ok = all(check["ok"] for check in checks)
+    session.out({"ok": ok, "checks": checks}, lambda: _lines(session, checks))
+    return Exit.DONE if ok else Exit.FAILED
+
+
+def _lines(session: Session, checks: list[CheckResult]) -> list[str]:
+    lines = []
+    names = [clean(_(check["name"])) for check in checks]
+    wide, marks = max(map(formatting.width, names)), {True: _("ok"), False: _("bad")}
+    before = max(4, *map(len, marks.values()))
+    for name, check in zip(names, checks, strict=True):
+        mark = click.style(marks[check["ok"]].ljust(before), fg="green" if check["ok"] else "red")
+        lines.append(f"{mark} {name:<{wide}}  {clean(_(check['detail']))}")
+        if not check["ok"] and check.get("mend"):
+            fix = _("fix: {what}", what=clean(session.addressed(_(check["mend"]))))
+            lines.append(f"{'':<{before + 1 + wide}}  {fix}")
+    return lines
+
+
+def _accept_clock(session: Session) -> int:
+    clock = session.post("/v1/clock/accept")
+    session.out(
+        {"clock": clock},
+        lambda: [_("Until its next start the node signs by this clock, whatever others say.")],
+    )
+    return Exit.DONE
+
+
+# --- repair --------------------------------------------------------------------------------
+
+
+def _repair(session: Session) -> int:
+    """Make a new ledger from what can be read of a damaged one."""
+    from passby.node.storage.upgrade import mend
+
+    home = session.home
+    with home.lock():
+        damage = _damage(home)
+        if damage is None:
+            answer: dict[str, Any] = {"mended": False}
+            lines = [_("The ledger is in order; nothing was changed.")]
+            if (loss := _loss(home)) is not None:
+                lines = [
+                    _("There is nothing to repair here, but {text}.", text=loss.text),
+                    _(SENT_BACK),
+                ]
+            session.out(answer, lambda: lines)
+            return Exit.DONE
+        session.note(damage)
+        mended = mend(home.database_path)
+    answer = {
+        "mended": True,
+        "damage": damage,
+        "kept": str(mended.kept),
+        "entries": mended.salvaged.entries,
+        "chains": len(mended.salvaged.heads),
+        "unreadable": mended.salvaged.unreadable,
+    }
+    entries = formatting.count(mended.salvaged.entries, "entry", "entries")
+    chains = formatting.count(len(mended.salvaged.heads), "chain")
+    session.out(
+        answer,
+        lambda: [
+            _("Repaired: {entries} of {chains} could be read.", entries=entries, chains=chains),
+            _(SENT_BACK),
+            _("The damaged file is kept as {kept}.", kept=mended.kept),
+        ],
+    )
+    return Exit.DONE
+
+
+def _damage(home: Home) -> str | None:
+    """Return what is wrong with the ledger, or None."""
+    from passby.ledger.audit import audit
+    from passby.ledger.audit_chain import AuditExit, Severity
+    from passby.ledger.reader_sqlite import SqliteReader
+
+    if not home.database_path.exists():
+        return None
+    try:
+        reader = SqliteReader.open(home.database_path)
+    except (DamagedError, ConfigError) as error:
+        return error.message
+    try:
+        report = audit(reader, int(time.time() * 1000), signatures=True)
+        if report.exit_code is not AuditExit.CORRUPT:
+            return next(iter(reader.integrity()), None)
+        return next(one.text for one in report.findings if one.severity is Severity.CORRUPT)
+    except DamagedError as error:
+        return error.message
+    finally:
+        reader.close()
+
+
+def _loss(home: Home) -> Finding | None:
+    """Return what is missing at the end of the own chain, or None."""
+    from passby.ledger.reader_sqlite import SqliteReader
+
+    if not home.database_path.exists():
+        return None
+    with closing(SqliteReader.open(home.database_path)) as reader:
+        return own_loss(home, reader)
+
+
+# The checks of `passby doctor`: each says what it found, and how to fix it.
+
+
+DISK_MIN_BYTES: Final = 256 * 1024 * 1024
+"""The ledger of a neighbourhood with its write-ahead log; with less, the node may fail to write."""
+CLOCK_BEHIND_MAX_S: Final = 120
+"""A file dated later than now by more than this shows that the clock was set back."""
+SENT_BACK: Final = "Let the node run: your neighbours send back what is missing."
+
+CheckResult = dict[str, Any]
+"""name, ok, detail: what was found, mend: how to fix it."""
+
+
+def all_checks(session: Session) -> Iterator[CheckResult]:
+    """Yield the result of each check: those of the home first, then those of the running node."""
+    try:
+        home = session.home
+    except LocalError as error:
+        yield _failed("home", error)
+        return
+    yield _passed("home", _("{path}, private", path=home.path))
+    listen: tuple[str, ...] = ()
+    relays: tuple[str, ...] = ()
+    try:
+        config = home.config()
+    except LocalError as error:
+        yield _failed("config", error)
+    else:
+        listen, relays = config.listen, config.relay
+        yield _config(home, _("{name}, cell {cell}", name=config.name, cell=config.cell))
+    yield _keys(home)
+    if home.policy_path.exists():
+        yield _policy(home)
+    yield _disk(home)
+    yield _clock(home)
+    yield _database(home)
+    yield _files(home)
+    if home.things_path.exists():
+        yield _things(home)
+    daemon = _daemon(session, home)
+    yield daemon
+    if not daemon["ok"]:
+        yield from (_port(session, address) for address in listen)
+        return
+    try:
+        yield from session.get("/v1/doctor")["checks"]
+        if relays:
+            yield _relays(relays, session.get("/v1/status")["addresses"])
+    except LocalError as error:
+        yield _failed(_("daemon's checks"), error)
+
+
+def _config(home: Home, detail: str) -> CheckResult:
+    from passby.node.home.config import load
+
+    try:
+        load(home.config_path, strict=True)
+    except LocalError as error:
+        return _failed("config", error)
+    return _passed("config", detail)
+
+
+def _passed(name: str, detail: str) -> CheckResult:
+    return {"name": name, "ok": True, "detail": detail, "mend": ""}
+
+
+def _failed(name: str, error: LocalError) -> CheckResult:
+    return _found(name, error.message, error.hint)
+
+
+def _found(name: str, detail: str, mend: str) -> CheckResult:
+    return {"name": name, "ok": False, "detail": detail, "mend": mend}
+
+
+# --- the home ------------------------------------------------------------------------------
+
+
+def _keys(home: Home) -> CheckResult:
+    from passby.protocol.keys import Certificate
+
+    try:
+        public = home.ledger_key().public
+        __ = home.transport_seed
+        certificate = Certificate.parse(home.certificate)
+    except LocalError as error:
+        return _failed("keys", error)
+    except RemoteError as error:
+        return _found(
+            "keys",
+            _("{path} is damaged: {error}", path=home.path / "certificate", error=error),
+            _("put it back from a copy of your home"),
+        )
+    if certificate.device != public:
+        return _found(
+            "keys",
+            _("the certificate is for another key than keys/ledger.key"),
+            _("put both back from the same copy of your home"),
+        )
+    return _passed(
+        "keys",
+        _(
+            "chain {public}, certified by root {root}",
+            public=public.hex()[:12],
+            root=certificate.root.hex()[:12],
+        ),
+    )
+
+
+def _policy(home: Home) -> CheckResult:
+    from passby.ledger.witness_policy import parse_policy
+    from passby.node.trust.policy_file import read_policy
+
+    try:
+        policy = parse_policy(read_policy(home.policy_path))
+    except (LocalError, OSError) as error:
+        return _found(
+            "policy",
+            _("your node confirms no trade: {fault}", fault=getattr(error, "message", error)),
+            _(
+                "Correct {policy_path}, then try `passby policy check`.",
+                policy_path=home.policy_path,
+            ),
+        )
+    return _passed(
+        "policy",
+        _("{count} named", count=formatting.count(len(policy.witnesses), "witness", "witnesses")),
+    )
+
+
+def _disk(home: Home) -> CheckResult:
+    free = shutil.disk_usage(home.path).free
+    detail = _("{free:.1f} GB free", free=free / 1e9)
+    if free >= DISK_MIN_BYTES:
+        return _passed("disk", detail)
+    least = _("at least {megabytes} MB", megabytes=DISK_MIN_BYTES // 1_000_000)
+    return _found(
+        "disk",
+        detail,
+        _("free some space on the disk of {path}: {least}", path=home.path, least=least),
+    )
+
+
+def _clock(home: Home) -> CheckResult:
+    latest = max(
+        (entry.stat().st_mtime for entry in home.path.iterdir() if entry.is_file()), default=0.0
+    )
+    ahead_s = latest - time.time()
+    if ahead_s <= CLOCK_BEHIND_MAX_S:
+        return _passed("clock", time.strftime("%Y-%m-%d %H:%M:%S %z"))
+    return _found(
+        "clock",
+        _(
+            "this computer says {now}, but files in your home "
+            "were written {hours:.1f} h later than that",
+            now=time.strftime("%Y-%m-%d %H:%M"),
+            hours=ahead_s / 3600,
+        ),
+        _("set the clock; `timedatectl set-ntp true` keeps it right"),
+    )
+
+
+def _database(home: Home) -> CheckResult:
+    if not home.database_path.exists():
+        return _passed("database", _("none yet; the first `passby up` makes it"))
+    try:
+        from passby.ledger.reader_sqlite import SqliteReader
+        from passby.ledger.schema import faults, open_reader
+
+        connection = open_reader(home.database_path)
+        try:
+            with faults(home.database_path):
+                (version,) = connection.execute("SELECT sqlite_version()").fetchone()
+                (verdict,) = connection.execute("PRAGMA quick_check(1)").fetchone()
+            loss = own_loss(home, SqliteReader(home.database_path, connection))
+        finally:
+            connection.close()
+    except LocalError as error:
+        return _failed("database", error)
+    if verdict != "ok":
+        return _found(
+            "database",
+            f"{home.database_path}: {verdict}",
+            _("stop the node with `passby down`, then repair it with `passby doctor --mend`"),
+        )
+    if loss is not None:
+        return _found("database", loss.text, SENT_BACK)
+    return _passed("database", _("in order, SQLite {version}", version=version))
+
+
+def _files(home: Home) -> CheckResult:
+    """Return whether files were set aside, since they could not be read."""
+    if not (aside := all_aside(home.path)):
+        return _passed("files", _("all can be read"))
+    names = ", ".join(str(one.path.relative_to(home.path)) for one in aside)
+    return _found("files", _("cannot be read: {names}", names=names), _("`passby repair list`"))
+
+
+def _things(home: Home) -> CheckResult:
+    """Return whether what is written down about own things can be read."""
+    from passby.ledger.item_events_sqlite import LifeStore
+
+    number, damage = 0, ""
+    try:
+        with closing(LifeStore(home.things_path, is_read=True)) as store:
+            number, verdict = sum(1 for _ in store.every()), store.structure()
+        damage = "" if verdict == "ok" else verdict
+    except DamagedError as error:
+        damage = error.message
+    except LocalError as error:
+        return _failed("things", error)
+    if damage:
+        return _found(
+            "things",
+            _("{path} is damaged: {what}", path=home.things_path, what=damage),
+            _("start your node anew: it keeps what can be read, and sets the file aside"),
+        )
+    return _passed("things", _("{count} written down", count=formatting.count(number, "thing")))
+
+
+# --- the node ------------------------------------------------------------------------------
+
+
+def _daemon(session: Session, home: Home) -> CheckResult:
+    """Return whether the node runs and answers."""
+    try:
+        session.get("/v1/status")
+    except NotRunningError as error:
+        pid = home.daemon_pid()
+        if pid is None:
+            return _failed("daemon", error)
+        return _found(
+            "daemon",
+            _("the node runs as process {pid}, but does not answer", pid=pid),
+            _("wait a minute; if it still does not answer, end it: kill {pid}", pid=pid),
+        )
+    except LocalError as error:
+        return _failed("daemon", error)
+    return _passed("daemon", _("answers, process {pid}", pid=home.daemon_pid() or "?"))
+
+
+def _relays(asked: tuple[str, ...], addresses: list[str]) -> CheckResult:
+    """Return which of the relays in the settings let others reach this node."""
+    peers = [address.rpartition("/")[2] for address in asked]
+    silent = [one for one in peers if not any(f"/{one}/p2p-circuit/" in at for at in addresses)]
+    if not silent:
+        return _passed("relay", _("others reach you through {relays}", relays=", ".join(peers)))
+    return _found(
+        "relay",
+        _("others cannot reach you through {relays}", relays=", ".join(silent)),
+        _(
+            "Check that it runs, and that its owner has vouched for you; your node asks again by"
+            " itself. If you changed this setting since the start, start your node again."
+        ),
+    )
+
+
+def _port(session: Session, address: str) -> CheckResult:
+    """Return whether a node that is stopped could listen at `address`."""
+    parts = address.split("/")
+    name = _("port {port}", port=parts[4] if len(parts) > 4 else "?")
+    if len(parts) < 5 or parts[1] not in {"ip4", "ip6"} or parts[3] != "tcp":
+        return _found(
+            name,
+            _("{address} is no address to listen at", address=address),
+            session.line("config set listen /ip4/0.0.0.0/tcp/4411"),
+        )
+    family = socket.AF_INET6 if parts[1] == "ip6" else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_STREAM) as probe:
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            probe.bind((parts[2], int(parts[4])))
+    except (OSError, ValueError, OverflowError) as error:
+        return _found(
+            name,
+            _("your node cannot listen at {address}: {error}", address=address, error=error),
+            _("stop the program that uses this port, or choose another: ")
+            + session.line("config set listen /ip4/0.0.0.0/tcp/N"),
+        )
+    return _passed(name, _("{address} is free", address=address))

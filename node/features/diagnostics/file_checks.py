@@ -1,0 +1,85 @@
+"""Which files of a home cannot be read, what they hold in plain words, and what helps."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from passby.node.features.diagnostics.responses import HomeFault
+from passby.node.home.corrupt_files import all_aside
+from passby.node.home.data_directory import Home
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.trade.auto_accept import read_rules
+from passby.node.trust.policy_file import PolicyFile
+from passby.protocol.errors import ConfigError
+from passby.protocol.i18n import gettext as _
+
+_TABLES: Final = tables(__file__)
+_HELD: Final = lines_of(_TABLES["held"])
+_MEANS: Final = lines_of(_TABLES["means"])
+_LOST_FOR_GOOD: Final = frozenset({"passby.db", "head.guard", "witness.guard", "keys/witness.key"})
+"""What must not come back: it would say again what was said already."""
+
+
+def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFault]:
+    """Yield them: first what stands in its place, then what was set aside, the oldest first."""
+    if wrong_in_ledger:
+        yield _in_place(
+            home.database_path,
+            _(_HELD["passby.db"]),
+            _("Some of it cannot be read: {what}", what=wrong_in_ledger[0]),
+            _("Stop the node with `passby down`, then repair it with `passby doctor --mend`."),
+        )
+    for path, read, held, means in (
+        (
+            home.config_path,
+            home.chosen,
+            _("your settings"),
+            _("Those that worked last count:"),
+        ),
+        (
+            home.policy_path,
+            PolicyFile(home.policy_path),
+            _("which witnesses you ask for"),
+            _("No trade is confirmed until it can:"),
+        ),
+        (
+            home.rules_path,
+            partial(read_rules, home.rules_path),
+            _("your rules"),
+            _("None of them counts:"),
+        ),
+    ):
+        try:
+            read()
+        except ConfigError as error:
+            yield _in_place(path, held, f"{means} {error.message}", error.hint)
+    for one in all_aside(home.path):
+        file = str(one.path.relative_to(home.path))
+        yield {
+            "file": file,
+            "name": one.name,
+            "held": _(_HELD.get(one.name) or "something of yours"),
+            "means": _(_MEANS.get(one.name) or "It begins empty."),
+            "mend": _("Leave it so: `passby repair leave {file}`.", file=file)
+            if one.name in _LOST_FOR_GOOD
+            else _(
+                "Mend it and bring it back: `passby repair back {file}`; or leave it so:"
+                " `passby repair leave {file}`.",
+                file=file,
+            ),
+            "since_ms": one.at_ms,
+        }
+
+
+def _in_place(path: Path, held: str, means: str, mend: str) -> HomeFault:
+    return {
+        "file": path.name,
+        "name": path.name,
+        "held": held,
+        "means": means,
+        "mend": mend,
+        "since_ms": None,
+    }

@@ -1,0 +1,57 @@
+"""The page of what cannot be read in the home, and its row on the first page."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from starlette.responses import Response
+
+from passby.node.features.diagnostics.api import DiagnosticsFeature
+from passby.node.web import formatting
+from passby.node.web.request_context import HomeRow, Path, RequestContext, Slots
+from passby.protocol.i18n import gettext as _
+
+
+async def repairs(visit: RequestContext) -> Response:
+    """Show each file with what it held, and what may become of it."""
+    faults = (await visit.node.feature(DiagnosticsFeature).show())["faults"]
+    return await visit.page(
+        "repairs",
+        faults=[
+            {**one, "since": formatting.moment(one["since_ms"], visit.now_ms, visit.zone)}
+            if one["since_ms"] is not None
+            else {**one, "since": ""}
+            for one in faults
+        ],
+        comes_back="done" in visit.query,
+    )
+
+
+async def decide(visit: RequestContext) -> Response:
+    """Have a file come back, or tell of it no more."""
+    is_left = visit.part("step") == "leave"
+    await visit.node.feature(DiagnosticsFeature).decide(visit.form.get("file", ""), leave=is_left)
+    return visit.go("/repairs" if is_left else "/repairs?done=back")
+
+
+async def _first_page(visit: RequestContext) -> list[HomeRow]:
+    """Return a row while something cannot be read."""
+    faults = (await visit.node.feature(DiagnosticsFeature).show())["faults"]
+    if not faults:
+        return []
+    held = ", ".join(dict.fromkeys(one["held"] for one in faults))
+    me = visit.node.health.identity()["author"]
+    return [
+        HomeRow(
+            _("Your turn"),
+            _("Something in your home cannot be read"),
+            _("Your node runs without it: {held}", held=held),
+            "/repairs",
+            f"/houses/{me[:16]}.svg",
+            _("See what helps"),
+        )
+    ]
+
+
+PATHS: Final[list[Path]] = [("GET", "/repairs", repairs), ("POST", "/repairs/{step}", decide)]
+SLOTS: Final[Slots] = {"home": _first_page}

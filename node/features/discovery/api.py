@@ -1,0 +1,62 @@
+"""Discovery: ways to find neighbours and to be found, besides invites and what neighbours tell.
+
+The home's router is asked for a port (`ports.py`), nodes on the home network call each other
+(`mdns.py`), and all share a table of addresses (`dht.py`). Each has a setting of its name.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from passby.node.feature import NodeFeature
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterator, Sequence
+
+    from passby.node.home.config import Config
+    from passby.node.participant import Participant
+
+
+class DiscoveryFeature(NodeFeature):
+    """Asks the router, the home network and the shared table."""
+
+    @staticmethod
+    def take_part(node: Participant) -> None:
+        from passby.node.features.discovery.port_mapping import RouterPorts
+
+        ports = RouterPorts(node.network.addresses, node.identity.code_key, node.clock)
+        ports.on_opened = node.reachability.forget
+        node.router_ports = ports
+
+    @staticmethod
+    def searches(
+        node: Participant, config: Config, listen: Sequence[str]
+    ) -> Iterator[tuple[str, Callable[[], Awaitable[None]]]]:
+        from passby.node.features.discovery.dht import Dht
+        from passby.node.features.discovery.port_mapping import RouterPorts
+
+        if config.dht:
+            cell = node.location_privacy.topic
+            table = Dht(
+                node.network, node.known, node.network_id, cell, node.told_addresses, node.clock
+            )
+            table.missed = lambda: [one.peer for one in node.reconnector.missed()]
+            yield "the shared table of addresses", table.run
+        if config.ports == "ask":
+            yield "the question to the router", partial(node.part(RouterPorts).keep, listen)
+        else:
+            node.router_ports.leave()
+        if config.mdns:
+            yield "the search on the home network (mDNS)", partial(_find_at_home, node)
+
+
+async def _find_at_home(node: Participant) -> None:
+    """Connect to neighbours on the home network as they are found."""
+    from passby.node.features.discovery.mdns import MdnsDiscovery, connect_found
+    from passby.protocol.entry_types import topic_for
+
+    network, topic = node.network, topic_for(node.location_privacy.topic)
+    discovery = MdnsDiscovery(network.peer_id, network.addresses, topic)
+    async with discovery.run():
+        await connect_found(network, discovery.found)

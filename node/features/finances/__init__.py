@@ -1,0 +1,1 @@
+"""Totals earned and spent, and outstanding debts."""

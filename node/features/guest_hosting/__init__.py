@@ -1,0 +1,1 @@
+"""Guest hosting: run nodes for users who have only a browser."""

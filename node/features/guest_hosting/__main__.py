@@ -1,0 +1,52 @@
+"""`python -m passby.node.features.guest_hosting HOME NEIGHBOUR`: run the nodes of a home's guests.
+
+The operator's node starts this, and keeps a pipe to its stdin: when that closes, all ends.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+import threading
+from pathlib import Path
+from typing import NoReturn
+
+
+def main(home: str, neighbour: str) -> None:
+    """Load all that a node needs, then launch guests' nodes until the operator's node ends.
+
+    Args:
+        home: the operator's home folder.
+        neighbour: the address of the operator's node on this machine.
+    """
+    # What is loaded here is shared by all, as long as nobody writes to it.
+    gc.disable()
+    from passby.node.daemon.logging_setup import log_to_stderr
+    from passby.node.features.guest_hosting.fork_server import ForkServer, load_all
+    from passby.node.features.guest_hosting.gateway_process import (
+        answer_browsers,
+        listen_for_browsers,
+    )
+    from passby.node.features.guest_hosting.guest_store import Guests
+    from passby.node.home.data_directory import Home
+    from passby.node.home.tls_certificate import guests_origin
+
+    load_all()
+    config = Home.open(Path(home)).config()
+    log_to_stderr(config.log_level)
+    guests = Guests(Path(home))
+    with guests.hold():
+        browsers = listen_for_browsers(config.guests)
+
+        def answer() -> NoReturn:
+            answer_browsers(guests, neighbour, browsers, config)
+
+        gc.freeze()
+        gc.enable()
+        assert threading.active_count() == 1, "only one thread outlives a fork"
+        link = guests_origin(config)
+        ForkServer(guests, neighbour, link, answer, sys.stdin.fileno()).run()
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

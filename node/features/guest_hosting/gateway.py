@@ -1,0 +1,437 @@
+"""The way in for guests' browsers: each request goes to the node of whoever has the pass.
+
+A guest's pass is a cookie, whose digest stands in the guest's home. Without a good one nothing
+reaches any guest's node, but for the links that give one. Passes and keys are only taken over HTTPS
+or from this machine itself: on any other way they could be read.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import time
+from collections.abc import Mapping
+from functools import partial
+from http.cookies import CookieError, SimpleCookie
+from typing import Any, Final
+
+import trio
+from starlette.applications import Starlette
+from starlette.datastructures import Headers, QueryParams
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, RedirectResponse, Response
+from starlette.routing import Mount, Route
+from starlette.types import Message, Receive, Scope, Send
+
+from passby.node.api.client import Client
+from passby.node.api.routing import language_in
+from passby.node.clock import machine_clock
+from passby.node.features.community_node.offer_reports import is_taken_down
+from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.features.guest_hosting.limits import (
+    DISK_LOOK_S,
+    GUEST_DISK_MAX,
+    GUESTS_MAX,
+    REQUESTS_AT_ONCE,
+    REQUESTS_PER_MINUTE,
+    folder_size,
+)
+from passby.node.features.guest_hosting.reverse_proxy import (
+    CHOSEN,
+    OPERATOR,
+    KnownGuest,
+    PassesOfGuests,
+    ReverseProxy,
+)
+from passby.node.features.guest_hosting.signup import (
+    OPEN_DOOR,
+    SignupPage,
+    Strangers,
+    let_come,
+    let_in,
+)
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.data_directory import Home
+from passby.node.i18n.catalogue import catalogue
+from passby.node.network.rpc import Buckets
+from passby.node.web import qr_code
+from passby.node.web.http_base import STATIC, WithHeaders, make_environment, read_form
+from passby.node.web.security import PageNames, is_called, is_foreign, is_here
+from passby.protocol.errors import LocalError, NotRunningError, RefusedError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+
+log = logging.getLogger(__name__)
+_NO_STORE: Final = {"Cache-Control": "no-store"}
+_ENTER: Final = re.compile(r"/enter/([0-9a-f]{8})-([\w-]{1,100})", re.ASCII)
+_SHARED: Final = re.compile(r"/see/([0-9a-f]{8})/([0-9a-f]{12})(?:\.jpg|(/ask))?")
+"""Offers with a page for everybody; each node bounds how often its own are looked at."""
+_HELLO: Final = re.compile(r"/hello/([0-9a-f]{8})/([\w-]{32})(/[\w.+~-]{1,120})?", re.ASCII)
+"""An invitation, and what belongs to it."""
+_THING: Final = re.compile("[0-9a-f]{12,64}")
+_OF_THE_MACHINE: Final = re.compile(
+    r"/(?:sensors|join|invite|sheet|street|node/phones|node/restore)(?:/|$)"
+)
+"""What speaks of files, addresses and ports of the machine, which are its operator's."""
+_TAKES_ROOM: Final = re.compile(
+    r"/(?:offer|look|at-home/(?:add|got|[^/]+/(?:offer|note))|thing/[^/]+/(?:change|name)"
+    r"|things/[^/]+/again|photo(?:/names|/offers)?)"
+)
+"""Forms that put something new on the disk, also photos. Trades go on where it is full."""
+
+
+class GuestGateway:
+    """Answers browsers of guests.
+
+    Args:
+        neighbour: the address of the operator's node on this machine.
+        names: by which guests call by HTTPS.
+        is_open: whether somebody may come whom nobody has invited.
+    """
+
+    def __init__(self, guests: Guests, neighbour: str, names: PageNames, *, is_open: bool) -> None:
+        self._guests = guests
+        self._is_open = is_open
+        self._names = names
+        self._templates = make_environment()
+        self._passes = PassesOfGuests(guests)
+        self._pass_on = ReverseProxy(guests)
+        self._disk = TakenDisk(guests)
+        first = SignupPage(guests, neighbour, self._templates)
+        self._ours = Starlette(
+            routes=[
+                Mount("/static", STATIC),
+                Route("/kept", self._kept),
+                *first.routes(),
+            ]
+        )
+        self._rates: Buckets[str] = Buckets(
+            REQUESTS_PER_MINUTE / 60, REQUESTS_AT_ONCE, 2 * GUESTS_MAX
+        )
+        self._strangers = Strangers(guests, is_led=bool(names.link))
+
+    def app(self) -> WithHeaders:
+        return WithHeaders(self._answer)
+
+    async def _answer(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if scope["type"] == "lifespan":
+            for step in ("startup", "shutdown"):
+                await receive()
+                await send({"type": f"lifespan.{step}.complete"})
+            return
+        if scope["type"] != "http":
+            return
+        self._names.as_sent(scope)
+        headers = Headers(scope=scope)
+        with use_catalogue(catalogue(language_in(headers))):
+            answer = self._refusal(scope, headers)
+            if scope["scheme"] == "https":
+                send = _by_https_alone(send)
+            if answer is None:
+                try:
+                    await self._lead(scope, headers, receive, send)
+                except LocalError as error:
+                    answer = self._error(scope, error)
+            if answer is not None:
+                await answer(scope, receive, send)
+
+    def _refusal(self, scope: Scope, headers: Headers) -> Response | None:
+        """Return the answer to a request that is not from these pages, or not for them."""
+        host = headers.get("host", "")
+        scheme = scope["scheme"] = self._names.scheme(scope, host)
+        is_private = scheme == "https" or is_here(scope["server"])
+        if not is_private or not is_called(host, self._names.hosts(scope)):
+            hint = _("Ask whoever runs this machine for the address that begins with https.")
+            message = _("This connection is not private.")
+            return self._page("error", 403, message=message, hint=hint)
+        if is_foreign(scope["method"], headers, None, scheme):
+            return self._page("error", 403, message=_("That came from another page."), hint="")
+        return None
+
+    async def _lead(self, scope: Scope, headers: Headers, receive: Receive, send: Send) -> None:
+        """Lead a request to whoever answers it.
+
+        Raises:
+            LocalError: nobody can; with the reason.
+        """
+        path, now_s = scope["path"], time.monotonic()
+        if path.startswith("/static/") or path == "/kept":
+            await self._ours(scope, receive, send)
+            return
+        cookies = _cookies(headers.get("cookie", ""))
+        guest = self._passes.holder(cookies)
+        # A stranger's form could take an hour to come, and one of the guest's answers with it.
+        is_read = scope["method"] in {"GET", "HEAD"}
+        if path.startswith("/begin/"):
+            self._take_stranger(scope)
+            await self._ours(scope, receive, _remember_choice(send))
+            return
+        if path.startswith("/enter/"):
+            link = _ENTER.fullmatch(path) if is_read else None
+            self._take_stranger(scope, f"passby-{link[1]}" if link else "")
+            entered = self._passes.called(f"passby-{link[1]}") if link else None
+            if link is not None and entered is not None:
+                await self._enter(entered, link[2], _only(entered, cookies), scope, receive, send)
+                return
+        if hello := _HELLO.fullmatch(path):
+            await self._show_invitation(hello, guest, scope, receive, send)
+            return
+        shared = _SHARED.fullmatch(path) if is_read else None
+        if shared is not None and not shared[3]:
+            await self._show_shared(shared, scope, receive, send)
+            return
+        if shared is not None or path == OPEN_DOOR:
+            self._take_stranger(scope)
+            answer = await (
+                self._come(Request(scope, receive))
+                if shared is None
+                else self._ways_to_ask(shared, guest)
+            )
+            await answer(scope, receive, send)
+            return
+        if guest is None:
+            await self._whose()(scope, receive, send)
+            return
+        if not self._rates.take(guest.name, now_s):
+            raise _TooOftenError(_("That was too much at once. Try it again in a minute."))
+        if path == "/invite":
+            await (await self._invite(guest, scope))(scope, receive, send)
+            return
+        if _OF_THE_MACHINE.match(path):
+            raise RefusedError(
+                _("Only whoever runs this machine can do that."),
+                _("On a machine of your own you can, too."),
+            )
+        if scope["method"] == "POST" and _TAKES_ROOM.fullmatch(path):
+            await self._disk.check(guest.name)
+        query = scope["query_string"]
+        target = scope["raw_path"].partition(b"?")[0] + (b"?" + query if query else b"")
+        await self._pass_on.answer(guest.name, target, _only(guest, cookies), scope, receive, send)
+
+    def _take_stranger(self, scope: Scope, cookie: str = "") -> None:
+        if not self._strangers.may_try(scope, self._passes.seen(cookie)):
+            raise _TooOftenError(_("That was too much at once. Try it again in a minute."))
+
+    async def _enter(
+        self,
+        guest: KnownGuest,
+        key: str,
+        cookie: str,
+        scope: Scope,
+        receive: Receive,
+        send: Send,
+    ) -> None:
+        """Have a guest's node let a browser in; of a used link, say what helps a guest."""
+        remembering, is_used = _remember_choice(send), False
+
+        async def sending(message: Message) -> None:
+            nonlocal is_used
+            is_used |= message.get("status") == 401
+            if not is_used:
+                await remembering(message)
+
+        target = f"/enter/{key}".encode()
+        await self._pass_on.answer(guest.name, target, cookie, scope, receive, sending)
+        if is_used:
+            heading = _("This link is used up, or too old.")
+            text = _("Ask whoever gave it to you for a new one.")
+            await self._page("kept", 401, heading=heading, text=text)(scope, receive, send)
+
+    async def _show_invitation(
+        self,
+        asked: re.Match[str],
+        guest: KnownGuest | None,
+        scope: Scope,
+        receive: Receive,
+        send: Send,
+    ) -> None:
+        """Show an invitation, or begin by it. That of a guest counts where anybody may come."""
+        inviter = self._passes.called(f"passby-{asked[1]}") if self._is_open else None
+        if scope["method"] in {"GET", "HEAD"}:
+            name = inviter.name if inviter else OPERATOR
+            await self._pass_on.answer(name, asked[0].encode(), "", scope, receive, send)
+            return
+        self._take_stranger(scope)
+        form = await read_form(Request(scope, receive))
+        thing = _thing_in(form.fields)
+        if guest is not None:
+            path = f"/arriving{thing}"
+        elif inviter is not None:
+            path = OPEN_DOOR + thing
+        else:
+            found = await self._ask(Home(self._guests.operator), f"/v1/invitation/{asked[2]}")
+            path = let_in(self._guests, found["link"], machine_clock()) + thing
+        await RedirectResponse(path, 303)(scope, receive, send)
+
+    async def _show_shared(
+        self, asked: re.Match[str], scope: Scope, receive: Receive, send: Send
+    ) -> None:
+        """Show an offer's page for everybody."""
+        lister = self._passes.called(f"passby-{asked[1]}")
+        if lister is None or is_taken_down(self._guests.operator, asked[2]):
+            await self._gone()(scope, receive, send)
+            return
+        await self._pass_on.answer(lister.name, asked[0].encode(), "", scope, receive, send)
+
+    async def _ways_to_ask(self, asked: re.Match[str], guest: KnownGuest | None) -> Response:
+        """Lead a guest to the offer on their own node, and others to a node of theirs."""
+        if guest is not None:
+            return RedirectResponse(f"/thing/{asked[2]}", 303)
+        lister = self._passes.called(f"passby-{asked[1]}")
+        is_there = lister and is_shared(self._guests.home(lister.name), asked[2])
+        if not is_there or is_taken_down(self._guests.operator, asked[2]):
+            return self._gone()
+        come = f"{OPEN_DOOR}?thing={asked[2]}" if self._is_open else None
+        return self._page("shared_ask", 200, invite=await self._open_invite(), come=come)
+
+    async def _open_invite(self) -> str:
+        """Return the way to the operator's node: nobody reaches a guest's from elsewhere."""
+        return str((await self._ask(Home(self._guests.operator), "/v1/invite", open=1))["link"])
+
+    async def _ask(self, home: Home, path: str, **query: int) -> Any:
+        call = partial(Client(home, "").call, "GET", path, query=query)
+        return await trio.to_thread.run_sync(call)
+
+    async def _invite(self, guest: KnownGuest, scope: Scope) -> Response:
+        """Show a guest how neighbours come in."""
+        link = await self._open_invite()
+        called = f"{scope['scheme']}://{Headers(scope=scope).get('host', '')}"
+        come = None
+        if self._is_open:
+            made = await self._ask(self._guests.home(guest.name), "/v1/invitation")
+            come = made["page"] or f"{called}{OPEN_DOOR}"
+        return self._page(
+            "guest_invite",
+            200,
+            link=link,
+            code=qr_code.drawn(come or link, error="l"),
+            come=come,
+            host=Home(self._guests.operator).config().name,
+        )
+
+    async def _come(self, request: Request) -> Response:
+        """Give somebody a place whom nobody has invited, if the operator wants that."""
+        if not self._is_open:
+            return self._whose()
+        thing = _thing_in(request.query_params)
+        if request.method == "GET":
+            host = Home(self._guests.operator).config().name
+            return self._page("come", 200, host=host, action=OPEN_DOOR + thing)
+        form = await read_form(request)
+        path = let_come(self._guests, form.fields.get("name", ""), machine_clock())
+        return RedirectResponse(path + thing, 303)
+
+    def _gone(self) -> Response:
+        return self._page("scanned_nothing", 404, message=_("This is no longer on offer."))
+
+    def _whose(self) -> Response:
+        """Answer a browser without a pass, which may have kept a guest's things."""
+        heading = _("Whose browser is this?")
+        text = _("Open the link that you were given, or ask whoever runs this machine.")
+        return self._page("kept", 401, heading=heading, text=text)
+
+    async def _kept(self, __: Request) -> Response:
+        """Show what a browser shows for this machine once it cannot be reached."""
+        heading = _("The machine on which you live does not answer")
+        text = _("This page goes on by itself once it does.")
+        return self._page("kept", 200, heading=heading, text=text, is_away=True)
+
+    def _error(self, scope: Scope, error: LocalError) -> Response:
+        if isinstance(error, NotRunningError):
+            if scope["method"] == "GET":
+                street = "/static/art/street-begin.svg"
+                thing = _thing_in(QueryParams(scope["query_string"]))
+                path = scope["path"] + thing
+                return self._page("moving_in", 503, path=path, note="", street=street)
+            return self._page("error", 503, message=error.message, hint=_("Try it again."))
+        status = 429 if isinstance(error, _TooOftenError) else 403
+        return self._page("error", status, message=error.message, hint=error.hint)
+
+    def _page(self, template: str, status: int, **values: object) -> Response:
+        text = self._templates.get_template(f"{template}.html").render(**values)
+        return HTMLResponse(text, status, _NO_STORE)
+
+
+class _TooOftenError(RefusedError):
+    """More requests than a person makes."""
+
+
+def _thing_in(said: Mapping[str, str]) -> str:
+    """Return the query that names the offer for which somebody comes; "" if there is none."""
+    thing = said.get("thing", "")
+    return f"?thing={thing}" if _THING.fullmatch(thing) else ""
+
+
+def _cookies(header: str) -> dict[str, str]:
+    try:
+        return {name: one.value for name, one in SimpleCookie(header).items()}
+    except CookieError:
+        return {}
+
+
+def _only(guest: KnownGuest, cookies: dict[str, str]) -> str:
+    """Return the guest's own cookie as a browser sends it; "" if it has none yet."""
+    value = cookies.get(guest.cookie, "")
+    return f"{guest.cookie}={value}" if re.fullmatch(r"[\w-]{1,100}", value, re.ASCII) else ""
+
+
+def _remember_choice(send: Send) -> Send:
+    """Have the browser show the pages of whoever has just come in, if several share it."""
+
+    async def remembering(message: Message) -> None:
+        if message["type"] == "http.response.start":
+            given = [value for name, value in message["headers"] if name == b"set-cookie"]
+            for value in given:
+                name, _, rest = value.partition(b"=")
+                chosen = CHOSEN.encode() + b"=" + name + b";" + rest.partition(b";")[2]
+                message["headers"] = [*message["headers"], (b"set-cookie", chosen)]
+        await send(message)
+
+    return remembering
+
+
+def _by_https_alone(send: Send) -> Send:
+    """Have the browser never send a pass on a way where it could be read."""
+
+    async def sending(message: Message) -> None:
+        if message["type"] == "http.response.start":
+            message["headers"] = [
+                (name, value + b"; Secure" if name == b"set-cookie" else value)
+                for name, value in message["headers"]
+            ]
+        await send(message)
+
+    return sending
+
+
+def is_shared(home: Home, named: str) -> bool:
+    """Tell whether a home has given an offer a page for everybody, by what its address says."""
+    kept = PrivateFile[tuple[str, ...]](home.shared_path, tuple[str, ...], ())
+    return any(one[:12] == named for one in kept.read())
+
+
+# How much of the disk each guest takes, and who may take no more.
+
+
+class TakenDisk:
+    """Remembers for DISK_LOOK_S how large a guest's folder is."""
+
+    def __init__(self, guests: Guests) -> None:
+        self._guests = guests
+        self._sizes: dict[str, tuple[float, int]] = {}
+
+    async def check(self, name: str) -> None:
+        """Refuse a guest whose folder is full.
+
+        Raises:
+            RefusedError: it is.
+        """
+        looked_s, size = self._sizes.get(name, (float("-inf"), 0))
+        if looked_s + DISK_LOOK_S < time.monotonic():
+            size = await trio.to_thread.run_sync(folder_size, self._guests.home(name).path)
+            self._sizes[name] = time.monotonic(), size
+        if size > GUEST_DISK_MAX:
+            raise RefusedError(
+                _("Your place on this machine is full: {size} MB.", size=size // 10**6),
+                _("Take down things with photos, or move to a machine of your own."),
+            )

@@ -1,0 +1,150 @@
+"""The process that answers guests' browsers, and makes new guests known to the operator's node."""
+
+from __future__ import annotations
+
+import logging
+import os
+import signal
+import socket
+import sys
+import traceback
+from dataclasses import replace
+from typing import Any, NoReturn, cast
+
+import trio
+from hypercorn.trio import serve
+from hypercorn.typing import ASGIFramework
+
+from passby.node.api.client import Client
+from passby.node.features.guest_hosting.gateway import GuestGateway
+from passby.node.features.guest_hosting.guest_process import end_with_parent
+from passby.node.features.guest_hosting.guest_store import Guests
+from passby.node.features.guest_hosting.limits import SETTLE_EVERY_S
+from passby.node.home.config import Config as Settings
+from passby.node.home.data_directory import Home
+from passby.node.home.tls_certificate import PageCertificate
+from passby.node.trust.invite_link import Invite
+from passby.node.web.security import PageNames
+from passby.node.web.server import PageServer
+from passby.protocol.errors import Exit, LocalError
+from passby.protocol.i18n import gettext as _
+
+
+def listen_for_browsers(address: str) -> socket.socket:
+    """Return the port for guests' browsers. It outlives the process that answers on it.
+
+    Raises:
+        LocalError: the port is taken.
+    """
+    host, __, port = address.rpartition(":")
+    try:
+        return socket.create_server((host, int(port)))
+    except OSError as error:
+        raise LocalError(
+            _("No browser can reach guests at {address}: {why}.", address=address, why=error),
+            _("Choose another port: {command}", command="passby host on --port 4491"),
+        ) from error
+
+
+def answer_browsers(
+    guests: Guests, neighbour: str, port: socket.socket, settings: Settings
+) -> NoReturn:
+    """Answer browsers in this process, which was just forked, and end with it.
+
+    Args:
+        guests: who lives here.
+        neighbour: the address of the operator's node on this machine.
+        port: as `listen_for_browsers` returns it.
+        settings: of the operator.
+    """
+    code = Exit.FAILED
+    try:
+        end_with_parent()
+        trio.run(_serve, guests, neighbour, port, settings)
+        code = Exit.DONE
+    except BaseException:  # noqa: BLE001 - a bug, for the log; the parent's code must not go on here
+        traceback.print_exc()
+    finally:
+        sys.stderr.flush()
+        os._exit(code)
+
+
+async def _serve(guests: Guests, neighbour: str, port: socket.socket, settings: Settings) -> None:
+    link = (settings.guests_link or "").removeprefix("https://")
+    # A server that leads here has the certificate.
+    certificate = None if link else PageCertificate.of(settings)
+    config = PageServer(certificate)
+    config.bind = [f"fd://{port.fileno()}"]
+    way_in = GuestGateway(
+        guests, neighbour, PageNames(link, certificate), is_open=settings.guests_open
+    )
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(settle_guests, guests)
+        app = cast("ASGIFramework", way_in.app())
+        await serve(app, config, mode="asgi", shutdown_trigger=_told_to_end)
+        nursery.cancel_scope.cancel()
+
+
+async def _told_to_end() -> None:
+    with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
+        async for _ in signals:
+            return
+
+
+# A new guest and the operator get to know each other: each vouches for the other, once.
+#
+# The operator's node also holds the guest's mail while the guest's node does not run.
+
+log = logging.getLogger(__name__)
+
+
+async def settle_guests(guests: Guests) -> None:
+    """Make every guest known who is not yet; go on for those who come."""
+    settled: set[str] = set()
+    waiting: set[str] = set()
+    while True:
+        here = guests.to_run()
+        settled.intersection_update(here)  # another guest may have the same name later
+        for name in here:
+            if name in settled:
+                continue
+            try:
+                # What a node that is ending does not answer holds up nobody's end.
+                await trio.to_thread.run_sync(_settle, guests, name, abandon_on_cancel=True)
+            except LocalError as error:  # one of the two nodes is just starting
+                if name not in waiting:  # said once, however often it is tried
+                    log.info("%s is not settled yet: %s", name, error)
+                waiting.add(name)
+            else:
+                settled.add(name)
+        await trio.sleep(SETTLE_EVERY_S)
+
+
+def _settle(guests: Guests, name: str) -> None:
+    """Have two nodes vouch for each other, unless they have.
+
+    Raises:
+        LocalError: one of them does not answer, or refuses.
+    """
+    guest = Client(guests.home(name), "")
+    if guest.call("GET", "/v1/mailbox")["uses"] is not None:
+        return
+    operator = Client(Home(guests.operator), "")
+    me = operator.call("GET", "/v1/id")
+    author = guest.call("GET", "/v1/id")["author"]
+    # The guest's node reaches the operator's over loopback, whatever else the invite names.
+    (neighbour,) = guests.home(name).config().bootstrap
+
+    def join(link: str) -> bool:
+        invite = replace(Invite.parse(link), addresses=(neighbour,))
+        return bool(_post(guest, "/v1/join", address=invite.link())["vouched"])
+
+    if not ((came_by := guests.came_by(name)) and join(came_by)):
+        join(operator.call("GET", "/v1/invite")["link"])
+    if operator.call("GET", "/v1/mailbox")["serves"] != "vouched":
+        _post(operator, "/v1/mailbox/serve", author=author)
+    _post(guest, "/v1/mailbox/use", at=me["peer_id"])
+
+
+def _post(client: Client, path: str, **body: Any) -> Any:
+    return client.call("POST", path, body=body)

@@ -1,0 +1,51 @@
+"""Manifest of the guest hosting feature."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from passby.node.manifest import CommandRef, Manifest, WebUi
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from passby.node.feature import NodeFeature
+    from passby.node.home.backup import Backup
+    from passby.node.home.data_directory import Home
+    from passby.node.manifest import CompanionProcess
+
+
+def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.guest_hosting.api import GuestBackupsFeature
+
+    return [GuestBackupsFeature]
+
+
+def _web() -> WebUi:
+    from passby.node.features.guest_hosting import pages
+
+    return WebUi(paths=pages.PATHS)
+
+
+def _on_restore(backup: Backup) -> Backup:
+    from passby.node.features.guest_hosting.guest_store import moved_out
+
+    return moved_out(backup)
+
+
+def _supervisor(home: Home) -> CompanionProcess:
+    from passby.node.features.guest_hosting.supervisor import GuestSupervisor
+
+    return GuestSupervisor(home)
+
+
+FEATURE: Final = Manifest(
+    package=__package__,
+    requires=("autostart", "community_node"),
+    services=_services,
+    commands=(CommandRef("host", "Devices, backup"),),
+    web=_web,
+    templates="templates",
+    on_restore=_on_restore,
+    companion_process=_supervisor,
+)

@@ -1,0 +1,461 @@
+"""How somebody with a link becomes a guest: the keys are made in the browser.
+
+The host has made the key of a device for each link. The browser makes the person's 24 words and the
+root key from them, certifies that device, and sends the certificate alone. So the words never come
+here, and the host has what any device of the person has, until the person seals it.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import closing
+from functools import partial
+from itertools import islice
+from random import sample
+from typing import Annotated, Final
+
+import msgspec
+import trio
+from jinja2 import Environment
+from msgspec import Meta
+from starlette.datastructures import Headers
+from starlette.requests import ClientDisconnect, Request
+from starlette.responses import HTMLResponse, Response
+from starlette.routing import Route
+from starlette.types import Scope
+
+from passby.geo.cells import PUBLISHED_RESOLUTION, cell_text, centre_of, parse_cell, resolution_of
+from passby.ledger.lot_views import said_in
+from passby.ledger.reader_sqlite import SqliteReader
+from passby.ledger.store_sqlite import SqliteStore
+from passby.node.api.admin import PlacesApi
+from passby.node.api.app import json_answer, refusal_answer
+from passby.node.api.routing import language_in, whole_body
+from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting.guest_store import Guests, InvitedGuest, guest_config
+from passby.node.features.guest_hosting.limits import (
+    BROUGHT_MAX,
+    COMING_FOR_MS,
+    COMING_MAX,
+    DEALINGS_READ_MAX,
+    GUESTS_MAX,
+    KEPT_FREE,
+    STRANGERS_AT_ONCE,
+    STRANGERS_KNOWN_MAX,
+    STRANGERS_PER_MINUTE,
+    check_load,
+    check_space,
+    room_at,
+)
+from passby.node.home.backup import Backup, runs_of, take_in
+from passby.node.home.browser_sessions import BrowserSessions
+from passby.node.home.config import Config, first_config
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import WORDS
+from passby.node.home.named_places import OwnPlaces, home_cell
+from passby.node.i18n.catalogue import catalogue
+from passby.node.messages.backup_host import kept_devices, read_kept
+from passby.node.network.rpc import Buckets
+from passby.node.network.subnets import owner_of, read_ip
+from passby.node.parsing.json_value import Json
+from passby.node.trust.display_names import held_name
+from passby.node.trust.invite_link import Invite
+from passby.node.web.http_base import FORM_MAX, PLACES_SHOWN
+from passby.node.web.security import keep_pass
+from passby.protocol.entry_types import TRADE_TYPES, trade_of
+from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
+from passby.protocol.i18n import current_language, use_catalogue
+from passby.protocol.i18n import gettext as _
+from passby.protocol.keys import STATEMENT_MAX, Certificate
+
+log = logging.getLogger(__name__)
+_NO_STORE: Final = {"Cache-Control": "no-store"}
+
+
+class MoveInBody(msgspec.Struct, forbid_unknown_fields=True):
+    """What a browser sends once its person has written down the words.
+
+    Attributes:
+        certificate: of the root for the device's key, hex.
+        name: what neighbours call the guest.
+        place: as people type one; where the operator lives if it is left out.
+    """
+
+    certificate: Annotated[str, Meta(max_length=2 * STATEMENT_MAX)]
+    name: Annotated[str, Meta(max_length=120)]
+    place: Annotated[str, Meta(max_length=200)] = ""
+
+
+class SignupPage:
+    """Answers whoever opens a guest's link.
+
+    Args:
+        neighbour: the address of the operator's node on this machine.
+    """
+
+    def __init__(self, guests: Guests, neighbour: str, templates: Environment) -> None:
+        self._guests = guests
+        self._neighbour = neighbour
+        self._templates = templates
+        self._one_at_a_time = trio.Lock()
+        self._bringing: set[str] = set()
+        """Guests whose backup is being read: one of each, since it is held in memory."""
+
+    def routes(self) -> list[Route]:
+        return [
+            Route("/begin/{key}", self._guarded(self._page)),
+            Route("/begin/{key}/device", self._guarded(self._device)),
+            Route("/begin/{key}/device", self._guarded(self._move_in), methods=["POST"]),
+            Route("/begin/{key}/copy", self._guarded(self._come_back), methods=["POST"]),
+            Route("/begin/{key}/known", self._guarded(self._known)),
+            Route("/begin/{key}/kept", self._guarded(self._kept)),
+            Route("/begin/{key}/places", self._guarded(self._places)),
+        ]
+
+    def _guarded(
+        self, answer: Callable[[Request, InvitedGuest], Awaitable[Response]]
+    ) -> Callable[[Request], Awaitable[Response]]:
+        async def guarded(request: Request) -> Response:
+            with use_catalogue(catalogue(language_in(request.headers))):
+                try:
+                    guest = self._guests.invited_by(request.path_params["key"], machine_clock())
+                    if guest is None:
+                        return self._no_link(request)
+                    return await answer(request, guest)
+                except LocalError as error:
+                    return refusal_answer(error)
+                except ClientDisconnect:
+                    return Response(status_code=499)
+
+        return guarded
+
+    def _no_link(self, request: Request) -> Response:
+        message = _("This link is used up, or too old.")
+        hint = _("Ask whoever gave it to you for a new one.")
+        if request.url.path.count("/") > 2:  # a script asks
+            return refusal_answer(RefusedError(message, hint))
+        text = self._templates.get_template("error.html").render(message=message, hint=hint)
+        return HTMLResponse(text, 404, _NO_STORE)
+
+    async def _page(self, _: Request, guest: InvitedGuest) -> Response:
+        text = self._templates.get_template("guest_begin.html").render(
+            name="" if guest.invite else guest.name,
+            host=self._operator().config().name,
+            asked=sorted(sample(range(1, WORDS + 1), 2)),
+        )
+        return HTMLResponse(text, headers=_NO_STORE)
+
+    async def _device(self, _: Request, guest: InvitedGuest) -> Response:
+        """Tell what the browser has to certify."""
+        host = self._operator().config().name
+        return json_answer({"name": guest.name, "host": host, "device": guest.device().hex()})
+
+    async def _places(self, request: Request, _: InvitedGuest) -> Response:
+        text = request.query_params.get("text", "")[:200]
+        return json_answer(await PlacesApi(self._places_here()).places(text, PLACES_SHOWN))
+
+    async def _move_in(self, request: Request, guest: InvitedGuest) -> Response:
+        """Make the home; the browser gets the pass to its pages."""
+        data = await whole_body(request.stream(), FORM_MAX)
+        try:
+            body = msgspec.json.decode(data, type=MoveInBody)
+        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            raise UsageError(_("The body does not fit: {error}.", error=error)) from None
+        certificate = _certificate(body.certificate, guest)
+        cell = self._operator().config().cell
+        if body.place.strip():
+            found = await trio.to_thread.run_sync(self._places_here().find, body.place)
+            cell = home_cell(found.cell)
+        chosen = first_config(
+            {"name": body.name.strip(), "cell": cell, "language": current_language()}
+        )
+        return await self._make_home(request, guest, certificate, chosen, None)
+
+    async def _known(self, request: Request, guest: InvitedGuest) -> Response:
+        """Tell whoever has the words, and no copy, which places neighbours know."""
+        root = _certificate(request.query_params.get("certificate", ""), guest).root
+        found = await trio.to_thread.run_sync(known_places, self._operator(), root)
+        return json_answer({"devices": found})
+
+    async def _kept(self, request: Request, guest: InvitedGuest) -> Response:
+        """Give whoever has the words the backup that is kept here, which only they open."""
+        root = _certificate(request.query_params.get("certificate", ""), guest).root
+        known = await trio.to_thread.run_sync(known_places, self._operator(), root)
+        device = request.query_params.get("device", "")
+        if not any(one["device"] == device and one["copy"] for one in known):
+            raise RefusedError(_("Your neighbours keep no copy for you here."))
+        folder = self._operator().backups_path
+        __, data = await trio.to_thread.run_sync(read_kept, folder, bytes.fromhex(device))
+        return Response(data, 200, _NO_STORE, "application/octet-stream")
+
+    async def _come_back(self, request: Request, guest: InvitedGuest) -> Response:
+        """Make a home from a backup, which the browser has opened with the person's words.
+
+        Without one, neighbours tell what they know of the device that the request names.
+        """
+        certificate = _certificate(request.query_params.get("certificate", ""), guest)
+        if guest.name in self._bringing:
+            raise RefusedError(_("That was too much at once. Try it again in a minute."))
+        self._bringing.add(guest.name)
+        try:
+            data = await whole_body(request.stream(), BROUGHT_MAX)
+            device = request.query_params.get("device", "")
+            backup = await trio.to_thread.run_sync(
+                partial(Backup.read, data, certificate.root)
+                if data
+                else partial(
+                    from_neighbours,
+                    self._operator(),
+                    certificate,
+                    guest.name,
+                    device,
+                    machine_clock(),
+                )
+            )
+            return await self._make_home(request, guest, certificate, backup.config, backup)
+        finally:
+            self._bringing.discard(guest.name)
+
+    async def _make_home(
+        self,
+        request: Request,
+        guest: InvitedGuest,
+        certificate: Certificate,
+        chosen: Config,
+        backup: Backup | None,
+    ) -> Response:
+        """Make a guest's home; the browser gets the pass, and hears which device it replaces."""
+        config = guest_config(chosen, self._neighbour)
+        now_ms = machine_clock()
+        check_space(room_at(self._guests.path))
+        async with self._one_at_a_time:
+            # Two taps on a button: the second finds the link used up.
+            if self._guests.invited_by(request.path_params["key"], now_ms) is None:
+                return self._no_link(request)
+            fill = None if backup is None else partial(self._fill, backup, now_ms)
+            home = await trio.to_thread.run_sync(
+                self._guests.move_in, guest, certificate, config, now_ms, fill
+            )
+        value = BrowserSessions(home.passes_path, machine_clock).give()
+        self._guests.wake()
+        log.info("%s is a guest now", guest.name)
+        answer = {"path": "/"}
+        if backup is not None:
+            answer["replaces"] = backup.device.hex()
+        response = json_answer(answer, 201)
+        keep_pass(response, certificate.device, value)
+        return response
+
+    def _fill(self, backup: Backup, now_ms: int, home: Home) -> None:
+        """Put into a new home what the guest brings along, and then what neighbours know."""
+        backup.fill(home, now_ms)
+        with closing(SqliteStore(home.database_path)) as store:
+            try:
+                take_in(store, dealings(self._operator(), backup.device))
+            except LocalError as error:  # sync brings it, and knows what is wrong with it
+                log.info("what neighbours know comes later: %s", error)
+
+    def _operator(self) -> Home:
+        return Home(self._guests.operator)
+
+    def _places_here(self) -> OwnPlaces:
+        """Return what reads places, those near the operator first."""
+        return OwnPlaces(None, None, centre_of(parse_cell(self._operator().config().cell)))
+
+
+def _certificate(text: str, guest: InvitedGuest) -> Certificate:
+    """Return the certificate that a browser has made.
+
+    Raises:
+        UsageError: it is none, or for another device.
+    """
+    try:
+        found = Certificate.parse(bytes.fromhex(text))
+    except (ValueError, RemoteError):
+        raise UsageError(_("This is no certificate."), _("Open your link again.")) from None
+    if found.device != guest.device():
+        hint = _("Open your link again.")
+        raise UsageError(_("This certificate is for another device."), hint)
+    return found
+
+
+# What neighbours know of a person whose home is gone: the chains that the operator's node keeps.
+#
+# Who comes with the 24 words alone, and no copy, gets back from there what stands in the own chain:
+# offers, open trades, and whom the person trusts. What only the home knew is lost, unless a backup
+# is kept here: messages, own things, settings. And whoever comes with a copy need not wait until
+# the chains of the others in open trades have come by sync.
+
+
+def known_places(operator: Home, root: bytes) -> list[Json]:
+    """Return where a person lives or has lived, as neighbours know it: the last place first.
+
+    Args:
+        operator: the home of the node that keeps the chains.
+        root: the person's public root key.
+    """
+    with closing(SqliteReader.open(operator.database_path)) as reader:
+        heads, copies = dict(reader.heads()), kept_devices(operator.backups_path)
+        found = [
+            {
+                "device": key.hex(),
+                "name": held_name(reader, key),
+                "at_ms": heads[key].at_ms,
+                "copy": key in copies,
+            }
+            for key in (one.key for one in reader.devices(root) if one.begun and not one.seal)
+        ]
+    return sorted(found, key=lambda one: -one["at_ms"])
+
+
+def from_neighbours(
+    operator: Home, certificate: Certificate, name: str, device: str, now_ms: int
+) -> Backup:
+    """Return a copy as neighbours can make one.
+
+    Args:
+        operator: the home of the node that keeps the chains.
+        certificate: of the person's new device.
+        name: of the person, if the old one says none.
+        device: the old one, of `known_places`, hexadecimal.
+        now_ms: Unix milliseconds.
+
+    Raises:
+        RefusedError: they know of no such device of this person.
+    """
+    known = {one["device"]: one["name"] for one in known_places(operator, certificate.root)}
+    if device not in known:
+        raise RefusedError(
+            _("No neighbour here knows you by these words."),
+            _("Choose the copy that you have saved."),
+        )
+    key = bytes.fromhex(device)
+    with closing(SqliteReader.open(operator.database_path)) as reader:
+        said = map(said_in, reader.log(key, None, DEALINGS_READ_MAX))
+        cells = (
+            one.cell for one in said if one and resolution_of(one.cell) == PUBLISHED_RESOLUTION
+        )
+        cell = next(cells, None)
+    here = operator.config()
+    chosen = {
+        "name": known[device] or name,
+        "cell": here.cell if cell is None else cell_text(cell),
+        "language": current_language(),
+    }
+    salt = bytes(16)
+    return Backup(
+        first_config(chosen), certificate.root, key, certificate.raw, salt, (), now_ms, ()
+    )
+
+
+def dealings(operator: Home, device: bytes) -> Iterator[bytes]:
+    """Yield the chain of a device, and of whom it has dealt with lately, as a backup has chains."""
+    with closing(SqliteReader.open(operator.database_path)) as reader:
+        last = [one.entry for one in reader.log(device, None, DEALINGS_READ_MAX)]
+        trades = {trade_of(one) for one in last if one.body.type in TRADE_TYPES}
+        others = {one.entry.author for trade in trades for one in reader.trade(trade)}
+        for author in (device, *islice(sorted(others - {device}), DEALINGS_READ_MAX)):
+            yield from runs_of(reader, author)
+
+
+# Whoever comes without a pass: how often each may try, and the place that such a one is given.
+#
+# Nobody guesses a link; this bounds what the tries cost. So whoever opens made-up ones uses up what
+# their own address may do, and shuts out nobody else, nor a good link that comes the same way.
+
+_BEGIN: Final = re.compile(r"/begin/([^/]+)")
+
+
+class Strangers:
+    """Counts tries.
+
+    Args:
+        is_led: whether a server with a certificate leads here, which says who calls.
+    """
+
+    def __init__(self, guests: Guests, *, is_led: bool) -> None:
+        self._guests = guests
+        self._is_led = is_led
+        self._tries: Buckets[str] = Buckets(
+            STRANGERS_PER_MINUTE / 60, STRANGERS_AT_ONCE, STRANGERS_KNOWN_MAX
+        )
+
+    def may_try(self, scope: Scope, called: str = "") -> bool:
+        """Count one more try; return False if it is one too many.
+
+        Args:
+            scope: the request.
+            called: the guest whose node a link leads to.
+        """
+        link = _BEGIN.match(scope["path"])
+        invited = link and self._guests.invited_by(link[1], machine_clock())
+        who = f"invited {invited.name}" if invited else f"{self._caller(scope)} {called}"
+        return self._tries.take(who, time.monotonic())
+
+    def _caller(self, scope: Scope) -> str:
+        """Return from where a browser calls; the server that leads here puts it last."""
+        told = Headers(scope=scope).get("x-forwarded-for", "").rpartition(",")[2].strip()
+        is_told = self._is_led and read_ip(told) is not None
+        return owner_of(told if is_told else str((scope.get("client") or [""])[0]))
+
+
+# A place for whoever comes by an invitation; or by a shared offer, if the operator wants that.
+
+OPEN_DOOR = "/come"
+"""The path at which somebody says a name, and gets a link."""
+
+
+def let_come(guests: Guests, name: str, now_ms: int) -> str:
+    """Return the path at which somebody becomes a guest whom nobody has invited.
+
+    Args:
+        guests: who lives here.
+        name: as typed.
+        now_ms: Unix milliseconds.
+
+    Raises:
+        UsageError: the name does not do.
+        RefusedError: there is no room now.
+        LocalError: the disk.
+    """
+    invited = guests.invited(now_ms)
+    coming = [one for one in invited if one.until_ms <= now_ms + COMING_FOR_MS]
+    taken = {*guests.names(), *(one.name for one in invited)}
+    if len(coming) >= COMING_MAX or len(taken) >= GUESTS_MAX - KEPT_FREE:
+        raise RefusedError(
+            _("There is no room for somebody new just now."), _("Try it again in an hour.")
+        )
+    room = room_at(guests.path)
+    check_space(room)
+    check_load(room)
+    # A link that somebody of that name has must not end by this.
+    return f"/begin/{guests.invite(guests.free_name(name, now_ms), now_ms, COMING_FOR_MS)}"
+
+
+def let_in(guests: Guests, invite: str | None, now_ms: int) -> str:
+    """Return the path at which somebody becomes a guest who has an invite of the operator.
+
+    An invite gives one place: asked again, it ends the path that it gave before.
+
+    Args:
+        guests: who lives here.
+        invite: its link, as the operator's node knows it; None if that is used up.
+        now_ms: Unix milliseconds.
+
+    Raises:
+        RefusedError: it is used up, or there is no room.
+        LocalError: the disk.
+    """
+    token = Invite.parse(invite).token if invite else None
+    # The operator's node hears of it only once the guest's has started.
+    used = {Invite.parse(one).token for one in map(guests.came_by, guests.names()) if one}
+    if invite is None or token is None or token in used:
+        raise RefusedError(
+            _("This link is used up, or too old."),
+            _("Ask whoever gave it to you for a new one."),
+        )
+    check_space(room_at(guests.path))
+    return f"/begin/{guests.invite(f'Invited {token[:8].hex()}', now_ms, COMING_FOR_MS, invite)}"

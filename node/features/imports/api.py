@@ -1,0 +1,159 @@
+"""Imports: files become offers and requests, which follow the files; exports become things.
+
+`readers` reads tables, feeds, web pages, and what other programs write. What each row has become
+stands in the ledger's database.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from collections.abc import AsyncIterable  # what is asked is read from the types
+from functools import partial
+from typing import TYPE_CHECKING, Annotated
+
+from msgspec import Meta
+
+from passby.node.feature import NodeFeature, route
+from passby.node.features.imports.limits import STOCK_ROWS_MAX
+from passby.node.market.limits import API_LOTS_MAX, FILES_FOLLOWED_MAX
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from passby.node.api.lots import LotsBody
+    from passby.node.api.service import Service
+    from passby.node.parsing.json_value import Json
+
+
+Source = Annotated[str, Meta(min_length=1, max_length=4096)]
+RowName = Annotated[str, Meta(max_length=128)]
+Run = Annotated[str, Meta(max_length=64)]
+
+
+class ImportsFeature(NodeFeature):
+    """Keeps lots in step with the files that they came from, those of the watched folder too."""
+
+    def __init__(self, node: Service) -> None:
+        from passby.node.features.imports.import_undo import ImportUndo
+        from passby.node.features.imports.stock_files import StockFiles
+        from passby.node.features.imports.watched_folder import WatchedFolders
+        from passby.node.home.data_directory import Home
+        from passby.node.home.named_places import OwnPlaces
+
+        home, participant = Home(node.home), node.participant
+        self._service, self._node = node, participant
+        self._stock = StockFiles(home.stock_path, participant)
+        self._undo = ImportUndo(self._stock, participant)
+        node.lots.keep = self._keep
+        node.losses.on_listed_again.append(self._stock.follow)
+        node.tasks["the watched folders"] = WatchedFolders(
+            home.config,
+            self._stock,
+            participant.clock,
+            OwnPlaces.of(home).cell_of,
+            node.pictures.add,
+            self._tell_waiting,
+        ).run
+
+    @route("POST /v1/imports")
+    async def begin(
+        self,
+        source: Source,
+        keys: Annotated[list[RowName], Meta(max_length=STOCK_ROWS_MAX)],
+        whole: bool = False,  # noqa: FBT001, FBT002  # a question of the API
+        follows: Annotated[tuple[Source, ...], Meta(max_length=FILES_FOLLOWED_MAX)] = (),
+        run: Run = "",
+        dry_run: bool = False,  # noqa: FBT001, FBT002
+    ) -> Json:
+        """Look what a file goes on with, before any of it is imported; or end what is missing.
+
+        Args:
+            source: names the file.
+            keys: of all its rows.
+            whole: end what the file does not have any more.
+            follows: the files that it takes the place of.
+            run: names the import, so that it can be taken back as one.
+            dry_run: only tell.
+        """
+        if not whole:
+            found = await self._stock.begin(source, keys)
+            is_known, room = await self._stock.known(keys)
+            return {"rows": len(keys), **found._asdict(), "known": is_known, "room": room}
+        _is_noted()
+        gone = await self._stock.take(
+            source, [], whole=True, still=keys, follows=follows, run=run, is_dry=dry_run
+        )
+        return {"rows": len(keys), "ended": sum("ended" in one for one in gone)}
+
+    @route("POST /v1/imports/undo")
+    async def undo(self, run: Run = "", dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
+        """Take back the last import, or only the one that `run` names."""
+        _is_noted()
+        return await self._undo.take_back(run, is_dry=dry_run)
+
+    @route("POST /v1/things/import")
+    async def take_things(
+        self,
+        export: AsyncIterable[bytes],
+        name: str = "",
+        dry_run: bool = False,  # noqa: FBT001, FBT002
+        currency: str | None = None,
+        dates: str | None = None,
+    ) -> Json:
+        """Write down the things in a file of another program, or a .zip of several."""
+        from passby.node.features.imports.item_import import take_things
+
+        return await take_things(
+            self._service, export, name, is_dry=dry_run, currency=currency, dates=dates
+        )
+
+    def _tell_waiting(self, file: Path, doubt: str) -> None:
+        """Tell the person that nothing of a watched file is listed before they say yes."""
+        from passby.node.i18n.catalogue import catalogue
+        from passby.node.notifications.notice_store import Notice, notice_id, shortened
+
+        with use_catalogue(catalogue(self._service.language())):
+            text = _(
+                "Nothing of {file} is published. {doubt} If it is goods: `passby import {path}`",
+                file=file.name,
+                doubt=_(doubt),
+                path=shlex.quote(str(file)),
+            )
+        named = notice_id("file", os.fsencode(file), doubt)
+        self._service.notices.add(Notice(named, "rule", shortened(text), self._node.clock()))
+
+    async def _keep(self, source: str, body: LotsBody) -> Json:
+        """List lots that follow the rows of a file; what is listed already is not listed twice."""
+        if len(body.lots) > API_LOTS_MAX or len(body.keys) != len(body.lots):
+            raise UsageError(
+                _(
+                    "At most {api_lots_max} lots at once, with a key each.",
+                    api_lots_max=API_LOTS_MAX,
+                )
+            )
+        _is_noted()
+        rows = list(zip(body.keys, body.lots, strict=True))
+        take = partial(self._stock.take, source, rows, follows=body.follows, run=body.run)
+        if self._service.offers_max:
+            planned = await take(is_dry=True)
+            listed = sum(one.get("done") == "listed" for one in planned)
+            self._service.lots.check_count(listed - sum("ended" in one for one in planned))
+        results = await take(is_dry=body.dry_run)
+        for lot, shown in zip(body.lots, results, strict=True):
+            is_on = lot.get("amount") and shown.get("id") and not body.dry_run
+            if is_on and (low := lot.get("lowest")):
+                self._node.lowest_prices.keep(
+                    bytes.fromhex(shown["id"]), low["minor"], low["per_amount"]
+                )
+        return {"results": results}
+
+
+def _is_noted() -> None:
+    """Have nothing noted of this call: it can be sent again, since what it did to rows is known."""
+    from passby.node.storage.chains import CALL
+
+    CALL.set("")

@@ -1,0 +1,206 @@
+"""thing import: what you have, from the program in which you kept it."""
+
+from __future__ import annotations
+
+import io
+import re
+import zipfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.file_arguments import FILE, taken_photos, unreadable
+from passby.node.cli.framework import Session, clean, command, used_alone
+from passby.node.features.items.document_commands import document_in, take_in_document
+from passby.protocol.errors import Exit, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
+
+_WITHIN_S: Final = 600.0
+"""A hundred thousand things on a small computer."""
+
+
+@command(
+    "import",
+    "passby thing import homebox.csv --dry-run",
+    "passby thing import stock.csv products.csv locations.csv",
+    "passby thing import http://192.168.1.20:9283 --key-file grocy.key --at-home",
+    "passby thing import --undo",
+)
+@click.argument("files", nargs=-1, metavar="FILE...|ADDRESS")
+@click.option("--dry-run", is_flag=True, help="Keep nothing. Only say what is in it.")
+@click.option(
+    "--currency", metavar="CODE", help="Of prices that name none, if not that of your home."
+)
+@click.option(
+    "--dates",
+    type=click.Choice(["day", "month"]),
+    help="What comes first in dates such as 03/04/2024.",
+)
+@click.option(
+    "--key-file", type=FILE, metavar="FILE", help="Holds the API key of the program at ADDRESS."
+)
+@click.option("--at-home", is_flag=True, help="ADDRESS may be within your home network.")
+@click.option("--undo", is_flag=True, help="Take back the last import.")
+def thing_import(
+    session: Session,
+    *,
+    files: tuple[str, ...],
+    dry_run: bool,
+    currency: str | None,
+    dates: str | None,
+    key_file: Path | None,
+    at_home: bool,
+    undo: bool,
+) -> int:
+    """Write down what you have, from a file of another program.
+
+    It reads exports of Grocy, Homebox, Snipe-IT and InvenTree, any table of your own, and with the
+    history of each thing EPCIS 2.0 and product passports (UNTP). passby sees for itself what a file
+    is. Nobody else sees your things, and none is put on offer.
+
+    The same file again adds only what is new. A Grocy or Homebox that runs can be read at its
+    ADDRESS, with a key that you make there.
+    """
+    if undo:
+        if files:
+            raise used_alone("--undo", session.line("thing import --undo"))
+        return _take_back(session, is_dry=dry_run)
+    if not files:
+        raise UsageError(
+            "Name the file that you want to import.",
+            _("Like this: {command}", command=session.line("thing import things.csv")),
+        )
+    paths = [Path(file).expanduser() for file in files]
+    if all(map(Path.is_file, paths)) and (document := document_in(*paths)) is not None:
+        take_in_document(session, paths[0], document, is_dry=dry_run)
+        return Exit.DONE
+    name, data = _export(session, files, key_file, at_home=at_home)
+    if len(paths) == 1 and paths[0].suffix.lower() == ".csv" and paths[0].is_file() and not dry_run:
+        data = _with_photos(session, paths[0], data)
+    answer = session.client.call(
+        "POST",
+        "/v1/things/import",
+        body=data,
+        query={"name": name, "dry_run": int(dry_run), "currency": currency, "dates": dates},
+        within_s=_WITHIN_S,
+    )
+    session.out(answer, lambda: _lines(session, answer, is_dry=dry_run))
+    return Exit.DONE if answer["things"] else Exit.REFUSED
+
+
+def _with_photos(session: Session, table: Path, data: bytes) -> bytes:
+    """Return a table of `export everything` with its photos taken, and named as the node does."""
+    from passby.node.features.imports.readers.lot_draft import photo_file
+
+    def taken(found: re.Match[bytes]) -> bytes:
+        file = photo_file(table, found[0].decode())
+        return taken_photos(session, [file])[0].encode() if file else found[0]
+
+    return re.sub(rb"photos/[0-9a-f]{16}\.jpg", taken, data)
+
+
+def _export(
+    session: Session, files: Sequence[str], key_file: Path | None, *, at_home: bool
+) -> tuple[str, bytes]:
+    """Return an export as one file: its name and its content."""
+    from passby.node.features.imports.readers.inventory.detect_format import ask_program, is_address
+    from passby.node.network.http_client import find_place
+
+    if is_address(files[0]):
+        if len(files) > 1:
+            raise UsageError("One address at a time.")
+        if key_file is None:
+            raise UsageError(
+                "The program asks for an API key.",
+                _(
+                    "Make one in its settings, and put it into a file: {command}",
+                    command=session.line(f"thing import {clean(files[0])} --key-file FILE"),
+                ),
+            )
+        program = find_place(files[0], at_home=at_home)
+        return ask_program(program, _read(key_file).decode("ascii", "replace").strip())
+    paths = [Path(file).expanduser() for file in files]
+    if len(paths) == 1:
+        return paths[0].name, _read(paths[0])
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as whole:
+        for number, path in enumerate(paths):
+            whole.writestr(f"{number}/{path.name}", _read(path))
+    return "export.zip", packed.getvalue()
+
+
+def _read(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise unreadable(path, error) from error
+
+
+def _lines(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list[str]:
+    """Return what an export holds, and what became of it."""
+    program = answer["program"] or _("A table of your own")
+    things = gettext_plural(answer["things"], "{number} thing", "{number} things")
+    lines = [click.style(_("{program}: {things}", program=program, things=things), bold=True)]
+    for example in answer["examples"]:
+        amount, unit = example["amount"], example["product"].get("unit", "H87")
+        much = "" if (amount, unit) == (1, "H87") else formatting.amount(amount, unit)
+        said = [example["product"]["name"], much, *example["notes"].get("place", ())]
+        lines.append("  " + ", ".join(clean(word) for word in said if word))
+    known = answer["things"] - answer["new"]
+    lines += formatting.facts(
+        [
+            ("here already", str(known or "")),
+            ("used up or gone", str(answer["gone"] or "")),
+            ("not understood", str(answer["unread"] or "")),
+        ]
+    )
+    lines += [
+        "  " + _("line {line}: {reason}", line=fault["line"], reason=clean(fault["reason"]))
+        for fault in answer["faults"]
+    ]
+    lines += [f"  {clean(doubt)}" for doubt in answer["doubts"]]
+    if is_dry:
+        return [*lines, _("Nothing is kept yet. The same without --dry-run keeps it.")]
+    if not answer["added"]:
+        return [*lines, _("There was nothing new in it.")]
+    return [
+        *lines,
+        gettext_plural(
+            answer["added"],
+            "{number} thing is written down. Nobody else sees it.",
+            "{number} things are written down. Nobody else sees them.",
+        ),
+        _("Take that back: {command}", command=session.line("thing import --undo")),
+    ]
+
+
+def _take_back(session: Session, *, is_dry: bool) -> int:
+    answer = session.client.call(
+        "POST", "/v1/things/import/undo", body=b"", query={"dry_run": int(is_dry)}
+    )
+
+    def lines() -> list[str]:
+        erased = gettext_plural(
+            answer["erased"], "{number} thing is erased.", "{number} things are erased."
+        )
+        if is_dry:
+            erased = gettext_plural(
+                answer["erased"],
+                "{number} thing would be erased.",
+                "{number} things would be erased.",
+            )
+        kept = [
+            "  " + _("{name} stays: something has happened to it.", name=clean(one["name"] or "?"))
+            for one in answer["kept"]
+        ]
+        return [erased, *kept]
+
+    session.out(answer, lines)
+    return Exit.DONE
+
+
+COMMANDS: Final = (thing_import,)

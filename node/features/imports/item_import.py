@@ -1,0 +1,105 @@
+"""What somebody has, taken in from the program in which they have kept it."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterable
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import msgspec
+import trio
+
+from passby.node.api.routing import whole_body
+from passby.node.api.service import Service
+from passby.node.features.imports.readers.inventory.detect_format import (
+    ThingsRead,
+    read_things,
+    unpacked_files,
+)
+from passby.node.features.imports.readers.inventory.tables import EXPORT_NAME_MAX, EXPORT_SHOWN
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.items.documents import ThingImports
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.parsing.ambiguity import habits_of
+from passby.node.parsing.charset import IMPORT_FILE_MAX
+from passby.node.parsing.json_value import Json, plain
+from passby.node.parsing.prices import decimals_of
+from passby.node.parsing.times import local_zone
+from passby.protocol.errors import UsageError
+
+
+async def take_things(
+    node: Service,
+    export: AsyncIterable[bytes],
+    name: str = "",
+    *,
+    is_dry: bool = False,
+    currency: str | None = None,
+    dates: str | None = None,
+) -> Json:
+    """Write down the things in a file that are not here yet; say what it holds.
+
+    Args:
+        node: the running node.
+        export: the file, or a .zip of several that belong together.
+        name: of the file.
+        is_dry: only look.
+        currency: of prices that name none; None: the home's.
+        dates: "day" or "month" first, in dates such as 03/04/2024; None: as the file shows, or
+            else the home's language.
+    """
+    data = await whole_body(export, IMPORT_FILE_MAX)
+    reading = _reading(node, currency, dates)
+    # A large file takes seconds, in which the node must answer others.
+    found = await trio.to_thread.run_sync(partial(_read, data, name, reading))
+    imports = ThingImports(node.feature(ItemsFeature).things)
+    new = imports.new(found.things)
+    added = [] if is_dry else await imports.take(new, reading.now_ms)
+    return {
+        "program": found.program,
+        "form": found.form,
+        "things": len(found.things),
+        "new": len(new),
+        "added": len(added),
+        "gone": found.gone,
+        "examples": [_shown(draft) for draft in (new or found.things)[:EXPORT_SHOWN]],
+        "unread": len(found.unread),
+        "faults": [{"line": one.line, "reason": one.reason} for one in found.unread[:EXPORT_SHOWN]],
+        "doubts": list(found.doubts),
+    }
+
+
+def _reading(node: Service, currency: str | None, dates: str | None) -> Reading:
+    config = node.config()
+    habits = habits_of(config.language, config.currency)
+    if dates is not None:
+        if dates not in ("day", "month"):
+            raise UsageError("Dates begin with the day or the month.")
+        habits = habits._replace(month_first=dates == "month")
+    if currency is not None:
+        currency = currency.upper()
+        decimals_of(currency)
+    return Reading(
+        now_ms=node.participant.clock(),
+        tz=local_zone(),
+        measure=config.measure,  # type: ignore[arg-type]  # its form is checked
+        currency=currency or config.currency,
+        habits=habits,
+    )
+
+
+def _read(data: bytes, name: str, reading: Reading) -> ThingsRead:
+    with TemporaryDirectory(prefix="passby-") as made:
+        folder = Path(made)
+        path = folder / (Path(name[-EXPORT_NAME_MAX:].replace("\0", "")).name or "things")
+        path.write_bytes(data)
+        del data
+        return read_things(unpacked_files(path, folder), reading)
+
+
+def _shown(draft: ThingDraft) -> Json:
+    said: Any = msgspec.to_builtins(draft, builtin_types=(bytes,))
+    return {name: plain(said[name]) for name in ("product", "amount", "notes")}

@@ -1,0 +1,397 @@
+"""Which program an export is from, and the things in it; a program that runs is asked for one."""
+
+from __future__ import annotations
+
+import json
+import re
+import unicodedata
+import zipfile
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import lru_cache, partial
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from passby.node.features.imports.readers.column_headers import TITLES, TOTALS, read_title
+from passby.node.features.imports.readers.inventory import (
+    grocy,
+    homebox,
+    inventree,
+    snipe_it,
+)
+from passby.node.features.imports.readers.inventory.export_row import ONE, OpenRow, read_rows
+from passby.node.features.imports.readers.inventory.grocy import ENTITIES
+from passby.node.features.imports.readers.inventory.tables import (
+    ASKED_WITHIN_S,
+    EXPORT_FILES_MAX,
+    Doubts,
+    ExportTable,
+    read_tables,
+    title_key,
+)
+from passby.node.features.imports.readers.lot_draft import Reading
+from passby.node.features.items.standards.item_draft import (
+    BadThing,
+    DraftEvent,
+    NothingThere,
+    ThingDraft,
+    ThingNotes,
+)
+from passby.node.network.http_client import HttpEndpoint, ask_place
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.charset import DAMAGED_ZIP, IMPORT_FILE_MAX
+from passby.node.parsing.html_text import WORD_MAX
+from passby.node.parsing.numbers import shown
+from passby.node.parsing.table_loader import folded, tables
+from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import Happened
+from passby.protocol.product_description import Product
+
+# Any table of what somebody has: its columns are found by their titles, in five languages.
+
+_OWN: Final = tables(__file__)
+"""What a household's list says, and a shop's does not."""
+_SHARED: Final = (
+    "name", "amount", "unit", "best_before", "gtin", "brand", "category", "photo", "text",
+    "currency",
+)  # fmt: skip
+
+
+def _ranks() -> dict[str, list[tuple[str, int]]]:
+    """Return for each phrase the fields that it may mean, with its place among those of each."""
+    found: dict[str, list[tuple[str, int]]] = {}
+    for field, phrases in {**_OWN, **{field: TITLES[field] for field in _SHARED}}.items():
+        for rank, phrase in enumerate(phrases.split("|")):
+            found.setdefault(" ".join(folded(phrase)), []).append((field, rank))
+    return found
+
+
+_RANKS: Final = _ranks()
+_BESIDE: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]|(?<=\S)\s+(?:in|en)\s+\S{1,4}$")
+"""What stands beside a title: "Price (EUR)", "Preis in €"."""
+
+
+@lru_cache(maxsize=1024)
+def _fields(title: str) -> tuple[tuple[str, int], ...]:
+    """Return what a column with this title may hold."""
+    plain = unicodedata.normalize("NFKC", title)
+    for text in (plain, _BESIDE.sub(" ", plain)):
+        if found := _RANKS.get(" ".join(folded(text))):
+            return tuple(found)
+    return ()
+
+
+def is_known(title: str) -> bool:
+    """Tell whether people call a column so."""
+    return bool(_fields(title))
+
+
+def _layout(table: ExportTable) -> Mapping[str, str]:
+    """Return which column holds which field; each column holds one."""
+    order = list(_OWN) + list(_SHARED)
+    wanted = sorted(
+        # A list of models has no other names.
+        (field == "model", rank, order.index(field), place, field)
+        for place, title in enumerate(table.columns)
+        for field, rank in _fields(title)
+    )
+    found: dict[str, str] = {}
+    for *__, place, field in wanted:
+        title = table.columns[place]
+        if field not in found and title not in found.values():
+            found[field] = title
+    return found
+
+
+def read_any_table(
+    tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
+) -> Iterator[ThingDraft | BadThing]:
+    """Yield the things in a table."""
+    for table in tables:
+        columns = _layout(table)
+        if "name" not in columns:
+            raise UsageError(
+                _("{file} has no column that says what the things are called", file=table.name),
+                _("call one of them {name}", name='"name"'),
+            )
+        currency = read_title(columns.get("paid", "")).currency
+        yield from read_rows(
+            table, reading, doubts, partial(_thing, columns=columns, currency=currency)
+        )
+
+
+def _thing(row: OpenRow, columns: Mapping[str, str], currency: str) -> ThingDraft | None:
+    def of(field: str) -> str:
+        return columns.get(field, "")
+
+    called = row.see(of("name"))
+    if called and all(word in TOTALS for word in folded(called)):
+        raise UsageError(_('"{text}" is the sum below the table, and no thing', text=shown(called)))
+    amount = _amount(row, of("amount"), of("unit"))
+    if amount is None:
+        return None
+    bought_ms, opened_ms = row.day_ms(of("bought")), row.day_ms(of("opened"))
+    paid, currency = row.money(of("paid"), currency=row.take(of("currency")) or currency)
+    opened = DraftEvent(kind=Happened.OPENED, at_ms=opened_ms or row.now_ms)
+    text = "\n".join(filter(None, (row.take(of("text")), row.take(of("notes")))))
+    return ThingDraft(
+        product=Product(
+            name=row.name(of("name")),
+            unit=amount.unit,
+            brand=row.words(WORD_MAX, of("brand")),
+            model=row.words(WORD_MAX, of("model")),
+            gtin=row.gtin(of("gtin")),
+            batch=row.words(WORD_MAX, of("batch")),
+            serial=row.words(WORD_MAX, of("serial")),
+            best_before_ms=row.day_ms(of("best_before"), is_end=True),
+            warranty_until_ms=row.day_ms(of("warranty"), is_end=True),
+        ),
+        amount=amount.value,
+        at_ms=bought_ms,
+        events=(opened,) if opened_ms is not None or row.says_yes(of("opened")) else (),
+        notes=ThingNotes(
+            place=row.parts(r"[/>]", of("place")),
+            text=text,
+            tags=(*row.parts("[;,]", of("category")), *row.parts("[;,]", of("tags"))),
+            paid_minor=paid or None,
+            currency=currency,
+            bought_ms=bought_ms,
+            bought_at=row.take(of("shop")),
+            pictures=row.pictures(of("photo")),
+            fields=row.rest(),
+        ),
+    )
+
+
+def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
+    """Return how much there is; one where nothing says it, None where nothing is left."""
+    text = row.see(column)
+    if not text or (text[0].isdecimal() and not any(map(str.isalpha, text))):
+        number = row.count(column)
+        return row.amount(number, row.take(unit)) if number else None
+    typed = row.typed_amount(column)
+    return typed or row.amount(ONE)
+
+
+# Which program a file is from.
+
+# Several files of one export in a .zip, as programs and the command line pack them.
+
+_READ: Final = frozenset({".json", ".csv", ".tsv", ".txt", ".xlsx", ".ods"})
+_SHEET: Final = frozenset({"[Content_Types].xml", "content.xml"})
+"""Parts that make a packed file a spreadsheet."""
+
+
+def unpacked_files(path: Path, folder: Path) -> list[Path]:
+    """Return the files within `path`, unpacked into `folder`; `path` itself if it holds none."""
+    if not zipfile.is_zipfile(path):
+        return [path]
+    try:
+        with zipfile.ZipFile(path) as packed:
+            if _SHEET & set(packed.namelist()):
+                return [path]
+            parts = [
+                part
+                for part in packed.infolist()
+                if Path(part.filename).suffix.casefold() in _READ
+                and not Path(part.filename).name.startswith(".")
+            ]
+            whole = sum(part.file_size for part in parts)
+            if len(parts) > EXPORT_FILES_MAX or whole > IMPORT_FILE_MAX:
+                raise UsageError(
+                    _("{file} has too many files, or too large ones", file=path.name),
+                    "pack only the tables of one program",
+                )
+            found = []
+            for number, part in enumerate(parts):
+                # Only its last name counts, so that nothing is written elsewhere.
+                file = folder / f"{number}" / Path(part.filename).name
+                file.parent.mkdir()
+                with packed.open(part) as source:
+                    file.write_bytes(source.read(IMPORT_FILE_MAX))
+                found.append(file)
+    except DAMAGED_ZIP as error:
+        raise UsageError(
+            _("{file} cannot be unpacked: {why}", file=path.name, why=error), "pack it again"
+        ) from None
+    if not found:
+        raise UsageError(_("There is no table in {file}.", file=path.name))
+    return found
+
+
+class Program(NamedTuple):
+    """A program that keeps what somebody has, and how its export is read.
+
+    Args:
+        name: as people know it; "" for a table of their own.
+        fits: tells whether tables are from it.
+        read: yields the things in them.
+    """
+
+    name: str
+    fits: Callable[[Sequence[ExportTable]], bool]
+    read: Callable[[Sequence[ExportTable], Reading, Doubts], Iterator[ThingDraft | BadThing]]
+
+
+_PROGRAMS: Final = (
+    Program(homebox.NAME, homebox.fits, homebox.read),
+    Program(snipe_it.NAME, snipe_it.fits, snipe_it.read),
+    Program(inventree.NAME, inventree.fits, inventree.read),
+    Program(grocy.NAME, grocy.fits, grocy.read),
+    Program("", lambda _: True, read_any_table),
+)
+_KNOWN: Final = (homebox.is_known, snipe_it.is_known, inventree.is_known, grocy.is_known)
+
+
+class ThingsRead(NamedTuple):
+    """What an export holds.
+
+    Args:
+        program: whose it is; "" for a table of somebody's own.
+        form: how it was saved, for people.
+        things: in its order.
+        unread: rows that cannot be read.
+        gone: rows of what is used up or sold.
+        doubts: what was not understood, and stands in the notes, for people.
+    """
+
+    program: str
+    form: str
+    things: tuple[ThingDraft, ...]
+    unread: tuple[BadThing, ...]
+    gone: int
+    doubts: tuple[str, ...]
+
+
+def read_things(paths: Sequence[Path], reading: Reading) -> ThingsRead:
+    """Return the things in an export: one file, or several that belong together."""
+    tables = [table for path in paths for table in read_tables(path, _is_known)]
+    program = next(program for program in _PROGRAMS if program.fits(tables))
+    doubts = Doubts()
+    found = list(program.read(tables, reading, doubts))
+    things = tuple(one for one in found if isinstance(one, ThingDraft))
+    unread = tuple(
+        one for one in found if isinstance(one, BadThing) and not isinstance(one, NothingThere)
+    )
+    if not found:
+        raise UsageError("There are no things in it.", "Export them with at least their names.")
+    return ThingsRead(
+        program.name,
+        tables[0].form,
+        _each_once(things, program.name),
+        unread,
+        len(found) - len(things) - len(unread),
+        doubts.lines(),
+    )
+
+
+def _is_known(title: str) -> bool:
+    key = title_key(title)
+    return any(known(key) for known in _KNOWN) or is_known(title)
+
+
+def _each_once(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, ...]:
+    """Return things with a source each, by which a second import knows them again."""
+    seen: Counter[str] = Counter()
+    named = []
+    for thing in things:
+        product, notes = thing.product, thing.notes
+        source = notes.source
+        if not source:
+            said = "\x1f".join(
+                (product.name, product.brand or "", product.model or "", product.serial or "")
+            )
+            source = f"{program.lower() or 'table'}:{sha256(said.encode()).hexdigest()[:16]}"
+        seen[source] += 1
+        if seen[source] > 1:
+            source = f"{source} ({seen[source]})"
+        since = min((event.at_ms for event in thing.events), default=None)
+        named.append(
+            msgspec.structs.replace(
+                thing,
+                # What was opened or sold in spring was here by then.
+                at_ms=since if thing.at_ms is None else thing.at_ms,
+                notes=msgspec.structs.replace(notes, source=source),
+            )
+        )
+    return tuple(named)
+
+
+# A Grocy or a Homebox that runs gives out what is in it, as it would write it to a file.
+#
+# It is asked with the key that its owner has made there, and only at the address that was typed.
+#
+# Read in their code: Grocy v4.6.0 (`grocy.openapi.json`: the key is the header GROCY-API-KEY) and
+# Homebox v0.26.2 (`routes.go`: `/api/v1/status` needs no key and says its name; else a bearer
+# token).
+
+_EXPORT: Final = "/api/v1/entities/export"
+"""Where Homebox gives out its table."""
+_FORMER_EXPORT: Final = "/api/v1/items/export"
+"""Where it did before version 0.26."""
+
+
+def is_address(text: str) -> bool:
+    """Tell whether what was typed is the address of a program, and no file."""
+    return text.casefold().startswith(("http://", "https://"))
+
+
+def ask_program(program: HttpEndpoint, key: str) -> tuple[str, bytes]:
+    """Return everything that is in a program, as a file: its name and its content."""
+    if _is_homebox(program):
+        headers = {"Authorization": f"Bearer {key}"}
+        status, data = _get(program, _EXPORT, headers)
+        if status == _MISSING:
+            status, data = _get(program, _FORMER_EXPORT, headers)
+        return "homebox.csv", _checked(status, data)
+    headers = {"GROCY-API-KEY": key}
+    answers: dict[str, Any] = {"config": _json(program, "/api/system/config", headers)}
+    for entity in ENTITIES:
+        answers[entity] = _json(program, f"/api/objects/{entity}", headers)
+    return "grocy.json", json.dumps(answers).encode()
+
+
+_MISSING: Final = 404
+_REFUSED: Final = (401, 403)
+_OK: Final = 200
+
+
+def _is_homebox(program: HttpEndpoint) -> bool:
+    """Tell whether it says so itself; no key is sent for that."""
+    status, data = _get(program, "/api/v1/status", {})
+    try:
+        return status == _OK and "Homebox" in str(json.loads(data)["title"])
+    except (KeyError, TypeError, ValueError, RecursionError):
+        return False
+
+
+def _json(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> Any:
+    data = _checked(*_get(program, path, headers))
+    try:
+        return json.loads(data)
+    except (ValueError, RecursionError):
+        raise LocalError(
+            "This is neither Grocy nor Homebox.", "Give the address of its pages."
+        ) from None
+
+
+def _checked(status: int, data: bytes) -> bytes:
+    if status in _REFUSED:
+        raise LocalError(
+            "The program refuses this key.",
+            "Make one in its settings: an API key that may read everything.",
+        )
+    if status != _OK:
+        raise LocalError(
+            _("The program does not answer as Grocy or Homebox do (HTTP {code}).", code=status),
+            "Give the address of its pages, and not one that leads on to them.",
+        )
+    return data
+
+
+def _get(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> tuple[int, bytes]:
+    return ask_place(program, path, headers, within_s=ASKED_WITHIN_S, most=IMPORT_FILE_MAX)

@@ -1,0 +1,465 @@
+"""Finding what is on offer in a schema.org document, wherever it stands.
+
+A page says it in many forms: an Offer with its itemOffered; a Product with its offers; a
+ProductGroup with variants; lists, catalogues and feeds of them; a shop that makesOffer. Parts may
+stand elsewhere in the document and be named by their @id. What is related to a product, or reviews
+it, is not looked at.
+
+https://schema.org/offers, https://schema.org/hasVariant, https://schema.org/itemListElement,
+https://schema.org/OfferCatalog, https://schema.org/makesOffer, https://schema.org/seeks,
+https://schema.org/DataFeedItem; https://www.w3.org/TR/json-ld11/#node-identifiers
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from decimal import Decimal
+from fractions import Fraction
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
+
+from passby.node.features.imports.readers.lot_draft import BadRow
+from passby.node.parsing.numbers import shown
+from passby.protocol.errors import UsageError
+from passby.protocol.limits import AMOUNT_MAX
+
+# The many ways in which JSON-LD says the same thing: a word, an object, a list of either.
+#
+# A text may be a text, a number, {"@value": ...}, a named thing, or a list of them. A term may have
+# a prefix, or be the whole address of itself: InStock, schema:InStock, https://schema.org/InStock.
+# https://www.w3.org/TR/json-ld11/#value-objects and https://schema.org/docs/gs.html.
+
+
+def one(value: Any) -> Any:
+    """Return the first of a list, or the value itself."""
+    if isinstance(value, list):
+        return value[0] if value else None
+    return value
+
+
+def many(value: Any) -> list[Any]:
+    """Return a list, or a list of the one value; empty for None."""
+    if isinstance(value, list):
+        return value
+    return [] if value is None else [value]
+
+
+def text_in(value: Any) -> str:
+    """Return the words of a text, number, @value, @id or named thing; "" where there are none."""
+    if value is None:  # most fields of most things
+        return ""
+    value = one(value)
+    if isinstance(value, Mapping):
+        value = next((value[key] for key in ("@value", "name", "@id") if key in value), "")
+        value = one(value)
+    return value.strip() if isinstance(value, str) else ""
+
+
+def term(value: Any) -> str:
+    """Return the last part of a term's address, in lower case: "https://schema.org/InStock".
+
+    Blanks, hyphens and underscores are left out: "in stock" is the same.
+    """
+    value = one(value)
+    named = value.get("@id") or value.get("name") if isinstance(value, Mapping) else value
+    text = text_in(named)
+    return _last_part(text) if text else ""
+
+
+@lru_cache(maxsize=256)  # a document names the same few terms again and again
+def _last_part(text: str) -> str:
+    return re.sub(r"[\s_-]", "", re.split(r"[/#:]", text)[-1].casefold())
+
+
+def kinds(thing: Mapping[str, Any]) -> frozenset[str]:
+    """Return the names of a thing's types, in lower case."""
+    return frozenset(map(term, many(thing.get("@type"))))
+
+
+def object_in(value: Any, name: str) -> Mapping[str, Any]:
+    """Return `value`, which is called `name`."""
+    if isinstance(value, Mapping):
+        return value
+    raise UsageError(f"{name} is not an object", "write it as {...}, with an @type")
+
+
+def maybe_object(value: Any, name: str) -> Mapping[str, Any]:
+    """Return `value` or the first of a list, an empty object for None."""
+    found = one(value)
+    return {} if found is None else object_in(found, name)
+
+
+def plain_number(text: str) -> str:
+    """Return the JSON number 4.1e1 as 41, and any other text as it is."""
+    is_shortened = re.fullmatch(r"[0-9]+(?:\.[0-9]+)?[eE][+-]?[0-9]{1,2}", text)
+    return f"{Decimal(text):f}" if is_shortened else text
+
+
+def number_in(text: str) -> Fraction:
+    """Return the number in `text`, exactly; a comma is no decimal sign in schema.org."""
+    plain = plain_number(text)
+    if len(plain) > _DIGITS_MAX or not re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", plain):
+        raise UsageError(f'"{shown(text)}" is not a number', 'write it like "value": 0.5')
+    number = Fraction(plain)
+    if number > AMOUNT_MAX:
+        raise UsageError(f'"{shown(text)}" is more than passby can count', "give less")
+    return number
+
+
+_DIGITS_MAX: Final = 64
+
+
+# The schema.org data in a saved web page.
+#
+# https://www.w3.org/TR/json-ld11/#embedding-json-ld-in-html-documents
+
+_SCRIPT: Final = re.compile(
+    r"<script(?=[^<>]*application/ld\+json)[^<>]*>([^<]*(?:<(?!/script)[^<]*)*)</script",
+    re.IGNORECASE,
+)
+
+
+def scripts_in(text: str) -> str | None:
+    """Return the data in a saved page, or in a part of its source, as one list on the same lines.
+
+    None where there is none.
+    """
+    parts: list[str] = []
+    at = 0
+    for script in _SCRIPT.finditer(text):
+        parts += ["," if parts else "[", "\n" * text.count("\n", at, script.start(1)), script[1]]
+        at = script.end(1)
+    return "".join([*parts, "]"]) if parts else None
+
+
+_REFERENCE: Final = re.compile(
+    r'\{\s*(?:"@type"\s*:\s*"[^"]*"\s*,\s*)?"@id"\s*:\s*"[^"]*"\s*(?:,\s*"@type"\s*:\s*"[^"]*"\s*)?\}'
+)
+_LOTS: Final = frozenset({"offer", "demand", "offerforpurchase", "offerforlease"})
+_HOLDING: Final = (
+    "itemListElement", "item", "mainEntity", "hasOfferCatalog", "makesOffer", "seeks", "hasMenu",
+    "hasMenuSection", "hasMenuItem", "dataFeedElement", "department", "@graph", "@included",
+)  # fmt: skip
+"""Properties of things that are on no offer themselves, under which others are."""
+_DEEP_MAX: Final = 64
+"""Levels of lists within lists: catalogues have a few."""
+
+
+class Offered(NamedTuple):
+    """Something on offer or wanted.
+
+    Args:
+        terms: the Offer or Demand; empty for a product that nothing offers.
+        item: the product that has these offers; empty where only `terms` names it.
+        among: how many offers that product has.
+        known_by: by which it is known when it is met again; None where nothing names it.
+    """
+
+    terms: Mapping[str, Any]
+    item: Mapping[str, Any]
+    among: int = 1
+    known_by: tuple[str, int] | None = None
+
+
+class LinkedThing(dict[str, Any]):
+    """An object whose values are looked up where they only name something by its @id."""
+
+    __slots__ = ("_graph",)
+
+    def __init__(self, graph: JsonGraph, own: Mapping[str, Any]) -> None:
+        super().__init__(own)
+        self._graph = graph
+
+    def __getitem__(self, key: str) -> Any:
+        return self._graph.linked(super().__getitem__(key))
+
+    def get(self, key: str, default: Any = None) -> Any:
+        value = super().get(key, default)
+        return self._graph.linked(value) if isinstance(value, dict | list) else value
+
+
+class JsonGraph:
+    """The things of one document, by their @id.
+
+    Args:
+        entries: its objects; they are kept as long as this.
+    """
+
+    def __init__(self, entries: Iterable[Any] = ()) -> None:
+        self._things: dict[str, dict[str, Any]] = {}
+        self._holders: dict[str, Mapping[str, Any]] = {}
+        self._named: set[str] = set()
+        self._opened: set[str] = set()
+        waiting = list(entries)
+        while waiting:
+            value = waiting.pop()
+            if isinstance(value, list):
+                waiting += value
+            elif isinstance(value, dict):
+                self._note(value)
+                waiting += value.values()
+
+    def _note(self, thing: dict[str, Any]) -> None:
+        name = thing.get("@id")
+        if isinstance(name, str):
+            if thing.keys() <= {"@id", "@type"}:
+                self._named.add(name)
+            else:
+                self._things[name] = {**thing, **self._things.get(name, {})}
+        for key in ("offers", "hasVariant"):
+            for held in many(thing.get(key)):
+                if isinstance(held, dict) and isinstance(held.get("@id"), str):
+                    self._holders.setdefault(held["@id"], thing)
+
+    def linked(self, value: Any) -> Any:
+        """Return a value with what is known of it elsewhere in the document."""
+        if not self._things:
+            return value
+        if isinstance(value, list):
+            return [self.linked(each) for each in value]
+        if not isinstance(value, dict):
+            return value
+        known = self._things.get(_name(value))
+        return LinkedThing(self, value if known is None or known is value else {**known, **value})
+
+    def offered(self, entry: Mapping[str, Any]) -> Iterator[Offered]:
+        """Yield all that an entry of the document offers or wants, each once."""
+        yield from self._walk(entry, {}, 1, None, 0)
+
+    def _whole(self, value: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return a thing with what else is known of it, the first time that it is met.
+
+        Later on it is what stands there, so that things which name each other come to an end.
+        """
+        name = _name(value)
+        if name not in self._things or name in self._opened:
+            return value
+        self._opened.add(name)
+        return {**self._things[name], **value}
+
+    def _walk(
+        self,
+        value: Any,
+        item: Mapping[str, Any],
+        among: int,
+        known_by: tuple[str, int] | None,
+        deep: int,
+    ) -> Iterator[Offered]:
+        if not isinstance(value, Mapping) or deep > _DEEP_MAX:
+            return
+        thing = self._whole(value)
+        if not thing.keys() - {"@id", "@type"}:
+            return
+        what, name = kinds(thing), _name(thing)
+        within = [each for each in many(thing.get("offers")) if isinstance(each, Mapping)]
+        if what & _LOTS or (item and not within and what <= {"", "aggregateoffer"}):
+            about = item or (self._holders.get(name, {}) if name else {})
+            found = (name, 0) if name else known_by
+            yield Offered(self.linked(thing), self.linked(about), among, found)
+        elif "aggregateoffer" in what:
+            told = {key: thing[key] for key in _SAID_ONCE if key in thing}
+            known = name or (known_by[0] if known_by else "")
+            for place, each in enumerate(map(self._whole, within)):
+                found = (known, place) if known else None
+                if each.keys() - {"@id", "@type"}:
+                    yield from self._walk({**told, **each}, item, len(within), found, deep + 1)
+            if not within:
+                yield Offered(self.linked(thing), self.linked(item), among, known_by)
+        elif "breadcrumblist" not in what:
+            yield from self._things_in(thing, item, within, deep)
+
+    def _things_in(
+        self,
+        thing: Mapping[str, Any],
+        group: Mapping[str, Any],
+        within: list[Any],
+        deep: int,
+    ) -> Iterator[Offered]:
+        """Yield what a product, a list, a page or a shop has on offer."""
+        name = _name(thing)
+        if name and not group:
+            group = self._holders.get(name, {})
+        # A variant is of the brand and category of its group, and may have no name of its own.
+        shared = {key: group[key] for key in _SHARED if key in group and key not in thing}
+        if "name" in shared:
+            told = [text_in(shared["name"]), *(text_in(thing.get(key)) for key in _VARYING)]
+            shared["name"] = ", ".join(filter(None, told))
+        product = {**thing, **shared}
+        variants = [
+            self._whole(each) for each in many(thing.get("hasVariant")) if isinstance(each, Mapping)
+        ]
+        if variants and (not within or any("offers" in each for each in variants)):
+            for each in variants:
+                yield from self._walk_variant(each, product, deep)
+            return
+        for place, each in enumerate(within):
+            known_by = (name, place) if name else None
+            yield from self._walk(each, product, len(within), known_by, deep + 1)
+        if not within and is_product(thing) and name not in self._named:
+            # Some write the price of a product into the product itself.
+            terms = product if "price" in thing else {}
+            yield Offered(self.linked(terms), self.linked(product))
+        for key in _HOLDING:
+            for each in many(thing.get(key)):
+                yield from self._walk(each, {}, 1, None, deep + 1)
+
+    def _walk_variant(
+        self, value: Mapping[str, Any], group: Mapping[str, Any], deep: int
+    ) -> Iterator[Offered]:
+        variant = self._whole(value)
+        if variant.keys() - {"@id", "@type"}:
+            within = [each for each in many(variant.get("offers")) if isinstance(each, Mapping)]
+            yield from self._things_in(variant, group, within, deep + 1)
+
+
+_SHARED: Final = ("name", "brand", "category", "description", "itemCondition")
+_SAID_ONCE: Final = (
+    "priceCurrency", "availability", "priceValidUntil", "validThrough", "businessFunction",
+    "itemCondition", "seller",
+)  # fmt: skip
+"""What an AggregateOffer may say for all of its offers."""
+_VARYING: Final = ("color", "size", "material", "pattern")
+"""In what variants differ: https://schema.org/variesBy."""
+
+
+def is_product(thing: Mapping[str, Any]) -> bool:
+    """Tell whether a thing is one of those that have a price: a product of any kind."""
+    return any("product" in kind for kind in kinds(thing))
+
+
+def graph_of(text: str, entries: Iterable[Any]) -> JsonGraph:
+    """Return the graph of a document; without references in its text, nothing is kept of it."""
+    return JsonGraph(entries if _REFERENCE.search(text) else ())
+
+
+def _name(thing: Mapping[str, Any]) -> str:
+    name = thing.get("@id")
+    return name if isinstance(name, str) else ""
+
+
+# Reading a JSON document entry by entry, so that the line of each entry is known.
+#
+# The entries are those of a top-level array, the members of `@graph`, or the document itself.
+# Python's own parser reads each of them; only what stands around them is read here.
+
+_PREFIX: Final = re.compile(r"(?:schema:|https?://(?:www\.)?schema\.org/)(?=[A-Za-z]+\Z)")
+_PREFIXED: Final = re.compile(r'"(?:schema:|https?://(?:www\.)?schema\.org/)[A-Za-z]+"\s*:')
+"""A property by its whole address, as https://www.w3.org/TR/json-ld11/#compact-iris allows."""
+_SPACE: Final = re.compile(r"[ \t\r\n]*")
+_REST_UNREAD: Final = "correct it there; nothing after it was read"
+
+
+class JsonNumber(str):
+    """A number as it stands in the file, so that 4.1 stays exactly 4.1."""
+
+    __slots__ = ()
+
+
+class JsonEntry(NamedTuple):
+    """An entry, and the line on which it starts, from 1."""
+
+    line: int
+    value: Any
+
+
+def json_entries(text: str) -> Iterator[JsonEntry | BadRow]:
+    """Yield each entry; where the text is no longer JSON, a last BadRow says so."""
+    scan = _Scan(text)
+    try:
+        yield from scan.document()
+    except json.JSONDecodeError as error:
+        yield BadRow(
+            error.lineno, f"not JSON from column {error.colno} on: {error.msg}", _REST_UNREAD
+        )
+    except (ValueError, RecursionError) as error:
+        yield BadRow(scan.line_at(scan.at), f"not JSON that can be read: {error}", _REST_UNREAD)
+
+
+class _Scan:
+    """Walks through the text of a document; `at` is where it has come."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+        self.at = 0
+        self._decoder = json.JSONDecoder(
+            parse_float=JsonNumber,
+            parse_int=JsonNumber,
+            parse_constant=JsonNumber,
+            object_hook=_short if _PREFIXED.search(text) else None,
+        )
+        self._counted = (0, 1)
+
+    def line_at(self, at: int) -> int:
+        """Return the line of position `at`, which must not go backwards."""
+        before, line = self._counted
+        self._counted = (at, line + self.text.count("\n", before, at))
+        return self._counted[1]
+
+    def document(self) -> Iterator[JsonEntry]:
+        start = self._peek()
+        if start == "[":
+            yield from self._array()
+        elif start == "{":
+            yield from self._object()
+        else:
+            raise json.JSONDecodeError("an object or array must come first", self.text, self.at)
+        if self._peek():
+            raise json.JSONDecodeError("more after the end", self.text, self.at)
+
+    def _peek(self) -> str:
+        found = _SPACE.match(self.text, self.at)
+        self.at = found.end() if found else self.at
+        return self.text[self.at : self.at + 1]
+
+    def _take(self, expected: str) -> None:
+        if self._peek() != expected:
+            raise json.JSONDecodeError(f"{expected} expected", self.text, self.at)
+        self.at += 1
+
+    def _value(self) -> Any:
+        self._peek()
+        value, self.at = self._decoder.raw_decode(self.text, self.at)
+        return value
+
+    def _array(self) -> Iterator[JsonEntry]:
+        self._take("[")
+        if self._peek() == "]":
+            self.at += 1
+            return
+        while True:
+            self._peek()
+            line = self.line_at(self.at)
+            yield JsonEntry(line, self._value())
+            if self._peek() != ",":
+                break
+            self.at += 1
+        self._take("]")
+
+    def _object(self) -> Iterator[JsonEntry]:
+        """Yield the members of `@graph`, or the object itself if it has none."""
+        line = self.line_at(self.at)
+        whole: dict[str, Any] = {}
+        graph = False
+        self._take("{")
+        while self._peek() != "}":
+            if whole or graph:
+                self._take(",")
+            if self._peek() != '"':
+                raise json.JSONDecodeError("a name expected", self.text, self.at)
+            key = _PREFIX.sub("", self._value())
+            self._take(":")
+            if key == "@graph" and self._peek() == "[":
+                graph = True
+                yield from self._array()
+            else:
+                whole[key] = self._value()
+        self.at += 1
+        if not graph:
+            yield JsonEntry(line, whole)
+
+
+def _short(thing: dict[str, Any]) -> dict[str, Any]:
+    """Return an object whose properties have schema.org's bare names."""
+    return {_PREFIX.sub("", key): value for key, value in thing.items()}

@@ -1,0 +1,338 @@
+"""How a table writes numbers, dates and prices, as all cells of its columns show it together."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from datetime import date, timedelta
+from decimal import Decimal
+from itertools import chain
+from typing import Final, NamedTuple
+
+from passby.node.features.imports.readers.column_headers import HAGGLING
+from passby.node.parsing.ambiguity import Habits, Mark
+from passby.node.parsing.amount_words import CONTAINERS, UNITS
+from passby.node.parsing.calendar_words import MONTHS
+from passby.node.parsing.day_phrases import month_first_of
+from passby.node.parsing.money_words import CURRENCIES, EACH, GIFTS, WHOLE
+from passby.node.parsing.numbers import mark_of
+from passby.node.parsing.table_loader import folded, meanings_of
+from passby.node.parsing.table_loader import folded_words as words
+from passby.protocol.units import TO_BASE, Unit
+
+# What a price is for that does not say it, and whose dollars are meant: all cells show it.
+
+# What people write into the cell of a price, brought into the words of one price.
+
+_BARE: Final = re.compile(
+    r"[^\w]*(?:[^\W\d_]{1,6}\.?)?\s*[^\w]*[0-9][0-9.,'’\s]*[^\w/]*(?:([^\W\d_]{1,7})\.?)?[^\w]*"
+)
+"""A price that does not say what it is for: "3.00", "EUR 3", "3 euro"."""
+_HAGGLING: Final = re.compile(
+    rf"^(?:{'|'.join(HAGGLING)})\b\.?:?\s*(?=\W?\d)|(?<=[\d\s,.\-€$£])\s*\(?(?:{'|'.join(HAGGLING)})\)?\.?$",
+    re.IGNORECASE,
+)
+_RANGE: Final = re.compile(
+    r"^(\D{0,5}?)([0-9]+(?:[.,][0-9]{1,2})?)\s*([^\W\d_]{1,5}|[€$£])?\s*"
+    r"(?:[-–—]|\b(?:to|bis|tot|à|a)\b)\s*(?=\D{0,5}?([0-9]+(?:[.,][0-9]{1,2})?))",
+    re.IGNORECASE,
+)
+"""The lower one of two prices."""
+_JOINING: Final = r"\s*(?:/|\b(?:per|pro|je|par|por|a|an|la|le|l['’]|die|der|das|de|het|el)\b)?\s*"
+_SPANS: Final = {
+    "1 hour": words("hour hr h stunde std uur heure hora hourly"),
+    "1 day": words("day d tag dag jour dia daily taglich"),
+    "1 night": words("night nacht nuit noche"),
+    "2 days": words("weekend wochenende weekeinde finde"),
+    "1 week": words("week wk woche semaine semana weekly"),
+    "1 month": words("month monat maand mois mes monthly"),
+}
+_RENT: Final = re.compile(
+    r"(.*[0-9].*?)\s*(?:p?/|(?<![^\W_])(?:per|pro|je|par|por|a|an|am|p)(?![^\W_])\.?|(?=[^\W\d_]+$))"
+    r"\s*(?:1\s*)?([^\W\d_]+)\.?",
+    re.IGNORECASE,
+)
+
+
+def plain_price(text: str) -> str:
+    """Return a price without remarks about haggling; of two prices, the higher one.
+
+    The lower one is what its owner would settle for, which is no buyer's business.
+    """
+    if not any(map(str.isdecimal, text)):
+        return text
+    plain = _HAGGLING.sub("", text).strip()
+    lower = _RANGE.match(plain)
+    if lower and _number(lower[2]) < _number(lower[4]):
+        sign = lower[1] if not plain[lower.end() :][:1].isalpha() else ""
+        higher = plain[lower.end() :]
+        return higher if _has_sign(higher) else f"{sign}{higher}{lower[3] or ''}"
+    return plain
+
+
+def _number(text: str) -> float:
+    return float(text.replace(",", "."))
+
+
+def _has_sign(text: str) -> bool:
+    return any(letter.isalpha() or letter in "€$£" for letter in text)
+
+
+def without_unit(text: str, unit: str) -> str:
+    """Return a price without the name of its unit, which a column of units says already."""
+    if not unit or not any(map(str.isdecimal, text)):
+        return text
+    found = re.search(rf"(?<=[\W\d]){_JOINING}{re.escape(unit)}\.?\s*$", text, re.IGNORECASE)
+    rest = text[: found.start()].rstrip() if found else ""
+    return rest if any(map(str.isdecimal, rest)) and not _FOR_MANY.search(rest) else text
+
+
+_FOR_MANY: Final = re.compile(
+    r"[0-9].*(?:/|\b(?:per|pro|je|par|por|for|für|voor|pour))\s*[0-9][0-9.,]*$", re.IGNORECASE
+)
+"""A price that says for how many units it is: "3.00 per 100" is nothing without its "g"."""
+
+
+def is_bare(text: str) -> bool:
+    """Tell whether a price does not say what it is for."""
+    found = _BARE.fullmatch(text)
+    if found is None:
+        return False
+    word = (found[1] or "").casefold()
+    return not (word in EACH or word in WHOLE or word in GIFTS or _is_unit(word))
+
+
+def _is_unit(word: str) -> bool:
+    return word in CONTAINERS or (word in UNITS and UNITS[word] != "LBR")
+
+
+def joined(text: str) -> str:
+    """Return "2 € per kg" for "2 € kg": a unit behind a price is what it is for."""
+    found = _BARE.fullmatch(text)
+    if found is None or not found[1] or not _is_unit(found[1].casefold()):
+        return text
+    return f"{text[: found.start(1)].rstrip()} per {text[found.start(1) :]}"
+
+
+def rent_in(text: str) -> tuple[str, str] | None:
+    """Return the money for which something is lent, and for how long; None for a sale."""
+    found = _RENT.fullmatch(text.strip())
+    if found is None:
+        return None
+    word = "".join(folded(found[2]))
+    span = next((span for span, known in _SPANS.items() if word in known), None)
+    return None if span is None else (found[1], span)
+
+
+_SMALL: Final = {"GRM": "kg", "MLT": "l", "CLT": "l", "DLT": "l", "MIN": "h"}
+"""Units in which nobody prices one, and the larger ones that prices are for."""
+_UNIT: Final = re.compile(r"([^\W\d_]+[³3]?)\s*\.?$")
+DOLLARS: Final = CURRENCIES["$"]
+_DOLLAR_WORDS: Final = frozenset(word for word, codes in CURRENCIES.items() if codes == DOLLARS)
+_MONEY_WORD: Final = re.compile(r"[^\W\d_]*\$|[^\W\d_]+")
+
+
+class BarePrices(NamedTuple):
+    """How the prices of a table are meant where a cell leaves something out.
+
+    Args:
+        large: what is measured in units that are priced by the one, such as kilograms.
+        is_for_all: every price that says what it is for is for the whole amount.
+        dollar: the currency that "$" stands for; None where nothing shows it.
+        span: for how long most things are lent: "1 day".
+    """
+
+    large: frozenset[Unit] = frozenset()
+    is_for_all: bool = False
+    dollar: str | None = None
+    span: str = ""
+
+
+def unit_code(text: str) -> str:
+    """Return the code of the unit at the end of an amount or a word, "" for none."""
+    found = _UNIT.search(text.strip())
+    if found is None:
+        return ""
+    word = found[1]
+    return word if word in TO_BASE else UNITS.get(word.casefold(), "")
+
+
+def priced_unit(text: str, unit: Unit, prices: BarePrices) -> str:
+    """Return the unit of an amount that one price is for; "" if it is for the whole amount.
+
+    Beside 2 kg, 500 g have the price of a kilogram, too. Where all is in grams, each amount is a
+    packet with its own price.
+    """
+    if prices.is_for_all:
+        return ""
+    code = unit_code(text)
+    if code in _SMALL:
+        return _SMALL[code] if unit in prices.large else ""
+    found = _UNIT.search(text.strip())
+    return found[1] if found else ""
+
+
+def bare_prices_in(
+    cells: Mapping[str, Collection[str]], units: Iterable[str], currency: str | None
+) -> BarePrices:
+    """Return how a table means its prices.
+
+    Args:
+        cells: for each field what its column holds, each text once.
+        units: those that titles name for amounts.
+        currency: that of the home.
+    """
+    codes = {unit_code(cell) for cell in (*cells.get("amount", ()), *cells.get("unit", ()), *units)}
+    large = {TO_BASE[code.split()[-1]][0] for code in codes if code and code not in _SMALL}
+    prices = [*cells.get("price", ()), *cells.get("sale_price", ())]
+    said = [_MONEY_WORD.findall(price) for price in prices]
+    ends = [" ".join(words).casefold() for words in said]
+    for_all = [end.endswith(tuple(f" {whole}" for whole in WHOLE)) or end in WHOLE for end in ends]
+    others = ["/" in price or re.search(r"\b(?:per|pro|je|each|par)\b", price) for price in prices]
+    spans = Counter(rent[1] for rent in map(rent_in, prices) if rent)
+    return BarePrices(
+        frozenset(large - {Unit.PIECE, Unit.SEAT}),
+        any(for_all) and not any(others),
+        _dollar({word.casefold() for word in chain(*said, cells.get("currency", ()))}, currency),
+        spans.most_common(1)[0][0] if spans else "",
+    )
+
+
+def _dollar(words: set[str], currency: str | None) -> str | None:
+    """Return which dollars a table means, None for no way to tell."""
+    if currency in DOLLARS:
+        return currency
+    known = {
+        code
+        for word in words
+        for code in CURRENCIES.get(word, (word.upper(),))
+        if word not in _DOLLAR_WORDS and code in DOLLARS
+    }
+    return known.pop() if len(known) == 1 else None if known else DOLLARS[0]
+
+
+def has_dollars(cells: Iterable[str]) -> bool:
+    """Tell whether any cell says dollars and not whose."""
+    return any(
+        word.casefold() in _DOLLAR_WORDS for cell in cells for word in _MONEY_WORD.findall(cell)
+    )
+
+
+COMPARED: Final = (
+    "price", "sale_price", "currency", "amount", "unit", "until", "best_before",
+)  # fmt: skip
+"""Fields whose cells are compared."""
+_MIDNIGHT: Final = re.compile(
+    r"(?<=[0-9])(?:T| +)"
+    r"(?:0?0:00(?::00(?:\.0+)?(?:Z|(?!\+00:00)[+-][0-9:]{4,5})?)?|12:00(?::00)? ?AM)\s*$",
+    re.IGNORECASE,
+)
+"""The first second of a day; passby itself writes a moment with +00:00 behind it."""
+_THREE: Final = re.compile(r"[0-9]+([.,])[0-9]{3}")
+
+
+class TableHabits(NamedTuple):
+    """How a table writes.
+
+    Args:
+        money: what stands before the decimals of prices, and whether months come first.
+        amounts: the same for amounts, which may have another form.
+        days: fields whose times are all 00:00: whole days were meant.
+        prices: what prices are for that do not say it.
+    """
+
+    money: Habits
+    amounts: Habits
+    days: frozenset[str]
+    prices: BarePrices = BarePrices()
+
+
+def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabits:
+    """Return how a table writes; as `known` where its cells do not show it.
+
+    Args:
+        cells: for each field of `COMPARED` what its column holds, each text once.
+        known: how the person writes.
+    """
+    amounts = cells.get("amount", ())
+    own = mark_of(amounts) or _mark_of_thousandths(amounts)
+    shown = mark_of([*cells.get("price", ()), *cells.get("sale_price", ())]) or own
+    mark = shown or known.mark
+    first = month_first_of([*cells.get("until", ()), *cells.get("best_before", ())])
+    if first is None:
+        # Nobody who writes 3,50 begins a date with its month.
+        first = False if shown == "," and known.month_first is None else known.month_first
+    money = Habits(mark, first, known.has_gaps)
+    days = frozenset(
+        field
+        for field in ("until", "best_before")
+        if cells.get(field) and all(map(_MIDNIGHT.search, cells[field]))
+    )
+    return TableHabits(money, money._replace(mark=own or mark), days)
+
+
+def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
+    """Return the mark in a column of 4,000 and 12,000 alone: a till counts with three decimals."""
+    marks = {found[1] for found in map(_THREE.fullmatch, amounts) if found}
+    if len(amounts) < 2 or len(marks) != 1 or not all(map(_THREE.fullmatch, amounts)):
+        return None
+    return "." if "." in marks else ","
+
+
+def plain_date(text: str, *, is_day: bool) -> str:
+    """Return a date in a form that `parse_until` reads.
+
+    Args:
+        text: as the table has it: "2031/12/24", or the 48206 days that a spreadsheet has counted.
+        is_day: leave out the 00:00 behind it.
+    """
+    if _SERIAL.fullmatch(text):
+        days, minutes = divmod(round(float(text.replace(",", ".")) * _DAY_MINUTES), _DAY_MINUTES)
+        day, at = _DAY_ZERO + timedelta(days=days), f"{minutes // 60:02}:{minutes % 60:02}"
+        return f"{day}T{at}" if minutes else f"{day}"
+    if (zoned := _ZONED.fullmatch(text)) and zoned["zone"] in _ZONES:
+        month = MONTHS.get((zoned["month"] or zoned["later"]).casefold(), 0)
+        on = f"20{zoned['year']}-{month:02}-{zoned['day'] or zoned['first']:0>2}"
+        return f"{on}T{zoned['at']}{_ZONES[zoned['zone']]}:00" if month else text
+    named = _NAMED_MONTH.fullmatch(text)
+    if named is not None:
+        return f"{named[1]} {named[2]} {named[3] if len(named[3]) > 2 else f'20{named[3]}'}"
+    plain = _YEAR_FIRST.sub(lambda found: f"{found[1]}-{found[3]:0>2}-{found[4]:0>2}", text)
+    return _MIDNIGHT.sub("", plain) if is_day else plain
+
+
+_SERIAL: Final = re.compile("[4-9][0-9]{4}(?:[.,][0-9]+)?")
+"""Days of the years 2009 to 2173; a part of a day is the time."""
+_DAY_MINUTES: Final = 24 * 60
+_NAMED_MONTH: Final = re.compile(
+    r"([0-9]{1,2})[-/. ]([^\W\d_]{3,})\.?[-/. ]['’]?([0-9]{4}|[0-9]{2})", re.IGNORECASE
+)
+"""24-Jan-27, as spreadsheets show a day."""
+_ZONED: Final = re.compile(
+    r"(?:(?P<month>[^\W\d_]{3,4})-(?P<day>[0-9]{1,2})|(?P<first>[0-9]{1,2})-(?P<later>[^\W\d_]{3,4}))"
+    r"-(?P<year>[0-9]{2}) (?P<at>[0-9]{2}:[0-9]{2}:[0-9]{2}) (?P<zone>[A-Z]{3,4})"
+)
+"""Dec-24-31 06:09:06 PST, as an auction site writes an end."""
+_ZONES: Final = meanings_of("""
+    -08: PST\n-07: PDT MST\n-06: MDT\n-05: EST\n-04: EDT\n+00: GMT UTC
+    +01: BST CET MEZ\n+02: CEST MESZ\n+10: AEST\n+11: AEDT
+""")
+"""Hours ahead of UTC."""
+_DAY_ZERO: Final = date(1899, 12, 30)
+_YEAR_FIRST: Final = re.compile(r"^([0-9]{4})([-/.])([0-9]{1,2})\2([0-9]{1,2})(?![0-9])")
+
+
+def typed_number(text: str) -> str:
+    """Return a number in the digits that everybody types: full-width ones, "1.2E+03"."""
+    if not text.isascii():
+        text = text.translate(_WIDE)
+    if SHORTENED.fullmatch(text):
+        return f"{Decimal(text.replace(',', '.')):f}"
+    return text
+
+
+SHORTENED: Final = re.compile(r"[0-9](?:[.,][0-9]+)?E[+-]?[0-9]{1,2}", re.IGNORECASE)
+"""A long number as spreadsheets show it."""
+_WIDE: Final = {0xFEE0 + plain: plain for plain in range(0x21, 0x7F)}
+"""Full-width digits, letters and marks, which Chinese and Japanese keyboards type."""

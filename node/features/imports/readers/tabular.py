@@ -1,0 +1,487 @@
+"""Reading tables: one lot for each row of a text file or a spreadsheet.
+
+    decoding, grid      in which letters a text file is saved, and what parts its columns
+    sheets              .xlsx and .ods, unpacked within bounds
+    heading, titles     which row names the columns, and what each name says
+    own_copy            the tables of `export everything`
+    other_tables        what is no list of goods
+    layout              which column holds which field
+    habits              how all cells of a column write numbers and dates
+    articles            rows of one article: its sizes and colours
+    table_cells         what a cell says
+    rows                a row becomes a lot
+    notes               a list without columns, one thing on each line
+
+`Columns.names` says which field a column holds where its title does not. `Columns.constants` gives
+the value of a field for all rows whose cell is missing or empty.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from decimal import Decimal
+from itertools import chain, islice, pairwise
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from passby.node.features.imports.readers.cell_grid import (
+    IMPORT_ROWS_MAX,
+    GridRow,
+    TableSource,
+    text_grid,
+    too_many_rows,
+    unquoted,
+)
+from passby.node.features.imports.readers.column_headers import (
+    ONLY_ONE,
+    Heading,
+    Title,
+    find_heading,
+    read_title,
+)
+from passby.node.features.imports.readers.column_mapping import (
+    MEASURED,
+    Column,
+    Layout,
+    is_gone,
+    layout_of,
+    said,
+)
+from passby.node.features.imports.readers.lot_draft import (
+    DEFAULTS,
+    FIELDS,
+    BadRow,
+    LotDraft,
+    Reading,
+    reading_of,
+)
+from passby.node.features.imports.readers.number_conventions import (
+    COMPARED,
+    SHORTENED,
+    TableHabits,
+    bare_prices_in,
+    habits_in,
+    has_dollars,
+    is_bare,
+)
+from passby.node.features.imports.readers.rows import RowReader
+from passby.node.features.imports.readers.table_cells import is_mistyped
+from passby.node.features.imports.readers.unrelated_tables import as_lots, doubt_of
+from passby.node.parsing.numbers import shown
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+LIST_LINES_MAX: Final = 2_000
+"""Lines of a list without columns. Each is read as a sentence, which takes a millisecond."""
+
+__all__ = ["DEFAULTS", "FIELDS", "Columns", "TableLots", "read_csv"]
+
+_SAMPLE_ROWS: Final = 200
+"""Rows that are compared with the titles of their columns."""
+_PACKED: Final = b"PK\x03\x04"
+"""How .xlsx and .ods begin, whatever they are called."""
+_OLD_EXCEL: Final = b"\xd0\xcf\x11\xe0"
+
+
+class Columns(NamedTuple):
+    """Which column holds which field, and the fields that no column holds.
+
+    Args:
+        names: field to the name of its column.
+        constants: field to its text in every row whose cell is missing or empty.
+    """
+
+    names: Mapping[str, str] = {}
+    constants: Mapping[str, str] = {}
+
+
+class TableLots(Iterator[LotDraft | BadRow]):
+    """The lots in a table, and what was understood of it.
+
+    `understood` says on one line how the table was read, for people. `unused` names the columns
+    that hold something which no lot says. `row_count` is how many rows there are below the titles.
+    `doubt` says what the table looks like, if that is no list of goods.
+    """
+
+    def __init__(
+        self,
+        rows: Iterator[LotDraft | BadRow],
+        understood: str,
+        unused: tuple[str, ...],
+        row_count: int,
+        doubt: str = "",
+    ) -> None:
+        self._rows = rows
+        self.understood = understood
+        self.unused = unused
+        self.row_count = row_count
+        self.doubt = doubt
+
+    def __next__(self) -> LotDraft | BadRow:
+        return next(self._rows)
+
+
+def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
+    """Return an iterator over the lots in the table at `path`: text, .xlsx or .ods."""
+    for field in (*columns.names, *columns.constants):
+        if field not in FIELDS:
+            raise UsageError(
+                _('"{field}" is not a field of a lot', field=field),
+                _("use {fields}", fields=", ".join(FIELDS)),
+            )
+    mapped = frozenset(" ".join(name.split()) for name in columns.names.values())
+
+    def known(rows: Sequence[GridRow]) -> int:
+        heading = find_heading(rows, mapped)
+        return heading.points if heading else 0
+
+    grid = find_table(path, known, reading.rows_max)
+    grid, private = as_lots(grid, _sample(grid))
+    sample = _sample(grid)
+    heading = find_heading(sample, mapped)
+    found = heading
+    if heading is None:
+        first = next((row for row in sample if not row.is_blank), None)
+        if first is None:
+            raise UsageError(
+                _("{file} has no header line", file=path.name),
+                "name the columns in a row, such as name",
+            )
+        # Nothing shows whether these are titles or goods, so only the person can say.
+        titles = (read_title(cell)._replace(is_other=True) for cell in first.cells)
+        heading = Heading(tuple(titles), first.line)
+    goods = [row for row in sample if row.line > heading.line and not row.is_blank]
+    doubt = private or doubt_of(heading, goods)
+    listed = None if columns.names or doubt else _listed(grid, found, reading, columns)
+    if listed is not None:
+        return listed
+    try:
+        layout = layout_of(heading, goods, columns.names, columns.constants, path)
+    except UsageError as error:
+        if not doubt:
+            raise
+        hint = _("{doubt} Only if it is goods after all:", doubt=doubt)
+        raise UsageError(error.message, f"{hint}\n{error.hint}") from None
+    most = IMPORT_ROWS_MAX if reading.rows_max is None else reading.rows_max
+    cells, mistyped, count = _compared(grid, heading, layout, most)
+    if count > most:
+        raise too_many_rows(path, most)
+    used = [column.title for column in layout.columns.values()]
+    cells["currency"] = {*cells.get("currency", ()), *(title.currency for title in used)}
+    habits = habits_in(cells, reading.habits)._replace(
+        prices=bare_prices_in(cells, [title.unit for title in used], reading.currency)
+    )
+    _check_constants(columns.constants, reading, habits)
+    reader = RowReader(layout, habits, reading, columns.constants)
+    return TableLots(
+        _lots(grid, heading, layout, reader),
+        "; ".join(
+            (
+                *_understood(grid, heading, layout, habits),
+                *_guessed(layout, cells, habits, reading),
+                *_passed_over(layout, mistyped, cells.get("discount", ())),
+            )
+        ),
+        layout.unused,
+        count,
+        doubt,
+    )
+
+
+def _sample(grid: TableSource) -> list[GridRow]:
+    return [row for row in islice(grid.rows(), _SAMPLE_ROWS) if isinstance(row, GridRow)]
+
+
+def _listed(
+    grid: TableSource, heading: Heading | None, reading: Reading, columns: Columns
+) -> TableLots | None:
+    """Return the lots of a list that has no columns; None for a table."""
+    if grid.lines is None or (heading is not None and heading.points > _SURE):
+        return None
+    # Imported here, since every command loads this module, and few files are such lists.
+    from passby.node.features.imports.readers.plain_lists import dollar_in, is_list, read_list
+
+    lines = list(islice(grid.lines(), LIST_LINES_MAX + 1))
+    if len(lines) > LIST_LINES_MAX or not is_list(lines[:_SAMPLE_ROWS], heading):
+        return None
+    habits = TableHabits(reading.habits, reading.habits, frozenset())
+    _check_constants(columns.constants, reading, habits)
+    told = [
+        _("{form}, one thing on each line", form=grid.letters),
+        *_dollars(dollar_in(lines, reading), lines, reading),
+    ]
+    lots = read_list(lines, reading, columns.constants)
+    return TableLots(lots, "; ".join(told), (), len(lines))
+
+
+_SURE: Final = 4
+"""Points of a heading above which nobody can take the table for a list."""
+
+
+def find_table(
+    path: Path, known: Callable[[Sequence[GridRow]], int], rows_max: int | None = None
+) -> TableSource:
+    """Return the table in a text file or a spreadsheet, whatever it is called.
+
+    Args:
+        path: the file.
+        known: how many columns are understood in the first rows.
+        rows_max: how many rows of a spreadsheet are read; None for what a file may hold.
+    """
+    with reading_of(path), path.open("rb") as file:
+        start = file.read(4)
+    if start == _OLD_EXCEL:
+        raise UsageError(
+            _("{file} is of an old kind of spreadsheet", file=path.name),
+            "save it as .xlsx or .csv",
+        )
+    if start != _PACKED:
+        return text_grid(path, known)
+    # Imported here, since few files are packed, and every command loads this module.
+    from passby.node.features.imports.readers.sheets import sheet_grid
+
+    return sheet_grid(path, known, IMPORT_ROWS_MAX if rows_max is None else rows_max)
+
+
+def _compared(
+    grid: TableSource, heading: Heading, layout: Layout, most: int
+) -> tuple[dict[str, set[str]], list[str], int]:
+    """Return the cells that show how the table writes, each once, and how many rows it has.
+
+    Between them stand the product codes that are mistyped.
+
+    It stops at the first row beyond `most`, so that a huge table is refused soon.
+    """
+    places = [(field, layout.columns[field].place) for field in COMPARED if field in layout.columns]
+    places += [("discount", layout.discount.place)] if layout.discount else []
+    found: dict[str, set[str]] = {field: set() for field, _ in places}
+    codes = layout.columns.get("gtin")
+    mistyped: list[str] = []
+    count = 0
+    for row in grid.rows():
+        if isinstance(row, BadRow) or row.line <= heading.line or row.is_blank:
+            continue
+        count += 1
+        if count > most:
+            break
+        for field, place in places:
+            if cell := row.cell(place):
+                found[field].add(cell)
+        if codes and (code := unquoted(row.cell(codes.place))) and is_mistyped(code, codes):
+            mistyped.append(code)
+    return found, mistyped, count
+
+
+def _check_constants(constants: Mapping[str, str], reading: Reading, habits: TableHabits) -> None:
+    """Refuse a constant with a mistake, since every row would be bad because of it."""
+    fields = {"name": "any", "price": "free", **constants}
+    reader = RowReader(Layout({}, (), 0), habits, reading, fields)
+    found = reader.read(GridRow(0, ()))
+    if isinstance(found, BadRow):
+        raise UsageError(found.reason, found.hint)
+
+
+def _lots(
+    grid: TableSource, heading: Heading, layout: Layout, reader: RowReader
+) -> Iterator[LotDraft | BadRow]:
+    for row in with_articles(_goods(grid, heading), layout):
+        yield row if isinstance(row, BadRow) else reader.read(row)
+
+
+def _goods(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
+    """Yield the rows below the titles that say anything."""
+    titles = [title.text for title in heading.titles]
+    for row in grid.rows():
+        if isinstance(row, BadRow) or (
+            row.line > heading.line
+            and not row.is_blank
+            # Each printed page may begin with the titles again.
+            and (not heading.line or [" ".join(cell.split()) for cell in row.cells] != titles)
+        ):
+            yield row
+
+
+def _understood(
+    source: TableSource, heading: Heading, layout: Layout, habits: TableHabits
+) -> list[str]:
+    """Return in short parts where the fields of a lot stand, and how numbers are written."""
+    told = [
+        _("{form}, titles on line {line}", form=source.form, line=heading.line)
+        if heading.line
+        else _("{form}, no titles", form=source.form)
+    ]
+    fields = [
+        _("{field} in {column}", field=field.replace("_", " "), column=_called(column))
+        + _beside(field, column.title)
+        for field, column in sorted(layout.columns.items(), key=lambda item: item[1].place)
+        if field == "name" or not column.title.fields or column.title.fields[0] != (field, 0)
+    ]
+    if layout.deposit:
+        fields.append(_("{column} in the text", column=_called(layout.deposit)))
+    told += [", ".join(fields)] if fields else []
+    mark, month_first = habits.money.mark, habits.money.month_first
+    if mark and not source.is_sheet:
+        told.append(_("decimals like {number}", number=f"2{mark}50"))
+    if month_first is not None and {"until", "best_before"} & layout.columns.keys():
+        told.append(_("months before days") if month_first else _("days before months"))
+    return told
+
+
+def _guessed(
+    layout: Layout, cells: Mapping[str, set[str]], habits: TableHabits, reading: Reading
+) -> list[str]:
+    """Return what the prices of a table leave out, and how that was read."""
+    told = []
+    price, prices = layout.columns.get("price"), habits.prices
+    is_unsaid = price and not (price.title.per or price.title.share)
+    if is_unsaid and _is_measured(layout, cells) and any(map(is_bare, cells["price"])):
+        told.append(
+            _("a bare price is for one kilogram or litre")
+            if prices.large and not prices.is_for_all
+            else _("a bare price is for all that is weighed")
+        )
+    money = (*cells.get("price", ()), *cells.get("sale_price", ()), *cells["currency"])
+    return [*told, *_dollars(prices.dollar, money, reading)]
+
+
+def _dollars(dollar: str | None, money: Iterable[str], reading: Reading) -> list[str]:
+    """Return whose dollars were taken, where those of the home are others."""
+    if not dollar or dollar == reading.currency or not has_dollars(money):
+        return []
+    return [_('"$" is {currency}', currency=dollar)]
+
+
+def _passed_over(layout: Layout, mistyped: Sequence[str], discounts: Iterable[str]) -> list[str]:
+    """Return which columns and which product codes no lot has."""
+    told = []
+    if mistyped:
+        codes = _first(mistyped)
+        told.append(
+            _("bar codes that a spreadsheet has shortened, left out: {codes}", codes=codes)
+            if SHORTENED.fullmatch(mistyped[0])
+            else _("bar codes with a wrong digit, left out: {codes}", codes=codes)
+        )
+    if layout.discount and any(one.strip("0.,% ") for one in discounts):
+        told.append(_("the discount in {column} is not taken off", column=_called(layout.discount)))
+    if layout.unused:
+        told.append(_("not used: {columns}", columns=_first(layout.unused)))
+    return told
+
+
+def _first(names: Sequence[str]) -> str:
+    """Return the first few of `names`, and how many more there are."""
+    listed = ", ".join(map(shown, names[:_NAMED]))
+    more = len(names) - _NAMED
+    return listed if more <= 0 else _("{names} and {count} more", names=listed, count=more)
+
+
+_NAMED: Final = 4
+"""Columns that are named to a person: a shop's export has dozens that no buyer sees."""
+
+
+def _is_measured(layout: Layout, cells: Mapping[str, set[str]]) -> bool:
+    """Tell whether any amount is weighed or measured, and not counted."""
+    amount = layout.columns.get("amount")
+    units = {*cells.get("amount", ()), *cells.get("unit", ()), amount.title.unit if amount else ""}
+    return any(MEASURED.search(unit) or unit in _MEASURED_CODES for unit in units)
+
+
+_MEASURED_CODES: Final = frozenset({"KGM", "GRM", "LTR", "MLT", "MTR"})
+"""UN/CEFACT codes that tables hold."""
+
+
+def _called(column: Column) -> str:
+    text = column.title.text
+    return f'"{shown(text)}"' if text else _("column {number}", number=column.place + 1)
+
+
+def _beside(field: str, title: Title) -> str:
+    """Return what a title says of the cells below it."""
+    if field == "amount" and title.unit:
+        return f" ({title.unit})"
+    if field not in ("price", "sale_price"):
+        return ""
+    share = {"": "", "one": _("each"), "all": _("in all")}[title.share]
+    per = _("per {unit}", unit=title.per) if title.per else share
+    said = " ".join(filter(None, (title.currency.upper(), per)))
+    return f" ({said})" if said else ""
+
+
+# Rows that belong to one article: its sizes and colours, and what a shop writes only once for it.
+#
+# Article;Size;Price Article - colour;Price Article;Size;Price;Surcharge Shirt;S;5 Shirt;
+# Shirt;"S;M";5; ;M;6 Shirt - red;5 ;M;;1
+#
+# Shops write so, and so do spreadsheets where cells were merged. Each variant becomes a row that
+# says all of itself: "Shirt, M".
+
+_SHARED: Final = ("category", "brand", "text", "condition", "currency", "until", "who", "format")
+"""Fields of the first row that hold for the variants below it, too, where those say nothing."""
+_PARTED: Final = re.compile(r"\s*(?:[-–—:,(/|]|$)")
+"""What stands between the name of an article and that of its variant."""
+_PLAIN: Final = re.compile(r"-?[0-9]{1,12}(?:[.,][0-9]{1,2})?")
+
+
+def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[GridRow | BadRow]:
+    """Yield rows that each name their article, and how it differs from others of that name."""
+    name, price = layout.columns.get("name"), layout.columns.get("price")
+    if name is None or price is None:
+        yield from rows
+        return
+    used = [column.place for column in layout.columns.values()]
+    above: GridRow | None = None
+    for row, below in pairwise(chain(rows, (None,))):
+        if not isinstance(row, GridRow):
+            if row is not None:
+                yield row
+            continue
+        after = below if isinstance(below, GridRow) else GridRow(0, ())
+        own, differs = row.cell(name.place), _differing(row, layout)
+        article, next_name = above.cell(name.place) if above else "", after.cell(name.place)
+        if not own and not any(map(row.cell, used)):
+            continue  # such as one more picture of the article
+        if not own and article and differs and above:
+            yield _filled(row, above, layout).with_cell(name.place, f"{article}, {differs}")
+            continue
+        next_differs = "" if next_name else _differing(after, layout)
+        if own:
+            above = row
+        has_variants = own and (next_differs or _is_variant(next_name, own))
+        lists_all = ";" in differs and ";" not in _differing(after, layout)
+        if has_variants and (lists_all or not row.cell(price.place)):
+            continue  # it only says what its variants share
+        is_named = any(map(row.cell, layout.variants))
+        if own and differs and (is_named or own in (article, next_name) or next_differs):
+            yield row.with_cell(name.place, f"{own}, {differs}")
+        else:
+            yield row
+
+
+def _differing(row: GridRow, layout: Layout) -> str:
+    """Return in what a row differs from others of its article: "M, red"."""
+    found = map(row.cell, layout.varying)
+    return ", ".join(each for each in found if each and said(each) not in ONLY_ONE)
+
+
+def _filled(row: GridRow, above: GridRow, layout: Layout) -> GridRow:
+    """Return a variant with what its article says for it; of a hidden article, none is shown."""
+    shared = [layout.columns[field].place for field in _SHARED if field in layout.columns]
+    for place in shared:
+        row = row.with_cell(place, row.cell(place) or above.cell(place))
+    for state in layout.states:
+        is_hidden = is_gone(above.cell(state.place)) and "surcharge" in layout.columns
+        if not row.cell(state.place) or (is_hidden and not is_gone(state.title.text)):
+            row = row.with_cell(state.place, above.cell(state.place))
+    price, more = layout.columns["price"].place, layout.columns.get("surcharge")
+    if more is None or row.cell(price):
+        return row
+    parts = (above.cell(price), row.cell(more.place) or "0")
+    if not all(map(_PLAIN.fullmatch, parts)):
+        return row
+    whole = f"{sum(Decimal(part.replace(',', '.')) for part in parts):.2f}"
+    return row.with_cell(price, whole.replace(".", ",") if "," in "".join(parts) else whole)
+
+
+def _is_variant(name: str, article: str) -> bool:
+    return name.startswith(article) and _PARTED.match(name, len(article)) is not None

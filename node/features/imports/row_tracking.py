@@ -1,0 +1,294 @@
+"""What is noted of the rows of files, while some of them are looked at."""
+
+from __future__ import annotations
+
+import hashlib
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from math import gcd
+from typing import Any, Final, NamedTuple
+
+import msgspec
+import trio
+
+from passby.geo.cells import parent_at, resolution_of
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.lot_views import cell_until, said_in
+from passby.ledger.store_types import UNTIL_MAX
+from passby.ledger.write_batch import ImportStep, ListedRow, NoteChanges, RowKey
+from passby.node.features.imports.readers.api_payloads import keys_of
+from passby.node.market.limits import FILES_FOLLOWED_MAX
+from passby.node.market.offer_entries import put_by
+from passby.node.parsing.json_value import Json
+from passby.node.storage.chains import Chains
+from passby.node.storage.limits import LOAD_SLICE
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import PLACED_TYPES, EntryType
+from passby.protocol.payloads import Offer, Request, decode_payload
+from passby.protocol.price import Price
+from passby.protocol.units import Unit
+
+ListedRows = dict[RowKey, ListedRow]
+
+
+class RowBook:
+    """What is noted of rows, while some of them are looked at."""
+
+    def __init__(self, rows: Mapping[RowKey, ListedRow]) -> None:
+        self.rows = dict(rows)
+        self._uses = Counter(row.lot for row in rows.values())
+        self._sources = {source for source, _ in rows}
+
+    def put(self, place: RowKey, row: ListedRow | None) -> None:
+        """Note something else of a row; None releases it."""
+        if (old := self.rows.pop(place, None)) is not None:
+            self._uses[old.lot] -= 1
+        if row is not None:
+            self.rows[place] = row
+            self._uses[row.lot] += 1
+            self._sources.add(place[0])
+
+    def uses(self, lot: bytes) -> int:
+        return self._uses[lot]
+
+    def keys(self, source: str) -> set[str]:
+        return {key for name, key in self.rows if name == source}
+
+    def followed(self, source: str, keys: Collection[str], watched: Collection[str]) -> list[str]:
+        """Return the files that a file takes the place of, the newest first.
+
+        Args:
+            source: the file.
+            keys: of all its rows.
+            watched: files that no other follows.
+        """
+        found: list[str] = []
+        for former in reversed(dict.fromkeys(name for name, _ in self.rows)):
+            if former in watched or former == source:
+                continue
+            theirs = self.keys(former)
+            if 2 * len(theirs.intersection(keys)) > min(len(theirs), len(set(keys))):
+                found.append(former)
+        return found[:FILES_FOLLOWED_MAX]
+
+    def move(self, formers: Iterable[str], source: str) -> ListedRows:
+        """Have a file take over the rows of others; return them as they were.
+
+        A row that the file has itself stays, and the other's is left where it has another lot.
+        """
+        moved: ListedRows = {}
+        for former in formers:
+            for key in sorted(self.keys(former)):
+                row, held = self.rows[former, key], self.rows.get((source, key))
+                if former != source and (held is None or held.lot == row.lot):
+                    moved[former, key] = row
+                    self.put((former, key), None)
+                    self.put((source, key), held or row)
+        return moved
+
+    def beside(self, place: RowKey) -> Iterator[ListedRow]:
+        """Yield what the same row in other files became."""
+        for source in sorted(self._sources - {place[0]}):
+            if (row := self.rows.get((source, place[1]))) is not None:
+                yield row
+
+
+# What is done about a row of a file, and what is noted of that.
+
+
+class RowPlan(NamedTuple):
+    """What is done about one row.
+
+    Args:
+        done: in a word, for whoever asked.
+        row: what is noted of the row from now on; None releases it. If it names no lot, that is the
+            one that `drafts` open.
+        drafts: the entries to write.
+        before: what was noted of it, if the import changes that lot.
+        left: how much of the lot in `before` is free.
+        after: how much of it is left free; None: the lot ends.
+    """
+
+    done: str
+    row: ListedRow | None
+    drafts: Sequence[Draft] = ()
+    before: ListedRow | None = None
+    left: int = 0
+    after: int | None = None
+
+
+def noted(
+    plans: Sequence[tuple[RowKey, RowPlan, Json]],
+    records: Sequence[Record],
+    run: str,
+    now_ms: int,
+) -> NoteChanges:
+    """Return what is noted with the records that were made of the drafts of `plans`."""
+    lots = (record for record in records if record.entry.body.type in PLACED_TYPES)
+    rows: dict[RowKey, ListedRow | None] = {}
+    steps: list[ImportStep] = []
+    for place, plan, _ in plans:
+        row, opened = plan.row, b""
+        if row is not None and not row.lot:
+            record = next(lots)
+            opened = record.entry.id
+            until_ms = min(cell_until(record)[1], UNTIL_MAX)
+            row = msgspec.structs.replace(row, lot=opened, until_ms=until_ms)
+        rows[place] = row
+        if run:
+            steps.append(ImportStep(*place, opened, plan.before, plan.left, plan.after, now_ms))
+    return NoteChanges(rows=rows, ended_ms=now_ms, run=run, steps=steps)
+
+
+def taken_over(moved: ListedRows, source: str, book: RowBook, run: str, now_ms: int) -> NoteChanges:
+    """Return what is noted where a file takes over the rows of others."""
+    rows: dict[RowKey, ListedRow | None] = dict.fromkeys(moved)
+    steps: list[ImportStep] = []
+    for (former, key), row in moved.items():
+        steps.append(ImportStep(former, key, before=row, after=0, at_ms=now_ms))
+        if book.rows[source, key] is row:
+            steps.append(ImportStep(source, key, at_ms=now_ms))
+            rows[source, key] = row
+    return NoteChanges(rows=rows, run=run, steps=steps if run else ())
+
+
+def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
+    """Return the key under which a row is noted of which nothing is left; None if it is not.
+
+    "0" has no unit, though there were 20 kg. Several rows of one name are told apart as before.
+    """
+    number = key.removeprefix(keys_of([row])[0])
+    units = (keys_of([{**row, "unit": unit.value}])[0] + number for unit in Unit)
+    return next((one for one in (key, *units) if one in held), None)
+
+
+# Own lots found by what they say: for rows of files of which nothing is noted.
+#
+# That is so after a restore by the 24 words alone, and for a file that `passby export` has written.
+
+_APART: Final = ("category", "cell", "pictures", "replaces", "first")
+"""A row may leave the first two out: what is said then depends on the day. Few name photos."""
+_PLACES: Final = frozenset({"cell", "lat", "lon"})
+
+
+class SameLots:
+    """Finds own open lots that say what a row says.
+
+    Args:
+        chains: holds the chains, of which each entry is read once.
+    """
+
+    def __init__(self, chains: Chains) -> None:
+        self._chains = chains
+        self._lots: dict[bytes, list[bytes]] = {}
+        """A digest of what lots say -> the lots that say it."""
+        self._read_to: dict[bytes, int] = {}
+
+    def find(self, row: Json, draft: Draft, now_ms: int) -> Iterator[Record]:
+        """Yield open lots that say the same as a row; how much is left may differ.
+
+        Args:
+            row: as the local API takes it.
+            draft: the entry that would list it.
+            now_ms: the time.
+        """
+        wanted = _offered(draft)
+        for lot in self._lots.get(_digest(wanted), ()):
+            record = self._chains.reader.record(lot)
+            said = said_in(record)
+            if (
+                record is not None
+                and said is not None
+                and (not row.get("category") or said.category == wanted.category)
+                and (not row.keys() & _PLACES or _meet(said.cell, wanted.cell))
+                and is_open(self._chains, record, now_ms)
+            ):
+                yield record
+
+    async def read_on(self, listers: Collection[bytes], now_ms: int) -> None:
+        """Read what the devices of this person have listed since the last time.
+
+        What has ended is left out: a shop lists everything anew each month.
+        """
+        for lister in listers:
+            head, read_to = self._chains.head_seq(lister), self._read_to.get(lister, 0)
+            found: list[tuple[bytes, bytes]] = []
+            before = head + 1
+            while before - 1 > read_to:
+                most = min(LOAD_SLICE, before - 1 - read_to)
+                records = self._chains.reader.log(lister, before, most)
+                if not records:
+                    break
+                before = records[-1].entry.seq
+                found += _said_by(records, now_ms)
+                await trio.lowlevel.checkpoint()
+            self._read_to[lister] = head
+            for digest, lot in reversed(found):
+                self._lots.setdefault(digest, []).append(lot)
+
+
+def is_open(chains: Chains, record: Record, now_ms: int) -> bool:
+    """Tell whether a lot goes on: it has not ended, and not all of it is gone."""
+    entry = record.entry
+    if cell_until(record)[1] < now_ms:
+        return False
+    if entry.body.type == EntryType.REQUEST:
+        return not chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author)
+    stock = chains.reader.lot(entry.id)
+    if stock is None or stock.closed:
+        return False
+    return bool(stock.remaining or stock.reserved or put_by(chains, entry.author, stock))
+
+
+def says_same(record: Record, draft: Draft, row: Json | None = None) -> bool:
+    """Tell whether a lot says what a draft would; of its place only if the `row` names one."""
+    said, wanted = said_in(record), _offered(draft)
+    if said is None or said.category != wanted.category or _digest(said) != _digest(wanted):
+        return False
+    if row and row.keys() & _PLACES and not _meet(said.cell, wanted.cell):
+        return False
+    photos = wanted.pictures if isinstance(wanted, Offer) else ()
+    return not photos or (isinstance(said, Offer) and said.pictures == photos)
+
+
+def _said_by(records: Iterable[Record], now_ms: int) -> Iterator[tuple[bytes, bytes]]:
+    for record in records:
+        said = said_in(record) if record.entry.body.type in PLACED_TYPES else None
+        if said is not None and cell_until(record)[1] >= now_ms:
+            yield _digest(said), record.entry.id
+
+
+def _offered(draft: Draft) -> Offer | Request:
+    assert draft.payload is not None
+    if draft.type == EntryType.OFFER:
+        return decode_payload(draft.payload, Offer)
+    return decode_payload(draft.payload, Request)
+
+
+def _digest(said: Offer | Request) -> bytes:
+    """Return a digest of what a lot says, in the precision of an exported table."""
+    plain: dict[str, Any] = msgspec.to_builtins(said, builtin_types=(bytes,))
+    for name in _APART:
+        plain.pop(name, None)
+    plain["price"] = _reduced(said.price)
+    for name in ("best_before_ms", "needed_until_ms", "trusted_until_ms"):
+        if name in plain:
+            plain[name] //= 1000
+    if said.window is not None:
+        plain["window"] = [said.window.from_ms // 1000, said.window.until_ms // 1000]
+    whole = msgspec.msgpack.encode([type(said).__name__, sorted(plain.items())])
+    return hashlib.blake2b(whole, digest_size=16).digest()
+
+
+def _reduced(price: Price) -> tuple[Any, ...]:
+    """Return a price so that 60 cents for 2 are 30 for one."""
+    if price.knots:
+        return price.per_amount, price.currency, *price.knots
+    shared = gcd(price.minor, price.per_amount)
+    return price.minor // shared, price.per_amount // shared, price.currency
+
+
+def _meet(one: int, other: int) -> bool:
+    """Tell whether one of two cells lies in the other: how exactly a place is told may change."""
+    wider = min(resolution_of(one), resolution_of(other))
+    return parent_at(one, wider) == parent_at(other, wider)

@@ -1,0 +1,101 @@
+"""Invitations: an invite as somebody gets it who has no passby, and no terminal.
+
+Its link opens a page, where this node has a door for browsers already: the one for guests, or the
+one for the home network. None is opened for it. `packages/` in the home holds what that page hands
+out, and `street-host.json` the address of a neighbour who takes guests.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Annotated, Final
+
+from msgspec import Meta
+
+from passby.node.feature import NodeFeature, route
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.service import Service
+    from passby.node.parsing.json_value import Json
+
+_ORIGIN: Final = re.compile(r"(?:https://)?([a-z0-9-]+(?:\.[a-z0-9-]+)+(?::[0-9]{1,5})?)(?:/\S*)?")
+
+
+class InvitationsFeature(NodeFeature):
+    """Makes invites that open in a browser, and knows them again."""
+
+    def __init__(self, node: Service) -> None:
+        from passby.node.features.invitations.installer_packages import Packages
+        from passby.node.home.atomic_files import PrivateFile
+
+        self._node = node
+        self.packages = Packages(node.home / "packages")
+        self._street = PrivateFile[str](node.home / "street-host.json", str, "")
+
+    @route("GET /v1/invitation")
+    async def new(self) -> Json:
+        """Return an invite for one neighbour, with its page, and a message that says what it is."""
+        from passby.node.home.tls_certificate import guests_origin
+        from passby.node.trust.invite_link import Invite
+
+        node = self._node
+        made = await node.people.new_invite()
+        token = Invite.parse(made["link"]).token
+        assert token is not None
+        # The door for guests leads to the pages of this machine, so it takes both.
+        hosting = guests_origin(node.config()) if node.config().guests != "off" else None
+        hosting = hosting if node.passes.address else None
+        origin = hosting or node.passes.origin_outside()
+        key = node.participant.joining.page_key(token)
+        made |= {
+            "page": origin and f"{origin}/hello/{node.participant.chains.author.hex()[:8]}/{key}",
+            "takes_guests": hosting is not None,
+            **await self._ways(),
+        }
+        return made | {"message": _message(made)}
+
+    @route("GET /v1/invitation/{id}")
+    async def opened(self, id: str) -> Json:
+        """Return the invite whose page ends in `id`; `link` is null if it is used or over."""
+        node = self._node.participant
+        found = node.joining.invite_by(id, node.location_privacy.topic, node.identity.name)
+        if found is None:
+            return {"link": None}
+        return {"link": found.link(), "name": found.name, **await self._ways()}
+
+    @route("POST /v1/invitation/street")
+    def name_street(self, address: Annotated[str, Meta(max_length=300)] = "") -> Json:
+        """Have invitations lead to a neighbour who takes guests; without an address, to nobody."""
+        typed = address.strip().lower()
+        found = _ORIGIN.fullmatch(typed)
+        if typed and found is None:
+            raise UsageError(
+                _("Guests need an address that begins with https."),
+                _("Write it like this: https://elm-street.example"),
+            )
+        self._street.write(f"https://{found[1]}/come" if found else "")
+        return {"street": self._street.read() or None}
+
+    async def _ways(self) -> Json:
+        packages = [one._asdict() for one in await self.packages.handed_out()]
+        return {"street": self._street.read() or None, "packages": packages}
+
+
+def _message(made: Json) -> str:
+    """Return what is sent: whoever gets it may never have heard of passby."""
+    lines = [_("We have a market in our street, passby: we lend, give and sell each other things.")]
+    if made["page"]:
+        # Browsers keep what follows "#" to themselves, and passby of any age finds its link there.
+        lines += [_("Have a look, and come in:"), f"{made['page']}#{made['link']}"]
+    else:
+        if made["street"]:
+            lines += [_("Begin in your browser, with nothing to install:"), made["street"]]
+        lines += [
+            _("For your own computer I give you passby itself."),
+            _("Then paste this under “I have a link from a neighbour”:"),
+            made["link"],
+        ]
+    lines += [_("The checksum (SHA-256) of {name}: {sha256}", **one) for one in made["packages"]]
+    return "\n".join(lines)

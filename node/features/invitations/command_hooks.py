@@ -1,0 +1,19 @@
+"""What `passby invite` says for a neighbour who has no passby."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from passby.node.cli.framework import Session, clean
+from passby.node.features.invitations.api import InvitationsFeature
+from passby.node.manifest import CommandHook
+from passby.protocol.i18n import gettext as _
+
+
+def _page(session: Session) -> None:
+    if page := session.call(InvitationsFeature.new)["page"]:
+        session.note(_("  Without passby, in a browser: {page}", page=clean(page)))
+
+
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"invite": _page}

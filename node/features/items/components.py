@@ -1,0 +1,389 @@
+"""The parts of keeping things, joined with the node."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+import trio
+
+from passby.ledger.entry_drafts import Draft, OpenStock
+from passby.ledger.item_provenance import evidence_for
+from passby.ledger.lot_views import said_in
+from passby.node.api.resolve_matching import Candidate
+from passby.node.api.service import Service
+from passby.node.events import thing_changed
+from passby.node.features.items.documents import ThingDocuments
+from passby.node.features.items.history_exchange import Histories
+from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.provenance_checks import Recalls, ThingJudge
+from passby.node.features.items.qr_links import FoodFacts, ProductCodes, ProductFacts, ScannedThings
+from passby.node.features.items.standards.item_draft import ThingNotes
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.data_directory import Home
+from passby.node.parsing.amounts import TypedAmount, show_amount
+from passby.node.parsing.json_value import Json
+from passby.node.participant import Participant
+from passby.node.storage.chains import CALL, Chains
+from passby.node.storage.trade_queries import lent_s
+from passby.protocol.entry import SALT_BYTES, Entry
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import LocalError, RefusedError, RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import Happened, next_step
+from passby.protocol.payloads import Offer, decode_payload
+from passby.protocol.product_description import Detail
+from passby.protocol.trade import TAKER, Leg, Trade
+from passby.protocol.trade_parties import uint_fact
+from passby.protocol.units import Unit
+
+KEEP_TOLD_S: Final = 7 * 86_400
+"""For how long after a trade its taker is told how to keep the history of what came."""
+NEW_GOODS_MAX: Final = 20
+"""The newest trades among which one is looked for of which no history is kept."""
+
+
+class KeepingParts:
+    """What keeps things, and what it fills of the node."""
+
+    def __init__(self, service: Service, recalls: Recalls) -> None:
+        node, home = service.participant, Home(service.home)
+        self.things = things = OwnThings(home.things_path, node.chains)
+        things.on_changed(lambda one: node.events.tell(thing_changed(one.id)))
+        service.at_end.append(things.close)
+        service.tasks["the things that change hands"] = ChangingHands(things, node).run
+        self.known = ThingJudge(node, things, recalls)
+        service.tasks["the histories of what is on offer"] = self.known.holders.run
+        service.shown.warning = self.known.warning
+        service.pictures.store.stay = things.photos
+        service.meant.places |= {
+            "owned": [lambda: owned(things), lambda: owned(things, gone=True)],
+            "missing": [lambda: owned(things, lost=True), lambda: owned(things)],
+        }
+        service.health.to_keep = NewGoods(node, things).to_keep
+        self.documents = ThingDocuments(node, things)
+        self.scanned = ScannedThings(node, things, service.passes)
+        asked = PrivateFile(home.facts_path, dict[str, ProductFacts], {})
+        facts = FoodFacts(asked, node.clock)
+        self.codes = ProductCodes(self.documents, facts, service.pictures, home.config)
+
+
+# Which of the things that somebody has may be meant: known by name, maker, numbers and place.
+
+
+def owned(things: OwnThings, *, gone: bool = False, lost: bool = False) -> list[Candidate]:
+    """Return the things that are here, the oldest first; or those that were, or are lost."""
+    return [
+        _own_thing(one)
+        for one in things.every()
+        if one.is_here is not gone and (one.life.is_lost or not lost)
+    ]
+
+
+def _own_thing(one: OwnThing) -> Candidate:
+    product, notes = one.life.product, one.notes
+    if product is None:
+        return Candidate(one.id.hex(), "owned", "", detail=one.id.hex()[:8])
+    is_single = one.life.amount == 1 and product.unit is Unit.PIECE
+    details = (
+        "" if is_single else show_amount(TypedAmount(one.life.amount, product.unit)),
+        ", ".join(notes.place),
+        _("serial number {serial}", serial=product.serial) if product.serial else "",
+    )
+    said = (product.brand, product.model, product.serial, product.batch, product.category)
+    return Candidate(
+        one.id.hex(),
+        "owned",
+        product.name,
+        detail=", ".join(filter(None, details)),
+        more=" ".join((*filter(None, said), *notes.tags, *notes.place)),
+    )
+
+
+# What came by a trade lately: where its history is kept, or how to begin one.
+
+_GOODS: Final = frozenset({Unit.PIECE, Unit.MILLILITRE, Unit.GRAM, Unit.METRE})
+_NOT_KEPT: Final = frozenset({"food", "services", "rides", "carriage", "plants", "party"})
+"""Categories of which nobody wants to know the history."""
+
+
+def goods_to_keep(node: Participant, things: OwnThings, trade: Trade) -> Json | None:
+    """Return what a trade has brought this person lately, and the command for its history.
+
+    `thing` is its id if it is written down here: with its history if the giver had one.
+    """
+    if trade.taker != node.chains.author:
+        return None
+    since_ms = node.clock() - KEEP_TOLD_S * 1000
+    for leg in trade.legs:
+        got = leg.goods_receipt
+        if got is None or got.at_ms < since_ms or leg.to != TAKER or leg.returned is not None:
+            continue
+        said = said_in(node.chains.reader.record(leg.lot))
+        if not isinstance(said, Offer) or lent_s(node.chains, leg) or not _is_kept(said):
+            continue
+        thing = _thing_of(things, trade, leg)
+        short = trade.id.hex()[:8] if thing is None else thing.hex()[:8]
+        return {
+            "name": said.name,
+            "thing": None if thing is None else thing.hex(),
+            "command": f"passby thing {'keep' if thing is None else 'show'} {short}",
+        }
+    return None
+
+
+class NewGoods:
+    """What has come by trades lately, as the desk tells of them."""
+
+    def __init__(self, node: Participant, things: OwnThings) -> None:
+        self._find = partial(goods_to_keep, node, things)
+        self._trades: dict[bytes, Trade] = {}
+        node.brought = self._find
+        node.desk.on_trade(self._see)
+
+    def _see(self, trade: Trade) -> None:
+        if self._find(trade) is not None:
+            self._trades[trade.id] = trade
+            if len(self._trades) > NEW_GOODS_MAX:
+                del self._trades[next(iter(self._trades))]
+
+    def to_keep(self) -> Json | None:
+        """Return the newest of which nothing is written down yet, as `goods_to_keep` does."""
+        for trade in reversed(list(self._trades.values())):
+            found = self._find(trade)
+            if found is not None and found["thing"] is None:
+                return found
+        return None
+
+
+def _is_kept(offer: Offer) -> bool:
+    return offer.unit in _GOODS and offer.category.partition("/")[0] not in _NOT_KEPT
+
+
+def _thing_of(things: OwnThings, trade: Trade, leg: Leg) -> bytes | None:
+    """Return the thing here that a lot has become."""
+    source = f"trade {trade.id.hex()}"
+    came_by = leg.handover.id if leg.handover is not None else b""
+    brought = things.brought_by(came_by) if came_by else []
+    found = things.from_source(source) or next(iter(brought), None)
+    return None if found is None else found.id
+
+
+# Title moves with the trade: what a hand-over does to things, at the giver's home and the taker's.
+#
+# Nobody does anything for it. The giver's node writes down that so much has left. The taker's node
+# gets the history that the offer named, checks it, and goes on with it. A crash in between is safe:
+# all trades are looked at again after the start, and each hand-over is written down once.
+
+HISTORY_ASKED_AGAIN_S: Final = 60
+"""Until the history of something that came is asked for again, while its giver is away."""
+
+log = logging.getLogger(__name__)
+
+
+class ChangingHands:
+    """Writes down what trades do to own things, and has offers name these as they are."""
+
+    def __init__(self, things: OwnThings, node: Participant) -> None:
+        self._things = things
+        self._histories = node.part(Histories)
+        self._chains = node.chains
+        self._waiting: dict[bytes, Trade] = {}
+        self._news = trio.Event()
+        self._histories.own = things.history
+        node.prepare = lambda drafts: name_things(drafts, things, node.chains)
+        node.desk.on_trade(self.see_trade)
+
+    def see_trade(self, trade: Trade) -> None:
+        """Take note of a trade of this device that has moved on."""
+        if any(leg.handover is not None and _names_a_thing(leg) for leg in trade.legs):
+            self._waiting[trade.id] = trade
+            self._news.set()
+
+    async def run(self) -> None:
+        """Write down what has changed hands, until cancelled."""
+        while True:
+            self._news = trio.Event()
+            for trade in list(self._waiting.values()):
+                try:
+                    if await self._settle(trade) and self._waiting.get(trade.id) is trade:
+                        del self._waiting[trade.id]
+                except LocalError as error:
+                    log.warning("a hand-over is not written down yet: %s", error)
+                except Exception:  # logged whole
+                    # Strangers wrote the entries and histories: one must not stop the others.
+                    log.exception("a bug in what trade %s has brought", trade.id.hex())
+                    self._waiting.pop(trade.id, None)
+            with trio.move_on_after(HISTORY_ASKED_AGAIN_S if self._waiting else float("inf")):
+                await self._news.wait()
+
+    async def _settle(self, trade: Trade) -> bool:
+        """Write down what a trade has done; return False if something is still to come."""
+        me, is_done = self._chains.author, True
+        for leg in trade.legs:
+            if leg.offer is None or leg.handover is None or not _names_a_thing(leg):
+                continue
+            if leg.lister == me:
+                await self._gone(leg.offer, leg.handover)
+            last = _last_leg(trade, leg)
+            if trade.taker == me and last is not None and last.handover is not None:
+                if last.returned is not None:
+                    await self._went_back(last.handover, last.returned)
+                else:
+                    amount = uint_fact(leg.handover, 1)
+                    is_done &= await self._came(leg.offer, last.handover, amount)
+            elif leg.lister == me and leg.returned is not None:
+                is_done &= await self._came(leg.offer, leg.returned, uint_fact(leg.returned, 1))
+        return is_done
+
+    async def _gone(self, offer: Entry, handover: Entry) -> None:
+        named = self._chains.reader.record(offer.body.refs[0])
+        lives = [] if named is None else await self._things.named_by(named.entry)
+        await self._leave(lives, handover)
+
+    async def _went_back(self, came_by: Entry, handover: Entry) -> None:
+        """Write down that what came by a hand-over was returned."""
+        await self._leave(self._things.brought_by(came_by.id), handover)
+
+    async def _leave(self, lives: Sequence[OwnThing], handover: Entry) -> None:
+        """Write down once that a hand-over has taken so much of these, as far as it is here."""
+        for one in lives:
+            steps = await self._things.steps_of(one.number)
+            if any(handover.id in step.event.refs for step in steps):
+                return
+        left = uint_fact(handover, 1)
+        for one in lives:
+            amount = min(left, one.life.amount)
+            if amount:
+                await self._things.happened(
+                    one,
+                    Happened.HANDED_ON,
+                    amount=amount,
+                    at_ms=handover.at_ms,
+                    refs=(handover.id,),
+                )
+                left -= amount
+
+    async def _came(self, offer: Entry, handover: Entry, amount: int) -> bool:
+        """Keep a thing that came, with its history; return False if nobody gives that now."""
+        if self._things.was_erased(handover.id):
+            return True
+        brought = {one.number for one in self._things.brought_by(handover.id)}
+        if brought and (named := self._chains.reader.record(offer.body.refs[0])) is not None:
+            # A carrier can bring several things at once.
+            brought &= {one.number for one in await self._things.named_by(named.entry)}
+        if brought:
+            return True
+        try:
+            found = await self._histories.get(offer.body.refs[0], offer.author)
+        except RemoteError as error:
+            log.warning("a thing came with a false history, which is not kept: %s", error)
+            return True
+        if found is None:
+            return False
+        history, checked = found
+        salt = self._chains.draw(SALT_BYTES)
+        step = next_step(
+            checked.life.head,
+            handover.at_ms,
+            Happened.RECEIVED,
+            Detail(),
+            salt,
+            amount=min(amount, checked.life.amount),
+            refs=(handover.id,),
+        )
+        shown = {entry.id: entry for entry in (history.thing, *history.entries)}
+        shown |= {entry.id: entry for entry in self._evidence(handover)}
+        former = self._things.get(checked.life.thing)
+        notes = self._seen(offer) if former is None else former.notes
+        await self._things.keep(
+            (*history.steps, step), list(shown.values()), notes, history.openings
+        )
+        return True
+
+    def _seen(self, offer: Entry) -> ThingNotes:
+        """Return notes with the photos by which this person has chosen a thing."""
+        said = said_in(self._chains.reader.record(offer.id))
+        pictures = said.pictures if isinstance(said, Offer) else ()
+        return ThingNotes(pictures=tuple(picture.hex() for picture in pictures))
+
+    def _evidence(self, handover: Entry) -> Iterator[Entry]:
+        """Yield the entries that show how a thing came here by a hand-over."""
+        reader = self._chains.reader
+
+        def held(entry: bytes) -> Entry | None:
+            record = reader.record(entry)
+            return None if record is None else record.entry
+
+        def at(author: bytes, seq: int) -> Entry | None:
+            record = reader.record_at(author, seq)
+            return None if record is None else record.entry
+
+        yield from evidence_for((handover.id,), held, at)
+
+
+def _names_a_thing(leg: Leg) -> bool:
+    """Tell whether a lot's goods are a thing whose title passes with them."""
+    return leg.offer is not None and bool(leg.offer.body.refs)
+
+
+def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
+    """Return the lot by whose hand-over a lot's goods come to the taker, through carriers."""
+    for __ in trade.legs:
+        if leg.to == TAKER:
+            return leg
+        leg = trade.legs[leg.to - 1]
+    return None
+
+
+# Which entry an own offer names for its thing: one that says how the thing is here now.
+#
+# An offer is changed, comes again every week, or is listed anew years later. If it then named a
+# thing that is sold, or as it was before it came back, its next hand-over would prove that its
+# owner has sold one thing twice.
+
+
+async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains) -> list[Draft]:
+    """Return drafts whose offers name things as they are here now.
+
+    An offer goes on without its thing where nothing, or not so much, is left of that.
+
+    """
+    return [
+        await _name(draft, things, chains)
+        if draft.type == EntryType.OFFER and draft.refs
+        else draft
+        for draft in drafts
+    ]
+
+
+async def _name(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
+    record = chains.reader.record(draft.refs[0])
+    if record is None or record.entry.body.type != EntryType.THING:
+        return draft
+    person_of = chains.reader.person_of
+    if person_of(record.entry.author) != person_of(chains.author):
+        raise RefusedError("This thing is somebody else's.", "`passby thing list` shows yours.")
+    lives = await things.named_by(record.entry)
+    thing = next((one for one in lives if one.is_here), None)
+    if thing is None:
+        return replace(draft, refs=())
+    product = thing.life.product
+    if product and draft.payload and decode_payload(draft.payload, Offer).unit != product.unit:
+        raise UsageError(
+            "This thing is measured otherwise than you offer it.",
+            "Offer it as it is written down, or without its history.",
+        )
+    if isinstance(draft.move, OpenStock) and draft.move.amount > thing.life.amount:
+        return replace(draft, refs=())
+    if record.entry.author == chains.author and record.entry.body.refs == things.origin(thing.life):
+        return draft
+    # The call that is answered is about the offer, and is not over with this entry.
+    token = CALL.set("")
+    try:
+        return replace(draft, refs=(await things.publish(thing),))
+    finally:
+        CALL.reset(token)

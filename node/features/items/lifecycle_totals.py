@@ -1,0 +1,318 @@
+"""What has become of things, in kilograms and pieces: of one, of a household's, of a maker's.
+
+    came, made = kept + lost + handed_on + used + recycled + wasted        in a household, for ever
+
+Whatever is split or put together at home is counted once. The weight of a part is its share of what
+its description says of the whole, as it was made. Each figure opens to the entries behind it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from enum import StrEnum
+from fractions import Fraction
+from itertools import groupby
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from passby.node.api.limits import API_LIST_MAX
+from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.standards.scanned_code import minted_product
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.times import from_ms, local_zone
+from passby.protocol.entry import Record
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import ONWARD, Happened, Life, LifeStep, live
+from passby.protocol.product_description import Product
+from passby.protocol.text_folding import folded
+from passby.protocol.units import Unit
+
+
+class Fate(StrEnum):
+    """What can become of a thing. `kept` and `lost` are as it stands in the end, or now."""
+
+    MADE = "made"
+    CAME = "came"
+    KEPT = "kept"
+    MENDED = "mended"
+    HANDED_ON = "handed_on"
+    USED = "used"
+    RECYCLED = "recycled"
+    WASTED = "wasted"
+    LOST = "lost"
+
+
+STANDING: Final = frozenset({Fate.KEPT, Fate.LOST})
+"""What is so at the end of a year, and now; all else happens at a time."""
+_FATE: Final = {
+    Happened.MADE: Fate.MADE,
+    Happened.REGISTERED: Fate.CAME,
+    Happened.USED: Fate.USED,
+    Happened.RECYCLED: Fate.RECYCLED,
+    Happened.WASTED: Fate.WASTED,
+    Happened.HANDED_ON: Fate.HANDED_ON,
+    Happened.REPAIRED: Fate.MENDED,
+    Happened.PART_IN: Fate.MENDED,
+}
+
+
+class AccountEntry(NamedTuple):
+    """One thing of which a figure consists.
+
+    Attributes:
+        fate: the figure.
+        year: of it; None for what is so now.
+        thing: its id.
+        name: what it is called; empty where that is withheld.
+        at_ms: when it happened; of what stands so, when something happened to it last.
+        amount: how much of it, in `unit`.
+        grams: what so much of it weighs; None if nobody says.
+    """
+
+    fate: Fate
+    year: int | None
+    thing: bytes
+    name: str
+    at_ms: int
+    amount: int
+    unit: Unit
+    grams: Fraction | None
+
+
+class AccountFigure(msgspec.Struct):
+    """How much of all things has come to the same.
+
+    Attributes:
+        grams: of those whose weight is known.
+        pieces: of all; what is not counted in pieces, as a bottle of oil, is one.
+        unweighed: how many of `pieces` nobody knows the weight of.
+        things: how many things these are: a box of 380 screws is one.
+        unweighed_things: how many of `things` nobody knows the weight of.
+    """
+
+    grams: int = 0
+    pieces: int = 0
+    unweighed: int = 0
+    things: int = 0
+    unweighed_things: int = 0
+
+
+AccountYear = dict[Fate, AccountFigure]
+
+
+def entries_of(
+    thing: bytes,
+    steps: Sequence[LifeStep],
+    year_of: Callable[[int], int],
+    now_ms: int,
+    *,
+    is_whole: bool = False,
+) -> Iterator[AccountEntry]:
+    """Yield what has become of a thing, in order.
+
+    Args:
+        thing: its id.
+        steps: its life, from its beginning; see `protocol.life`.
+        year_of: tells in which year a moment lies, Unix milliseconds.
+        now_ms: until when it counts.
+        is_whole: what it was with former owners counts, too. Otherwise its account begins where it
+            came to this home, or was split off there.
+    """
+    onward = (at for at, step in enumerate(steps) if step.event.kind in ONWARD)
+    begin = 0 if is_whole else max(onward, default=0)
+    before = live(steps[:begin]) if begin else None
+    weigh = _Weigher(thing, live(steps[begin:], before).product, steps[0].event.amount)
+    life = before
+    for at, step in enumerate(steps[begin:], begin):
+        if life is not None and at > begin:
+            yield from _standing(life, steps[at - 1], step.event.at_ms, year_of, weigh)
+        life = live((step,), life)
+        kind, amount = step.event.kind, step.event.amount
+        fate = _FATE.get(kind)
+        if kind is Happened.RECEIVED:
+            fate = Fate.CAME if at == begin else Fate.HANDED_ON
+        amount = life.amount if fate is Fate.MENDED else amount
+        if fate is not None and amount:
+            yield weigh(fate, year_of(step.event.at_ms), step.event.at_ms, amount)
+    if life is not None and life.amount:
+        yield from _standing(life, steps[-1], now_ms, year_of, weigh)
+        fate = Fate.LOST if life.is_lost else Fate.KEPT
+        yield weigh(fate, year_of(now_ms), steps[-1].event.at_ms, life.amount)
+        yield weigh(fate, None, steps[-1].event.at_ms, life.amount)
+
+
+class _Weigher(NamedTuple):
+    thing: bytes
+    product: Product | None
+    whole: int
+
+    def __call__(self, fate: Fate, year: int | None, at_ms: int, amount: int) -> AccountEntry:
+        said, grams = self.product, None
+        unit = Unit.PIECE if said is None else said.unit
+        if said is not None and said.grams is not None:
+            grams = Fraction(said.grams * amount, self.whole)
+        elif unit is Unit.GRAM:
+            grams = Fraction(amount)
+        name = "" if said is None else said.name
+        return AccountEntry(fate, year, self.thing, name, at_ms, amount, unit, grams)
+
+
+def _standing(
+    life: Life, last: LifeStep, until_ms: int, year_of: Callable[[int], int], weigh: _Weigher
+) -> Iterator[AccountEntry]:
+    """Yield how it stood at the end of each year between an event and the next."""
+    if life.amount:
+        fate = Fate.LOST if life.is_lost else Fate.KEPT
+        for year in range(year_of(last.event.at_ms), year_of(until_ms)):
+            yield weigh(fate, year, last.event.at_ms, life.amount)
+
+
+def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
+    """Return the figures of each year, and under None those of all time.
+
+    Args:
+        entries: those of one thing stand together. What was mended twice in a year counts once.
+    """
+    years: dict[int | None, AccountYear] = {None: {fate: AccountFigure() for fate in Fate}}
+    for __, of_thing in groupby(entries, lambda entry: entry.thing):
+        found: dict[tuple[int | None, Fate], list[AccountEntry]] = {}
+        for entry in of_thing:
+            found.setdefault((entry.year, entry.fate), []).append(entry)
+            if entry.fate not in STANDING:
+                found.setdefault((None, entry.fate), []).append(entry)
+        for (year, fate), alike in found.items():
+            figures = years.setdefault(year, {each: AccountFigure() for each in Fate})
+            _count(figures[fate], alike)
+    return years
+
+
+def _count(figure: AccountFigure, alike: Sequence[AccountEntry]) -> None:
+    """Add what has happened to one thing."""
+    if alike[0].fate is Fate.MENDED:
+        alike = [max(alike, key=lambda entry: entry.amount)]
+    pieces = sum(entry.amount for entry in alike) if alike[0].unit is Unit.PIECE else 1
+    grams = [entry.grams for entry in alike if entry.grams is not None]
+    figure.pieces += pieces
+    figure.unweighed += 0 if grams else pieces
+    # Of what was minted, each piece has a number and goes its own way.
+    things = pieces if alike[0].fate is Fate.MADE else 1
+    figure.things += things
+    figure.unweighed_things += 0 if grams else things
+    figure.grams += round(sum(grams, Fraction(0)))
+
+
+# What has become of one's things, as the local API says it; see `things.account`.
+
+_Lives = Iterator[tuple[OwnThing, list[LifeStep]]]
+
+
+async def thing_account(
+    things: OwnThings,
+    mints: Iterable[Record],
+    now_ms: int,
+    year: int | None,
+    thing: str | None,
+    maker: str | None,
+    figure: str | None,
+) -> Json:
+    """Return the sums over the lives of own things, and of what was minted here."""
+    if figure is not None and figure not in set(Fate):
+        raise UsageError(
+            _("There is no figure called {name}.", name=figure[:20]),
+            _("There are: {names}", names=", ".join(Fate)),
+        )
+    if thing is not None:
+        chosen = [things.find(thing)]
+    else:
+        chosen = [one for one in things.every() if maker is None or _is_by(one.life.product, maker)]
+    zone = local_zone()
+
+    def year_of(at_ms: int) -> int:
+        return from_ms(at_ms, zone).year
+
+    minted = list(_minted(mints, year_of, maker))
+
+    def entries(lives: _Lives) -> Iterator[AccountEntry]:
+        yield from minted
+        for one, steps in lives:
+            for entry in entries_of(one.id, steps, year_of, now_ms, is_whole=thing is not None):
+                # What was minted here counts with its mint, be it at home or not.
+                if thing is not None or entry.fate is not Fate.MADE:
+                    yield entry
+
+    def count(lives: _Lives) -> tuple[dict[int | None, AccountYear], list[AccountEntry]]:
+        behind: list[AccountEntry] = []
+
+        def noted() -> Iterator[AccountEntry]:
+            for entry in entries(lives):
+                if entry.fate == figure and _is_within(entry, year):
+                    behind.append(entry)
+                yield entry
+
+        return account(noted()), behind
+
+    years, behind = await things.over_lives(chosen, count)
+    shown = sorted(each for each in years if each is not None and year in {None, each})
+    answer: dict[str, Any] = {
+        "years": [{"year": each, **_figures(years[each])} for each in shown],
+        "all": _figures(years[None]),
+    }
+    if figure is not None:
+        behind.sort(key=lambda entry: -entry.at_ms)
+        answer["entries"] = [_entry(entry) for entry in behind[:API_LIST_MAX]]
+    return answer
+
+
+def _minted(
+    mints: Iterable[Record], year_of: Callable[[int], int], maker: str | None
+) -> Iterator[AccountEntry]:
+    """Yield what was minted here, each mint as one thing of so many pieces."""
+    for record in mints:
+        if not record.payload:
+            continue  # what it said was erased
+        mint, at_ms, product = record.entry.id, record.entry.at_ms, minted_product(record)
+        if maker is not None and not _is_by(product, maker):
+            continue
+        amount = record.entry.body.facts[1]
+        assert isinstance(amount, int), "a mint says how many there are"
+        grams = None if product.grams is None else Fraction(product.grams * amount)
+        yield AccountEntry(
+            Fate.MADE,
+            year_of(at_ms),
+            mint,
+            product.name,
+            at_ms,
+            amount,
+            Unit.PIECE,
+            grams,
+        )
+
+
+def _is_by(product: Product | None, maker: str) -> bool:
+    """Tell whether a thing is of a brand, or of the maker with this key."""
+    if product is None:
+        return False
+    key = "" if product.maker is None else product.maker.hex()
+    return folded(maker) in {folded(product.brand or ""), key}
+
+
+def _is_within(entry: AccountEntry, year: int | None) -> bool:
+    """Tell whether an entry belongs to the figure of a year, or of all time."""
+    return entry.year == year or (year is None and entry.fate not in STANDING)
+
+
+def _figures(found: AccountYear) -> Json:
+    return {fate.value: msgspec.to_builtins(figure) for fate, figure in found.items()}
+
+
+def _entry(entry: AccountEntry) -> Json:
+    return {
+        "thing": entry.thing.hex(),
+        "name": entry.name,
+        "at_ms": entry.at_ms,
+        "amount": entry.amount,
+        "unit": entry.unit.value,
+        "grams": None if entry.grams is None else round(entry.grams),
+    }

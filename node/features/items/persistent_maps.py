@@ -1,0 +1,175 @@
+"""Maps that outlive a restart: read and changed in memory, and on disk once `save` returns."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, ItemsView
+from pathlib import Path
+from typing import Generic, TypeVar
+
+import msgspec
+import trio
+
+from passby.ledger.side_databases import Place, ValueStore
+from passby.node.home.atomic_files import go_on_with_copy
+from passby.node.home.corrupt_files import is_run_here, read_or_begin
+from passby.protocol.errors import LocalError
+
+V = TypeVar("V")
+log = logging.getLogger(__name__)
+
+
+class KeptMaps:
+    """The maps in one file.
+
+    Args:
+        path: the file; None keeps them in memory.
+    """
+
+    def __init__(self, path: Path | None) -> None:
+        self._path = path
+        self._is_copy = False
+        self._store: ValueStore | None = None
+        self._kept: dict[str, dict[bytes, bytes]] = {}
+        if path is not None:
+            self._store, self._kept = read_or_begin(path, lambda: _opened(path))
+        self._changes: dict[Place, bytes | None] = {}
+        self._writing = trio.Lock()
+
+    def close(self) -> None:
+        if self._store is not None:
+            self._store.close()
+
+    def map(self, name: str, kind: type[V], most: int) -> KeptMap[V]:
+        """Return the map of that name, as it was saved last, but for values that cannot be read.
+
+        A node that runs then sets the file aside, whole, and goes on with a copy without them.
+
+        Args:
+            name: of this map in the file.
+            kind: of its values, as msgspec knows it.
+            most: how many values it holds; the oldest goes first.
+        """
+        decode, values = msgspec.msgpack.Decoder(kind).decode, dict[bytes, V]()
+        wrong: dict[Place, None] = {}
+        for key, value in self._kept.pop(name, {}).items():
+            try:
+                values[key] = decode(value)
+            except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+                log.warning("something among %s cannot be read: %s", name, error)
+                wrong[name, key] = None
+        if wrong and self._path is not None and is_run_here(self._path):
+            self._take_out(self._path, wrong)
+        return KeptMap(values, most, lambda key, value: self._change((name, key), value))
+
+    def _take_out(self, path: Path, wrong: dict[Place, None]) -> None:
+        assert self._store is not None
+        if not self._is_copy:
+            self._store.close()
+            go_on_with_copy(path)
+            self._store, self._is_copy = ValueStore(path), True
+        self._store.write(wrong)
+
+    def _change(self, place: Place, value: bytes | None) -> None:
+        if self._store is not None:
+            self._changes[place] = value
+
+    async def save(self) -> None:
+        """Return when all changes up to now are on disk.
+
+        Raises:
+            LocalError: the disk; they are written with the next ones.
+        """
+        store = self._store
+        if store is None:
+            return
+        # What has begun is finished, even if nobody waits for it any longer.
+        with trio.CancelScope(shield=True):
+            async with self._writing:
+                if not self._changes:
+                    return
+                changes, self._changes = self._changes, {}
+                try:
+                    await trio.to_thread.run_sync(store.write, changes)
+                except BaseException:
+                    self._changes = changes | self._changes
+                    raise
+
+    async def try_save(self) -> None:
+        """Save; a failure is logged, and what is not on disk goes there with the next change."""
+        try:
+            await self.save()
+        except LocalError as error:
+            log.warning("a change is not on disk yet: %s %s", error.message, error.hint)
+
+
+def _opened(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:
+    """Return a store and what is in it, by name and key."""
+    store = ValueStore(path)
+    try:
+        return store, store.every()
+    except BaseException:
+        store.close()
+        raise
+
+
+class KeptMap(Generic[V]):
+    """Values by key, in the order in which they came."""
+
+    def __init__(
+        self, values: dict[bytes, V], most: int, change: Callable[[bytes, bytes | None], None]
+    ) -> None:
+        self._values = values
+        self._most = most
+        self._change = change
+
+    def __len__(self) -> int:
+        return len(self._values)
+
+    def __contains__(self, key: bytes) -> bool:
+        return key in self._values
+
+    def get(self, key: bytes) -> V | None:
+        return self._values.get(key)
+
+    def items(self) -> ItemsView[bytes, V]:
+        """Return keys and values, the oldest first."""
+        return self._values.items()
+
+    def put(self, key: bytes, value: V) -> None:
+        self._values[key] = value
+        self._change(key, msgspec.msgpack.encode(value))
+        while len(self._values) > self._most:
+            self.drop(next(iter(self._values)))
+
+    def drop(self, key: bytes) -> None:
+        """Keep a value no longer."""
+        if self._values.pop(key, None) is not None:
+            self._change(key, None)
+
+
+# Use of a small database of this home's own, beside the ledger.
+
+T = TypeVar("T")
+
+
+class StoreAccess:
+    """Lets one after the other use a store, in a thread so that the node goes on meanwhile.
+
+    Args:
+        path: the store's file; one in memory (None) is used at once.
+    """
+
+    def __init__(self, path: Path | None) -> None:
+        self._is_on_disk = path is not None
+        self._turn = trio.Lock()
+
+    async def do(self, work: Callable[[], T]) -> T:
+        """Return what `work` makes of the store. What has begun is finished, even if cancelled."""
+        if not self._is_on_disk:
+            return work()
+        found: list[T] = []
+        with trio.CancelScope(shield=True):
+            async with self._turn:
+                found.append(await trio.to_thread.run_sync(work))
+        return found[0]

@@ -1,0 +1,426 @@
+"""The codes on things: which link stands in one, and what its owner shows to whoever scans it."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import AsyncIterable, Callable
+from contextlib import suppress
+from functools import partial
+from importlib import metadata
+from typing import Any, Final
+from urllib.parse import urlencode, urlsplit
+
+import msgspec
+import trio
+
+from passby.geo.book_lots import Side
+from passby.node.api.routing import whole_body
+from passby.node.features.items.documents import ThingDocuments
+from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.serialization import events_of
+from passby.node.features.items.standards.battery_passport import BatteryReader, view
+from passby.node.features.items.standards.digital_link import thing_link
+from passby.node.features.items.standards.epcis_vocabulary import is_gs1_text
+from passby.node.features.items.standards.item_draft import ScannedPart
+from passby.node.features.items.standards.scanned_code import ScannedCode, read_code
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.browser_sessions import BrowserSessions
+from passby.node.home.config import Config
+from passby.node.market.offer_entries import thing_named
+from passby.node.network.http_client import ask_place, find_place
+from passby.node.parsing.amounts import parse_amount
+from passby.node.parsing.html_text import NAME_MAX, WORD_MAX, clean
+from passby.node.parsing.json_value import Json
+from passby.node.parsing.times import local_zone
+from passby.node.participant import Participant
+from passby.node.pictures.exchange import Pictures, ask_reader
+from passby.node.pictures.sandbox import PHOTO_MAX, SHRUNK_AT_ONCE
+from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import Happened, Life
+from passby.protocol.units import Unit
+
+_REPAIRS: Final = frozenset({Happened.REPAIRED, Happened.PART_IN, Happened.PART_OUT})
+_HOST_MAX: Final = 200
+
+
+class ScannedThings:
+    """Knows things by the codes on them; `passes` know where phones find its pages."""
+
+    def __init__(self, node: Participant, things: OwnThings, passes: BrowserSessions) -> None:
+        self._node = node
+        self._things = things
+        self._passes = passes
+
+    def label(self, thing: str, host: str | None = None) -> Json:
+        """Return the link for the code on a thing.
+
+        Only product and serial number together name one thing. Where one is missing, or has letters
+        that no such link can have, it has the id of the thing's life, which nobody can guess.
+        """
+        found = self._things.find(thing)
+        home = self._passes.home_origin()
+        if host is None and home is None:
+            raise RefusedError(
+                _("Phones cannot reach this node’s pages yet."),
+                _("Have it show them: passby config set page_home 0.0.0.0:4481"),
+            )
+        address = str(home) if host is None else _address(host)
+        product = found.life.product
+        is_numbered = product and product.gtin and is_gs1_text(product.serial or "")
+        now_ms, named = self._node.clock(), product if is_numbered else None
+        return {
+            "id": found.id.hex(),
+            "link": thing_link(address, named, found.id, now_ms, local_zone()),
+            "at_home": host is None,
+            "shown": list(found.notes.scan_shows),
+        }
+
+    async def scanned(self, link: str, recalls_of: Callable[[Life], list[Json]]) -> Json:
+        """Return which own thing a link is on, and what others may see of it; null for neither."""
+        found = self._find(link)
+        if found is None:
+            return {"thing": None, "shown": None}
+        parts = found.notes.scan_shows
+        return {
+            "thing": found.id.hex(),
+            "shown": await self._shown(found, set(parts), recalls_of) if parts else None,
+        }
+
+    def _find(self, link: str) -> OwnThing | None:
+        try:
+            code = read_code(link, self._node.clock(), local_zone())
+        except UsageError:
+            return None
+        found = [one for one in self._things.every() if one.is_here and _is_on(code, one)]
+        return max(found, key=lambda one: (bool(one.notes.scan_shows), one.number), default=None)
+
+    async def _shown(
+        self, thing: OwnThing, parts: set[ScannedPart], recalls_of: Callable[[Life], list[Json]]
+    ) -> Json:
+        life, notes = thing.life, thing.notes
+        product = life.product
+        shown: Json = {}
+        if "name" in parts and product is not None:
+            told = {name: getattr(product, name) for name in ("name", "brand", "model", "category")}
+            shown["name"] = {name: value for name, value in told.items() if value}
+        if "best_before" in parts and life.best_before_ms:
+            shown["best_before"] = life.best_before_ms
+        if "repairs" in parts:
+            steps = await self._things.steps(thing)
+            mended = events_of([step for step in steps if step.event.kind in _REPAIRS])
+            shown["repairs"] = [
+                {name: one[name] for name in ("kind", "at_ms", "said")} for one in mended
+            ]
+        if "recalls" in parts:
+            shown["recalls"] = recalls_of(life)
+        if "give_back" in parts and notes.give_back:
+            shown["give_back"] = notes.give_back
+        if "battery" in parts and product is not None and product.battery is not None:
+            fields = msgspec.to_builtins(product.battery)
+            shown["battery"] = view(fields, BatteryReader.ANYBODY)
+        if "offer" in parts and (lot := await self._offer(thing)):
+            shown["offer"] = lot
+        return shown
+
+    async def _offer(self, thing: OwnThing) -> str | None:
+        reader, now_ms = self._node.chains.reader, self._node.clock()
+        for lot in self._node.market.own(Side.OFFER):
+            record = reader.record(lot.id)
+            named = record and thing_named(record)
+            about = reader.record(named) if named else None
+            if about is None or lot.until_ms <= now_ms:
+                continue
+            if any(one.id == thing.id for one in await self._things.named_by(about.entry)):
+                return lot.id.hex()
+        return None
+
+
+def _is_on(code: ScannedCode, thing: OwnThing) -> bool:
+    """Tell whether a code names this thing, and no other of its kind."""
+    if code.thing is not None:
+        return thing.id == code.thing
+    product = thing.life.product
+    return (
+        product is not None
+        and None not in (code.gtin, code.serial)
+        and (product.gtin, product.serial) == (code.gtin, code.serial)
+    )
+
+
+def _address(host: str) -> str:
+    """Return an address that somebody names, with its scheme."""
+    typed = host.strip().rstrip("/")
+    found = typed if typed.startswith(("https://", "http://")) else f"https://{typed}"
+    name = found.partition("://")[2]
+    if (
+        not name
+        or len(found) > _HOST_MAX
+        or any(not one.isprintable() or one in ' "<>?#&@' for one in name)
+    ):
+        raise UsageError(
+            _("“{text}” is no address.", text=host[:40]),
+            _("Like this: {one}", one="ada.example"),
+        )
+    return found
+
+
+# What the local API says of bar codes: scanned, typed, or in a photo.
+
+
+class ProductCodes:
+    """Says what a code stands for."""
+
+    def __init__(
+        self,
+        documents: ThingDocuments,
+        facts: FoodFacts,
+        pictures: Pictures,
+        config: Callable[[], Config],
+    ) -> None:
+        self._documents = documents
+        self._facts = facts
+        self._pictures = pictures
+        self._config = config
+        self._reader = CodeReader()
+
+    async def said(self, text: str, *, with_photo: bool = False) -> Json:
+        """Return what a code says, with what is known of the product where that may be asked."""
+        found = self._documents.scanned(text)
+        config, facts = self._config(), None
+        if config.food_facts and found["gtin"]:
+            facts = await self._facts.about(found["gtin"], config.language)
+        if facts is None:
+            return {**found, "facts": None}
+        said = msgspec.to_builtins(facts)
+        photo = await self._facts.photo(facts) if with_photo else None
+        if photo is not None:
+            with suppress(UsageError):
+                said["photo"] = (await self._pictures.add(photo)).hex()
+        return {**found, "facts": said}
+
+    async def in_photo(self, photo: AsyncIterable[bytes], *, with_photo: bool = False) -> Json:
+        """Return what the codes in a photo say, the one in the middle first."""
+        texts = await self._reader.codes(await whole_body(photo, PHOTO_MAX))
+        codes, fault = [], None
+        for text in texts:
+            try:
+                codes.append({"text": text, **await self.said(text, with_photo=with_photo)})
+            except UsageError as error:
+                fault = fault or error
+        if fault is not None and not codes:
+            raise fault
+        return {"codes": codes}
+
+
+# What the bar codes in a photo say. The photo is kept nowhere.
+
+
+class CodeReader:
+    """Reads the codes in photos, one photo after the other."""
+
+    def __init__(self) -> None:
+        self._turn = trio.CapacityLimiter(SHRUNK_AT_ONCE)
+
+    async def codes(self, photo: bytes) -> list[str]:
+        """Return what the codes in a photo say, the one in the middle first."""
+        if len(photo) > PHOTO_MAX:
+            raise UsageError(
+                _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
+            )
+        async with self._turn:
+            answer = await ask_reader("barcode_reader", photo)
+        if answer is None:
+            raise UsageError(
+                "This photo cannot be read.", "Photos are JPEG, PNG, WebP, GIF or AVIF."
+            )
+        said = msgspec.json.decode(answer, type=list[str])
+        if not said:
+            raise UsageError(
+                "There is no bar code in this photo.",
+                "Take it from nearer, in good light, or type the digits under the code.",
+            )
+        return said
+
+
+# What Open Food Facts says of a bar code, for whoever allows the question.
+#
+# It learns the code and this node's address on the internet, and nothing else. What it said is
+# kept, so that nothing is asked twice. Its data are under the Open Database License, its pictures
+# under CC BY-SA 3.0.
+#
+# Source: https://openfoodfacts.github.io/openfoodfacts-server/api/ (version 2): `GET
+# /api/v2/product/{code}`, a User-Agent of one's own, and at most 15 products a minute.
+
+FACTS_ASKED_AGAIN_MS: Final = 30 * 24 * 3600 * 1000
+"""Until a product is asked for again that nobody knew: people add some every day."""
+FACTS_KEPT_MAX: Final = 2_000
+"""Products that are remembered, 300 bytes each: all that a household buys in years."""
+FACTS_MAX: Final = 256 * 1024
+"""Bytes of an answer: eight fields of a product."""
+FACTS_PER_MINUTE: Final = 10
+"""Products asked of Open Food Facts; it answers 15 a minute to one address."""
+FACTS_WITHIN_S: Final = 10
+"""How long somebody waits for what it says, with the thing in their hand."""
+PRODUCT_PHOTO_MAX: Final = 4 * 2**20
+"""Bytes of a product's photo there, which is at most 400 pixels wide."""
+
+FOOD_FACTS: Final = "https://world.openfoodfacts.org"
+_FIELDS: Final = (
+    "product_name", "generic_name", "brands", "quantity", "product_quantity",
+    "product_quantity_unit", "categories_tags", "image_front_url",
+)  # fmt: skip
+_AGENT: Final = {"User-Agent": f"passby/{metadata.version('passby')}"}
+_MINUTE_MS: Final = 60_000
+_OK, _UNKNOWN = 200, 404
+
+
+class ProductFacts(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What is said of a product; without a name, it is not known there.
+
+    Attributes:
+        name, brand: as on its front.
+        amount, unit: what is in it.
+        tags: what kind of thing it is, the widest first.
+        picture: the address of a photo of its front.
+        asked_ms: when it was asked for, Unix milliseconds.
+    """
+
+    name: str = ""
+    brand: str = ""
+    amount: int | None = None
+    unit: Unit | None = None
+    tags: tuple[str, ...] = ()
+    picture: str = ""
+    asked_ms: int = 0
+
+
+class FoodFacts:
+    """Asks Open Food Facts, and keeps its answers.
+
+    Args:
+        kept: where the answers are kept, by their codes.
+        clock: returns Unix milliseconds.
+        url: whom it asks.
+        at_home: that may be within a home network.
+    """
+
+    def __init__(
+        self,
+        kept: PrivateFile[dict[str, ProductFacts]],
+        clock: Callable[[], int],
+        url: str = FOOD_FACTS,
+        *,
+        at_home: bool = False,
+    ) -> None:
+        self._kept = kept
+        self._clock = clock
+        self._url = url
+        self._at_home = at_home
+        self._asked: deque[int] = deque(maxlen=FACTS_PER_MINUTE)
+        self._turn = trio.Lock()
+
+    async def about(self, gtin: str, language: str) -> ProductFacts | None:
+        """Return what is known of a product; None if nothing is, or nobody answers now."""
+        async with self._turn:
+            now_ms = self._clock()
+            known = self._kept.read().get(gtin)
+            if known and (known.name or now_ms - known.asked_ms < FACTS_ASKED_AGAIN_MS):
+                return known if known.name else None
+            if len(self._asked) == FACTS_PER_MINUTE and now_ms - self._asked[0] < _MINUTE_MS:
+                return None
+            self._asked.append(now_ms)
+            try:
+                found = await trio.to_thread.run_sync(
+                    partial(self._ask, gtin, language, now_ms), abandon_on_cancel=True
+                )
+            except LocalError:
+                return None
+            self._keep(gtin, found)
+        return found if found.name else None
+
+    async def photo(self, facts: ProductFacts) -> bytes | None:
+        """Return the photo of a product's front; None if there is none, or it does not come."""
+        if not facts.picture:
+            return None
+        try:
+            return await trio.to_thread.run_sync(
+                partial(self._fetch, facts.picture), abandon_on_cancel=True
+            )
+        except LocalError:
+            return None
+
+    def _fetch(self, picture: str) -> bytes:
+        host, own = urlsplit(picture).hostname or "", urlsplit(self._url).hostname or ""
+        # Anybody may write there, and must not have this node call somebody else.
+        if host != own and not host.endswith(f".{own.removeprefix('world.')}"):
+            raise LocalError("The photo lies elsewhere.")
+        place = find_place(picture, at_home=self._at_home)
+        place, path = place._replace(path=""), urlsplit(picture).path
+        status, data = ask_place(
+            place, path, _AGENT, within_s=FACTS_WITHIN_S, most=PRODUCT_PHOTO_MAX
+        )
+        if status != _OK:
+            raise LocalError("The photo is not there.")
+        return data
+
+    def _keep(self, gtin: str, found: ProductFacts) -> None:
+        kept = {code: fact for code, fact in self._kept.read().items() if code != gtin}
+        while len(kept) >= FACTS_KEPT_MAX:
+            kept.pop(next(iter(kept)))
+        self._kept.write(kept | {gtin: found})
+
+    def _ask(self, gtin: str, language: str, now_ms: int) -> ProductFacts:
+        asked = urlencode({"fields": ",".join(_FIELDS), "lc": language.partition("-")[0]})
+        status, data = ask_place(
+            find_place(self._url, at_home=self._at_home),
+            f"/api/v2/product/{gtin}?{asked}",
+            _AGENT,
+            within_s=FACTS_WITHIN_S,
+            most=FACTS_MAX,
+        )
+        if status not in (_OK, _UNKNOWN):
+            raise LocalError("Open Food Facts does not answer now.")
+        try:
+            return _read(msgspec.json.decode(data), now_ms)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            raise LocalError("Open Food Facts does not answer now.") from None
+
+
+def _read(answer: Any, now_ms: int) -> ProductFacts:
+    """Return what an answer says; whatever anybody has typed there may be in it."""
+    product = answer.get("product") if isinstance(answer, dict) else None
+    if not isinstance(product, dict):
+        return ProductFacts(asked_ms=now_ms)
+
+    def text(field: str, longest: int) -> str:
+        said = product.get(field)
+        try:
+            return clean(said, longest) if isinstance(said, str) else ""
+        except UsageError:
+            return ""
+
+    amount = unit = None
+    measured = f"{product.get('product_quantity') or ''} {text('product_quantity_unit', 4) or 'g'}"
+    for said in (text("quantity", WORD_MAX), measured):
+        try:
+            amount, unit = parse_amount(said, mark=None)
+            break
+        except UsageError:
+            continue
+    tags = product.get("categories_tags")
+    kinds = [tag for tag in tags if isinstance(tag, str)] if isinstance(tags, list) else []
+    picture = text("image_front_url", _LINK_MAX)
+    return ProductFacts(
+        name=text("product_name", NAME_MAX) or text("generic_name", NAME_MAX),
+        brand=text("brands", NAME_MAX).partition(",")[0][:WORD_MAX],
+        amount=amount,
+        unit=unit,
+        tags=tuple(tag.partition(":")[2].replace("-", " ")[:WORD_MAX] for tag in kinds[:_TAGS_MAX]),
+        picture=picture if picture.startswith(("https://", "http://")) else "",
+        asked_ms=now_ms,
+    )
+
+
+_TAGS_MAX: Final = 8
+_LINK_MAX: Final = 512

@@ -1,0 +1,295 @@
+"""The passport of a battery: who may read which part, and its form of the Battery Pass.
+
+Regulation (EU) 2023/1542 sorts the fields into the four parts of its Annex XIII, and Article 77(2)
+says who reads them:
+
+    anybody                                             part 1
+    authorities: notified bodies, market surveillance   also parts 2 and 3
+    and the Commission
+    whoever has a legitimate interest: repairers,       also parts 2 and 4
+    recyclers and others who use it anew, and, for a
+    single battery, whoever has bought it
+
+This rests on the wording of that article, and on the headings of the annex (OJ L 191, 28.7.2023).
+What the Commission says later of who has such an interest (Article 77(9)) is not in it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from datetime import UTC
+from enum import StrEnum
+from typing import Any, Final
+
+import msgspec
+
+from passby.node.features.items.standards.epcis_vocabulary import (
+    as_number,
+    day_start_ms,
+    mapping,
+    other_fields,
+    short_text,
+)
+from passby.node.features.items.standards.item_draft import ThingDraft, ThingNotes
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.limits import AMOUNT_MAX
+from passby.protocol.product_description import Battery, Product
+
+
+class BatteryReader(StrEnum):
+    """Who reads the passport of a battery."""
+
+    ANYBODY = "anybody"
+    INTERESTED = "interested"
+    """With a legitimate interest: who buys it, mends it, uses it anew or recycles it."""
+    AUTHORITY = "authority"
+    """Market surveillance, notified bodies and the Commission."""
+    OWNER = "owner"
+
+
+_FIRST_OF: Final = {"kind": 1, "cathode": 2, "test_reports": 3, "remaining_capacity_mah": 4}
+"""Field with which a part of the annex begins."""
+_READ_BY: Final = {
+    BatteryReader.ANYBODY: frozenset({1}),
+    BatteryReader.INTERESTED: frozenset({1, 2, 4}),
+    BatteryReader.AUTHORITY: frozenset({1, 2, 3}),
+}
+
+
+def _parts() -> dict[str, int]:
+    parts: dict[str, int] = {}
+    part = 0
+    for field in Battery.__struct_fields__:
+        part = _FIRST_OF.get(field, part)
+        parts[field] = part
+    return parts
+
+
+PARTS: Final = _parts()
+"""Field -> part of Annex XIII, which decides who may read it."""
+
+
+def view(fields: Mapping[str, Any], reader: BatteryReader) -> dict[str, Any]:
+    """Return of a battery's fields those that somebody may read.
+
+    What is in none of the annex's parts, as a field of a later version, is the owner's alone.
+    """
+    if reader is BatteryReader.OWNER:
+        return dict(fields)
+    readable = _READ_BY[reader]
+    return {name: value for name, value in fields.items() if PARTS.get(name) in readable}
+
+
+# The passport of a battery in words: each field with its name and unit.
+
+_THOUSANDTHS: Final = {"mah": "Ah", "mv": "V"}
+_UNITS: Final = {
+    "percent": "%",
+    "w": "W",
+    "c": "°C",
+    "mohm": "mΩ",
+    "kwh": "g CO₂ / kWh",
+    "hour": "% / h",
+}
+"""What stands at the end of a field's name -> its unit."""
+
+
+def _names() -> dict[str, str]:
+    return {
+        "kind": _("Kind of battery"),
+        "manufacturer": _("Made by"),
+        "made_at": _("Made at"),
+        "extinguisher": _("If it burns, put it out with"),
+        "chemistry": _("Chemistry"),
+        "hazardous": _("Dangerous substances"),
+        "critical_materials": _("Critical raw materials"),
+        "footprint_g_per_kwh": _("Carbon footprint"),
+        "footprint_class": _("Class of its carbon footprint"),
+        "sourcing": _("Where its materials come from"),
+        "recycled": _("Recycled metals"),
+        "renewable_percent": _("Renewable materials"),
+        "capacity_mah": _("Capacity when new"),
+        "minimal_mv": _("Least voltage"),
+        "nominal_mv": _("Nominal voltage"),
+        "maximal_mv": _("Highest voltage"),
+        "power_w": _("Power when new"),
+        "power_limit_w": _("Limit of its power"),
+        "lifetime_cycles": _("Charges that it is made for"),
+        "lifetime_test": _("How that was tested"),
+        "exhausted_at_percent": _("Used up at a capacity of"),
+        "idle_from_c": _("Coldest place to keep it"),
+        "idle_to_c": _("Hottest place to keep it"),
+        "warranty_months": _("Months of warranty"),
+        "efficiency_percent": _("Energy that comes back"),
+        "efficiency_at_half_life_percent": _("The same at half of its life"),
+        "cell_resistance_mohm": _("Resistance of a cell"),
+        "pack_resistance_mohm": _("Resistance of the whole"),
+        "test_rate_percent_per_hour": _("Charged in the test at"),
+        "markings": _("Marks on it"),
+        "conformity": _("EU declaration of conformity"),
+        "waste_advice": _("What to do with it when it is waste"),
+        "cathode": _("Cathode"),
+        "anode": _("Anode"),
+        "electrolyte": _("Electrolyte"),
+        "part_numbers": _("Numbers of its parts"),
+        "spare_parts": _("Where there are spare parts"),
+        "dismantling": _("How to take it apart"),
+        "safety": _("How to do that safely"),
+        "test_reports": _("Test reports"),
+        "remaining_capacity_mah": _("Capacity now"),
+        "remaining_power_w": _("Power now"),
+        "health_percent": _("State of health"),
+        "status": _("What has become of it"),
+        "full_cycles": _("Times charged"),
+        "accidents": _("What it went through"),
+        "coldest_c": _("Coldest it has been"),
+        "hottest_c": _("Hottest it has been"),
+        "charge_percent": _("Charged to"),
+    }
+
+
+def battery_words(fields: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return name and value of each field of a `Battery` that is known, in the annex's order."""
+    return [
+        (name, _value(field, fields[field])) for field, name in _names().items() if field in fields
+    ]
+
+
+def battery_by_reader(fields: Mapping[str, Any]) -> list[tuple[str, list[tuple[str, str]]]]:
+    """Return the same by who may read it, as Article 77(2) sorts it."""
+    readers = (
+        (_("Everybody may know"), 1),
+        (_("For who mends or recycles it, and for authorities"), 2),
+        (_("For authorities"), 3),
+        (_("For who buys, mends or recycles it"), 4),
+    )
+    found = [
+        (title, battery_words({name: fields[name] for name in fields if PARTS.get(name) == part}))
+        for title, part in readers
+    ]
+    return [(title, lines) for title, lines in found if lines]
+
+
+def _value(field: str, value: Any) -> str:
+    if isinstance(value, list | tuple):
+        return ", ".join(_of_list(one) for one in value)
+    if not isinstance(value, int):
+        return _STATUS.get(value, lambda: str(value))()
+    ending = field.rpartition("_")[2]
+    if ending in _THOUSANDTHS:
+        return f"{value / 1000:g} {_THOUSANDTHS[ending]}"
+    return f"{value} {_UNITS.get(ending, '')}".rstrip()
+
+
+def _of_list(one: Any) -> str:
+    return f"{one['metal']} {one['percent']} %" if isinstance(one, Mapping) else str(one)
+
+
+_STATUS: Final[dict[str, Callable[[], str]]] = {
+    "original": lambda: _("as it was made"),
+    "repurposed": lambda: _("serves another purpose"),
+    "re-used": lambda: _("used again"),
+    "remanufactured": lambda: _("made as new"),
+    "waste": lambda: _("waste"),
+}
+
+
+# Battery passports in the form of the Battery Pass consortium, versions 1.0 and 1.2.
+#
+# A passport comes in parts, a file each; only the general one says which battery it is. Names and
+# units are those of its data model (github.com/batterypass/BatteryPassDataModel): kg, V, Ah, %.
+
+_GENERAL: Final = "batteryCategory"
+_PARTS: Final = (
+    *(_GENERAL, "batteryCarbonFootprint", "batteryMaterials", "resultOfTestReport"),
+    *("supplyChainDueDiligenceReport", "dismantlingAndRemovalInformation", "batteryCondition"),
+    "technicalSpecification",
+)
+"""A field of each part."""
+_TEXTS: Final = {
+    "kind": _GENERAL,
+    "manufacturer": "manufacturerInformation.contactName",
+    "chemistry": "shortName",
+    "footprint_class": "carbonFootprintPerformanceClass",
+    "sourcing": "supplyChainDueDiligenceReport",
+    "conformity": "declarationOfConformity",
+    "safety": "safetyInstructions",
+}
+_NUMBERS: Final = {
+    "capacity_mah": ("ratedCapacity", 1000),
+    "minimal_mv": ("minimumVoltage", 1000),
+    "nominal_mv": ("nominalVoltage", 1000),
+    "maximal_mv": ("maximumVoltage", 1000),
+    "lifetime_cycles": ("expectedNumberOfCycles", 1),
+    "footprint_g_per_kwh": ("batteryCarbonFootprint", 1000),
+    "renewable_percent": ("renewableContent", 1),
+    "full_cycles": ("numberOfFullCyclesValue", 1),
+    "charge_percent": ("stateOfChargeValue", 1),
+}
+"""Field of a `Battery` -> its name there, and how many of our units make one of theirs."""
+_DEPTH: Final = 3
+"""The deepest of these stands in a group within a part."""
+
+
+def is_battery_pass(document: Any) -> bool:
+    """Tell whether JSON is a battery passport, or a part of one."""
+    return any(name in mapping(document) for name in _PARTS)
+
+
+def battery_draft(document: Mapping[str, Any]) -> ThingDraft:
+    """Return the battery; what fits no field stands in its notes.
+
+    Raises:
+        UsageError: the general part is not among those that were put together in `document`.
+    """
+    if _GENERAL not in document:
+        raise UsageError(
+            "This is one part of a battery passport, and does not say of which battery.",
+            "Import it together with the file of its general product information.",
+        )
+    said = dict(_leaves(document, "", _DEPTH))
+    told: dict[str, Any] = {
+        field: short_text(said.get(name), 512) for field, name in _TEXTS.items()
+    }
+    told |= {field: _whole(said.get(name), times) for field, (name, times) in _NUMBERS.items()}
+    told["status"] = short_text(said.get("batteryStatus")).lower().replace("reused", "re-used")
+    fields: dict[str, Any] = {}
+    for field, value in told.items():
+        with suppress(msgspec.ValidationError):  # it stays in the notes
+            if value is not None:
+                msgspec.convert({field: value}, Battery)
+                fields[field] = value
+    named = short_text(said.get("productIdentifier"))
+    grams = _whole(said.get("batteryMass", said.get("batteryWeight")), 1000)
+    product = Product(
+        name=_("Battery"),
+        serial=named or None,
+        made_ms=day_start_ms(said.get("manufacturingDate"), UTC),
+        grams=grams or None,
+        battery=msgspec.convert(fields, Battery),
+    )
+    return ThingDraft(
+        product=product,
+        notes=ThingNotes(fields=other_fields(document, _IN_PRODUCT), source=f"battery {named}"),
+    )
+
+
+_IN_PRODUCT: Final = frozenset({"productIdentifier", _GENERAL})
+
+
+def _leaves(value: Mapping[str, Any], within: str, depth: int) -> Iterator[tuple[str, Any]]:
+    """Yield each value by its name, and by that with the name of its group."""
+    for name, one in value.items():
+        if isinstance(one, Mapping) and depth:
+            yield from _leaves(one, name, depth - 1)
+        else:
+            yield from ((name, one), (f"{within}.{name}", one))
+
+
+def _whole(value: Any, times: int) -> int | None:
+    number = as_number(value)
+    return (
+        None if number is None or not 0 <= number * times <= AMOUNT_MAX else round(number * times)
+    )

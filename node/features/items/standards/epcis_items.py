@@ -1,0 +1,386 @@
+"""The things in an EPCIS document of another program, as drafts of things that somebody has.
+
+Whatever events name is one draft: a serial number, a batch, a kind. What happened to it becomes
+events of its life where passby knows such; the rest stands in its notes, with the dates.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from datetime import datetime, tzinfo
+from fractions import Fraction
+from typing import Any, Final, NamedTuple
+
+from passby.node.features.items.standards.epcis_vocabulary import (
+    DESCRIBED,
+    WORDINGS,
+    as_number,
+    day_end_ms,
+    last_word,
+    listed,
+    mapping,
+    other_fields,
+    short_text,
+    term,
+)
+from passby.node.features.items.standards.gs1_keys import (
+    BATCH,
+    GTIN,
+    SERIAL,
+    canonical_link,
+    link_path,
+)
+from passby.node.features.items.standards.item_draft import (
+    BadThing,
+    DraftEvent,
+    ThingDraft,
+    ThingNotes,
+)
+from passby.node.parsing.epoch_ms import from_ms, to_ms
+from passby.node.parsing.gtin import gtin_or_none
+from passby.node.parsing.json_value import Json
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.item_events import LEAVING, Happened
+from passby.protocol.limits import AMOUNT_MAX, AT_MS_MAX
+from passby.protocol.product_description import Detail, Product
+from passby.protocol.units import TO_BASE, Unit, to_base
+
+EARLIER_LINES_MAX: Final = 40
+"""Lines about what happened to a thing before, in its notes: a page."""
+EPCIS_THINGS_MAX: Final = 5_000
+"""Things of one document: a container's load. More are an industry's, and nobody's household."""
+
+_HAPPENED: Final = {
+    wording.step: kind
+    for kind, wording in WORDINGS.items()
+    if kind
+    in {
+        Happened.OPENED,
+        Happened.REPAIRED,
+        Happened.PART_IN,
+        Happened.PART_OUT,
+        Happened.RECYCLED,
+    }
+} | {"destroying": Happened.WASTED, "replacing": Happened.REPAIRED}
+"""Business step -> what has happened by it."""
+_OF_PARTS: Final = frozenset({Happened.PART_IN, Happened.PART_OUT})
+_NO_THINGS: Final = frozenset({"00", "253", "255", "401", "402", "414", "417", "8017", "8018"})
+"""GS1's keys of parcels, papers, places and people."""
+_GROUPS: Final = (
+    ("inputEPCList", "inputQuantityList", Happened.USED),
+    ("outputEPCList", "outputQuantityList", Happened.MADE),
+    ("epcList", "quantityList", None),
+    ("childEPCs", "childQuantityList", None),
+)
+"""Lists of things in an event, and what it means to stand in them."""
+
+
+class _EventThing(NamedTuple):
+    """A thing as an event names it."""
+
+    uri: str
+    unit: Unit = Unit.PIECE
+    amount: int = 1
+    is_one: bool = True
+    """Named by itself, and not as so much of a kind."""
+
+
+class _ThingReport:
+    """What all events together say of one thing."""
+
+    def __init__(self, named: _EventThing) -> None:
+        self.named = named
+        self.amount = 0
+        self.begun_ms: int | None = None
+        self.facts: dict[str, str] = {}
+        self.events: list[DraftEvent] = []
+        self.lines: list[str] = []
+        self.besides: dict[str, list[Any]] = {}
+        self.is_recalled = False
+
+
+def things_in(
+    events: Iterable[tuple[int, Json]], document: Any, zone: tzinfo
+) -> tuple[list[ThingDraft], list[BadThing]]:
+    """Return the things that events are about, and what is none.
+
+    Args:
+        events: each with its number in the document.
+        document: the whole, for the names of products in its header.
+        zone: whose midnight ends a day that is named without a time.
+    """
+    found: dict[str, _ThingReport] = {}
+    refused: list[BadThing] = []
+    events = list(events)
+    taken_back = {mark for _, one in events if "errorDeclaration" in one for mark in _marks(one)}
+    for number, event in events:
+        try:
+            if taken_back and not taken_back.isdisjoint(_marks(event)):
+                raise UsageError(
+                    "The document itself takes this event back as a mistake."
+                )  # as its other faults
+            at_ms = _at_ms(event)
+            named = list(_things_of(event))
+        except UsageError as error:
+            refused.append(BadThing(line=number, reason=error.message))
+            continue
+        made = {thing.uri for thing, role in named if role is Happened.MADE}
+        for thing, role in dict.fromkeys(named):
+            if role is Happened.USED and thing.uri in made:
+                continue  # it was worked on, and is still there
+            try:
+                known = found.get(thing.uri) or _begun(thing, len(found))
+                _add(known, event, at_ms, thing, role, zone)
+                found[thing.uri] = known
+            except UsageError as error:
+                refused.append(BadThing(line=number, reason=error.message))
+    names = _names(document)
+    return [_draft(known, names, zone) for known in found.values()], refused
+
+
+def _marks(event: Json) -> list[str]:
+    """Return by what an event is known when it is sent again as a mistake (EPCIS 2.0, 7.4.1.2)."""
+    if "eventID" in event:
+        return [str(event["eventID"])]
+    same = {name: one for name, one in event.items() if name not in _OF_THE_RECORD}
+    return [json.dumps(same, sort_keys=True)]
+
+
+_OF_THE_RECORD: Final = frozenset({"errorDeclaration", "recordTime"})
+
+
+def _things_of(event: Json) -> Iterator[tuple[_EventThing, Happened | None]]:
+    """Yield the things that an event names, each with what happened to it by its place there."""
+    is_empty = True
+    if isinstance(parent := event.get("parentID"), str):
+        is_empty = False
+        yield _EventThing(_uri(parent)), None
+    for things, amounts, role in _GROUPS:
+        for uri in listed(event.get(things)):
+            is_empty = False
+            yield _EventThing(_uri(uri)), role
+        for amount in listed(event.get(amounts)):
+            is_empty = False
+            yield _quantity(amount), role
+    if is_empty:
+        raise UsageError("This event names no thing.")
+
+
+def _uri(value: Any) -> str:
+    if not isinstance(value, str) or not value:
+        raise UsageError("This event names a thing by something else than a text.")
+    return canonical_link(value) or value
+
+
+def _quantity(value: Any) -> _EventThing:
+    if not isinstance(value, Mapping):
+        raise UsageError("This event has an amount without a thing.")
+    uri, code, amount = _uri(value.get("epcClass")), value.get("uom"), value.get("quantity", 1)
+    if code is not None and str(code) not in TO_BASE:
+        raise UsageError(_('"{unit}" is no unit in which passby counts things.', unit=str(code)))
+    try:
+        exact = Fraction(str(amount))
+    except (ValueError, ZeroDivisionError):
+        raise UsageError(_('"{amount}" is no amount.', amount=str(amount))) from None
+    unit, whole = to_base(str(code or "H87"), exact.numerator, exact.denominator)
+    if not 0 < whole <= AMOUNT_MAX:
+        raise UsageError(_('"{amount}" is no amount.', amount=str(amount)))
+    return _EventThing(uri, unit, whole, is_one=False)
+
+
+def _begun(named: _EventThing, count: int) -> _ThingReport:
+    """Return a thing that no event has named before, if it is one that somebody can have."""
+    path = link_path(named.uri)
+    if path and path[0][0] in _NO_THINGS:
+        raise UsageError(
+            _("{code} is a parcel, a paper, a place or a person, and no thing.", code=path[0][1])
+        )
+    if count == EPCIS_THINGS_MAX:
+        raise UsageError(_("Only the first {most} things are read.", most=EPCIS_THINGS_MAX))
+    return _ThingReport(named)
+
+
+def _at_ms(event: Json) -> int:
+    try:
+        moment = datetime.fromisoformat(str(event.get("eventTime")))
+        if moment.tzinfo is None:
+            moment = datetime.fromisoformat(f"{event['eventTime']}{event['eventTimeZoneOffset']}")
+        at_ms = to_ms(moment)
+    except (KeyError, TypeError, ValueError, OverflowError):
+        raise UsageError("This event does not say when it happened.") from None
+    if not 0 <= at_ms <= AT_MS_MAX:
+        raise UsageError("This event happened before 1970.")
+    return at_ms
+
+
+def _add(
+    known: _ThingReport,
+    event: Json,
+    at_ms: int,
+    named: _EventThing,
+    role: Happened | None,
+    zone: tzinfo,
+) -> None:
+    """Note what an event says of a thing."""
+    if named.unit is not known.named.unit:
+        raise UsageError("This event counts a thing in another unit than the one before.")
+    step, action = term(event.get("bizStep")), term(event.get("action"))
+    _describe(known, event, is_input=role is Happened.USED)
+    known.amount = max(known.amount, named.amount)
+    is_beginning = role is Happened.MADE or (action == "add" and step == "commissioning")
+    if is_beginning:
+        known.begun_ms = at_ms if known.begun_ms is None else min(known.begun_ms, at_ms)
+        return
+    kind = role or _HAPPENED.get(step)
+    if kind in _OF_PARTS and event.get("parentID") and named.uri != _uri(event["parentID"]):
+        kind = None  # it is the part, which stays as it was
+    amount = named.amount if kind in LEAVING else 0
+    measured = list(_measured(event))
+    if kind:
+        known.events.append(DraftEvent(kind=kind, at_ms=at_ms, amount=amount))
+    for detail in measured:
+        known.events.append(DraftEvent(kind=Happened.MEASURED, at_ms=at_ms, detail=detail))
+    if not kind and not measured:
+        day = from_ms(at_ms, zone).strftime("%Y-%m-%d")
+        words = [step, term(event.get("disposition"))]
+        known.lines.append(" ".join([day, *(word.replace("_", " ") for word in words if word)]))
+
+
+_BESIDES: Final = (
+    *("bizLocation", "readPoint", "madeAtFacility", "fromFacility", "toFacility"),
+    *("modifiedAtFacility", "bizTransactionList", "bizTransaction", "consignmentId"),
+    *("relatedDocument", "sourceList", "destinationList", "sourceParty", "destinationParty"),
+    *("relatedParty", "certificationInfo", "sensorData"),
+)
+"""Places, trade papers and parties, as EPCIS and UNTP call them."""
+_BESIDES_MAX: Final = 8
+"""Of each of these, the first that are kept: a line in the notes."""
+
+
+def _describe(known: _ThingReport, event: Json, *, is_input: bool) -> None:
+    """Note what an event says that its things are, and where and with whom it happened."""
+    for name in _BESIDES:
+        if name in event and len(kept := known.besides.setdefault(name, [])) < _BESIDES_MAX:
+            kept += [event[name]] * (event[name] not in kept)
+    for uri, facts in mapping(event.get(DESCRIBED)).items():
+        if _uri(uri) == known.named.uri:
+            known.facts |= {name: short_text(one, 120) for name, one in mapping(facts).items()}
+    if is_input:
+        return  # batch and dates are those of what was made of it (EPCIS 2.0, 7.3.7)
+    fields = event.get("ilmd")
+    for name, value in (fields if isinstance(fields, Mapping) else event).items():
+        if ":" in str(name) and isinstance(value, str | int | float):
+            known.facts.setdefault(str(name).rpartition(":")[2], str(value))
+    lasting = event.get("persistentDisposition")
+    if isinstance(lasting, Mapping):
+        if "recalled" in map(term, listed(lasting.get("set"))):
+            known.is_recalled = True
+        if "recalled" in map(term, listed(lasting.get("unset"))):
+            known.is_recalled = False
+
+
+def _measured(event: Json) -> Iterator[Detail]:
+    """Yield what sensors have measured: whole numbers, as a life has them."""
+    for element in listed(event.get("sensorElementList")):
+        reports = element.get("sensorReport") if isinstance(element, Mapping) else None
+        for report in listed(reports):
+            value = as_number(report.get("value")) if isinstance(report, Mapping) else None
+            if value is None:
+                continue
+            what, unit = (
+                short_text(last_word(report.get("type", report.get("sensorType")))),
+                short_text(str(report.get("uom", ""))),
+            )
+            if value.is_integer() and abs(value) <= AMOUNT_MAX:
+                yield Detail(what=what or None, value=int(value), unit=unit or None)
+            else:
+                yield Detail(text=f"{value} {unit}".strip(), what=what or None)
+
+
+def _names(document: Any) -> dict[str, str]:
+    """Return what the header of a document calls products."""
+    found = document
+    for name in ("epcisHeader", "epcisMasterData", "vocabularyList"):
+        found = found.get(name) if isinstance(found, Mapping) else None
+    names: dict[str, str] = {}
+    for vocabulary in listed(found):
+        elements = vocabulary.get("vocabularyElementList") if isinstance(vocabulary, dict) else None
+        for element in listed(elements):
+            if not isinstance(element, Mapping) or not isinstance(element.get("id"), str):
+                continue
+            for attribute in listed(element.get("attributes")):
+                value = attribute.get("attribute") if isinstance(attribute, Mapping) else None
+                if isinstance(value, str) and last_word(attribute.get("id")) in _NAMES:
+                    names.setdefault(_uri(element["id"]), value)
+    return names
+
+
+_NAMES: Final = ("name", "productName", "descriptionShort", "tradeItemDescription", "description")
+_IN_PRODUCT: Final = frozenset(
+    {
+        *_NAMES,
+        "brand",
+        "model",
+        "serial",
+        "lotNumber",
+        "batch",
+        "bestBeforeDate",
+        "itemExpirationDate",
+    }
+)
+
+
+def _draft(known: _ThingReport, names: Mapping[str, str], zone: tzinfo) -> ThingDraft:
+    uri, facts = known.named.uri, known.facts
+    path = dict(link_path(uri) or ())
+    gtin = gtin_or_none(path.get(GTIN))
+    kind = uri.partition(f"/{BATCH}/")[0].partition(f"/{SERIAL}/")[0]
+    code = path.get(GTIN) or next(iter(path.values()), re.split(r"[:/]", uri.rstrip("/"))[-1])
+    said = [names.get(uri), names.get(kind), *(facts.get(name) for name in _NAMES)]
+    name = next((text for text in said if text and text.strip()), None)
+    is_one = known.named.is_one and GTIN not in path and "#" not in uri
+    notes = [_("Recalled!")] if known.is_recalled else []
+    notes += known.lines[-EARLIER_LINES_MAX:]
+    product = Product(
+        name=short_text(name or _("Thing with the number {code}", code=gtin or code), 120) or "?",
+        unit=known.named.unit,
+        brand=short_text(facts.get("brand")) or None,
+        model=short_text(facts.get("model")) or None,
+        gtin=gtin,
+        batch=short_text(path.get(BATCH) or facts.get("lotNumber") or facts.get("batch", ""))
+        or None,
+        serial=short_text(path.get(SERIAL) or facts.get("serial") or (code if is_one else ""))
+        or None,
+        use_by="itemExpirationDate" in facts and "bestBeforeDate" not in facts,
+        made_ms=known.begun_ms,
+        best_before_ms=day_end_ms(
+            facts.get("bestBeforeDate") or facts.get("itemExpirationDate"), zone
+        ),
+    )
+    events = sorted(known.events, key=lambda event: event.at_ms)
+    gone = sum(event.amount for event in events)
+    amount = known.amount if known.named.is_one else max(known.amount, gone)
+    events = list(_until_gone(events, amount))
+    return ThingDraft(
+        product=product,
+        amount=amount,
+        at_ms=min((event.at_ms for event in events), default=known.begun_ms),
+        events=tuple(events),
+        notes=ThingNotes(
+            text="\n".join(notes),
+            fields=other_fields(known.besides | facts, _IN_PRODUCT),
+            source=f"epcis {uri}"[:512],
+        ),
+    )
+
+
+def _until_gone(events: Iterable[DraftEvent], amount: int) -> Iterator[DraftEvent]:
+    """Yield events up to the one after which nothing is left."""
+    for event in events:
+        if amount <= 0:
+            return
+        amount -= event.amount
+        yield event

@@ -1,0 +1,398 @@
+"""What a scanned or typed code says of a thing, in any of the forms that scanners give.
+
+    4012345111118                               the digits under a bar code
+    (01)04012345111118(17)261231(10)L-7         as printed beside a code
+    ]d2010401234511111817261231 10L-7 <GS> 21…  as the code itself has it, with its separators
+    https://HOST/01/04012345111118?17=261231    a link, as `digital_link` has it
+
+Sections named here are those of the GS1 General Specifications, release 25.
+"""
+
+from __future__ import annotations
+
+import re
+from calendar import monthrange
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, tzinfo
+from fractions import Fraction
+from types import MappingProxyType
+from typing import Final, NamedTuple
+from urllib.parse import quote
+
+import msgspec
+
+from passby.ledger.item_provenance import SerialTree, is_minted, serial_leaf
+from passby.node.features.items.standards.digital_link import OWN_PATH, link_numbers, thing_link
+from passby.node.features.items.standards.epcis_vocabulary import from_base64, to_base64
+from passby.node.features.items.standards.gs1_keys import BATCH, GTIN, HOST, SERIAL
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.parsing.epoch_ms import from_ms, to_ms
+from passby.node.parsing.gtin import LENGTHS, product_gtin
+from passby.node.parsing.numbers import shown
+from passby.node.parsing.times import local_zone
+from passby.protocol.codec import encode_uvarint, read_bytes, read_uvarint
+from passby.protocol.entry import HASH_BYTES, Record, encode_record, read_record
+from passby.protocol.entry_types import check_record, check_signature
+from passby.protocol.errors import Code, RemoteError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.keys import SigningKey
+from passby.protocol.limits import AMOUNT_MAX, SERIALS_DEPTH_MAX
+from passby.protocol.product_description import (
+    Minted,
+    Product,
+    decode_detail,
+    read_short_code,
+    short_code,
+)
+from passby.protocol.units import Unit, to_base
+
+LINK_MAX: Final = 4096
+"""Letters of a link or a scanned code. The largest Data Matrix holds 2,335, the largest QR code
+4,296 of capitals and digits."""
+
+_SYMBOLOGY: Final = re.compile(r"^\](?:[A-Za-z][0-9A-Za-z])")
+"""Which kind of code it was, as scanners can say before it (ISO/IEC 15424)."""
+_LINK: Final = re.compile(r"https?://|[a-z][a-z0-9.-]*\.[a-z]{2,}(?::[0-9]+)?/", re.IGNORECASE)
+_SEPARATORS: Final = re.compile("\x1d|␝|<(?:GS|FNC1)>|\\{(?:GS|FNC1)\\}|\\^\\]", re.IGNORECASE)
+"""FNC1 between two values, as scanners, keyboards and files write it."""
+_BRACKETED: Final = re.compile(r"\(([0-9]{2,4})\)")
+_DAYS: Final = ("17", "15", "16", "7003")
+"""Until when it is good: expiry, best before, sell by, expiry with the hour."""
+_MEASURES: Final = {"310": "KGM", "315": "LTR", "316": "MTQ", "311": "MTR"}
+"""Net contents; the last of four digits says how many decimals there are (3.6.2)."""
+_CONTENT, _PIECES, _COUNT, _URL, _MADE = "02", "8006", "30", "8200", "11"
+_RETURNABLE, _PART, _PART_SERIAL = "8003", "8010", "8011"
+_ASSETS: Final = (_RETURNABLE, "8004", _PART)
+_KIND_DIGITS: Final = 14
+"""Of a returnable asset's number, which all crates of one kind have (3.9.3)."""
+_HALF: Final = 50
+"""A year of two digits is at most 49 years ago and at most 50 to come (7.12)."""
+
+
+class ScannedCode(NamedTuple):
+    """What a code says; None or empty for what it does not.
+
+    Attributes:
+        gtin: in the form that products have; None for a number that only one shop uses.
+        batch, serial: of the thing.
+        made_ms, best_before_ms: Unix milliseconds; a day counts to its end.
+        unit, amount: what is in it, where the code says so.
+        link: the maker's page.
+        thing: the id of a life, from the link of another node.
+        numbers: all that it says, by GS1's application identifiers.
+    """
+
+    gtin: str | None = None
+    batch: str | None = None
+    serial: str | None = None
+    made_ms: int | None = None
+    best_before_ms: int | None = None
+    unit: Unit | None = None
+    amount: int | None = None
+    link: str | None = None
+    thing: bytes | None = None
+    numbers: Mapping[str, str] = MappingProxyType({})
+
+    @property
+    def is_asset(self) -> bool:
+        """Whether it names a crate, a tool or the like by a number that is no product's."""
+        return any(ai in self.numbers for ai in _ASSETS)
+
+    @property
+    def use_by(self) -> bool:
+        """Whether its day is one after which the thing is not safe."""
+        return next((ai for ai in _DAYS if ai in self.numbers), "") in {"17", "7003"}
+
+
+def read_code(text: str, now_ms: int, zone: tzinfo) -> ScannedCode:
+    """Return what a scanned or typed code says.
+
+    Args:
+        text: what the scanner gave, or somebody typed.
+        now_ms: decides the century of its years.
+        zone: in which its days end.
+
+    """
+    code = _SYMBOLOGY.sub("", text.strip())
+    if not code or len(code) > LINK_MAX:
+        raise UsageError("This is no product code.", "Scan or type the code on the thing.")
+    if _LINK.match(code):
+        numbers = _of_link(code)
+        if isinstance(numbers, ScannedCode):
+            return numbers
+    elif code.startswith("("):
+        numbers = _of_brackets(code)
+    elif re.fullmatch(r"[0-9]+", digits := re.sub(r"[\s-]", "", code)) and len(digits) in LENGTHS:
+        numbers = {GTIN: digits}
+    else:
+        numbers = _of_elements(code)
+    return _said(numbers, from_ms(now_ms, zone).year, zone)
+
+
+def _of_link(code: str) -> dict[str, str] | ScannedCode:
+    url = code if re.match(r"https?:", code, re.IGNORECASE) else f"https://{code}"
+    found = link_numbers(url)
+    if found is not None:
+        return found
+    own = re.search(re.escape(OWN_PATH) + r"([0-9a-f]{64})/?(?:[?#]|$)", url)
+    if own is None:
+        raise UsageError(
+            "This link names no product by its number.",
+            "It may be shortened. Scan the bar code instead, or type the digits under it.",
+        )
+    return ScannedCode(thing=bytes.fromhex(own[1]))
+
+
+def _of_brackets(code: str) -> dict[str, str]:
+    """Return numbers and values as people read them: each number in brackets."""
+    _, *parts = _BRACKETED.split(code)
+    found = {ai: _SEPARATORS.sub("", value).strip() for ai, value in _pairs(parts)}
+    for ai, value in found.items():
+        if (known := _format(ai)) is None or not 0 < len(value) <= known.most:
+            raise _unread(f"({ai}){value}")
+    return found
+
+
+def _pairs(parts: list[str]) -> list[tuple[str, str]]:
+    return list(zip(parts[::2], parts[1::2], strict=True))
+
+
+def _of_elements(code: str) -> dict[str, str]:
+    """Return numbers and values that stand behind each other, as in the code itself."""
+    found: dict[str, str] = {}
+    for part in _SEPARATORS.split(code):
+        rest = part
+        while rest:
+            known = _format(rest)
+            if known is None:
+                raise _unread(rest)
+            length = len(known.ai)
+            # What has no fixed length ends at a separator.
+            end = len(rest) if known.is_open else length + known.most
+            value = rest[length:end]
+            if not value or len(value) > known.most or (not known.is_open and end > len(rest)):
+                raise _unread(rest)
+            found.setdefault(known.ai, value)
+            rest = rest[end:]
+    if not found:
+        raise _unread(code)
+    return found
+
+
+class _ElementFormat(NamedTuple):
+    ai: str
+    most: int
+    is_open: bool
+
+
+def _format(text: str) -> _ElementFormat | None:
+    """Return which number `text` begins with, and how long its value can be."""
+    from stdnum import numdb
+
+    ai, known = numdb.get("gs1_ai").info(text)[0]
+    if not known:
+        return None
+    lengths = re.findall(r"[0-9]+(?=[+\]\[]|$)", known["format"])
+    return _ElementFormat(ai, sum(map(int, lengths)), "fnc1" in known)
+
+
+def _unread(text: str) -> UsageError:
+    return UsageError(
+        _('"{text}" is no part of a product code', text=shown(text)),
+        "scan it again, or type the digits under the bar code",
+    )
+
+
+def _said(numbers: dict[str, str], year: int, zone: tzinfo) -> ScannedCode:
+    digits = numbers.get(GTIN) or numbers.get(_CONTENT) or numbers.get(_PIECES, "")[:14]
+    if not digits and (asset := next(filter(None, map(numbers.get, _ASSETS)), None)):
+        if _PART in numbers:
+            asset = f"{asset}/{numbers[_PART_SERIAL]}" if _PART_SERIAL in numbers else None
+        elif _RETURNABLE in numbers and len(asset) <= _KIND_DIGITS:
+            asset = None
+        return ScannedCode(serial=asset and asset[:64], numbers=numbers)
+    if not digits:
+        raise UsageError(
+            "This code names no product.",
+            "It may be that of a parcel, a place, a paper or a person. Scan the thing itself.",
+        )
+    ends = [_day_ms(numbers[ai], year, zone) for ai in _DAYS if ai in numbers]
+    made = _day_ms(numbers[_MADE], year, zone) if _MADE in numbers else None
+    unit, amount = _contents(numbers)
+    return ScannedCode(
+        gtin=product_gtin(digits),
+        batch=numbers.get(BATCH),
+        serial=numbers.get(SERIAL) or numbers.get("235"),
+        made_ms=made,
+        best_before_ms=ends[0] if ends else None,
+        unit=unit,
+        amount=amount,
+        link=numbers.get(_URL),
+        numbers=numbers,
+    )
+
+
+def _contents(numbers: dict[str, str]) -> tuple[Unit, int] | tuple[None, None]:
+    for ai, value in numbers.items():
+        code = _MEASURES.get(ai[:3]) if len(ai) == 4 else "H87" if ai == _COUNT else None
+        if code and value.isdecimal() and int(value):
+            exact = Fraction(int(value), 10 ** int(ai[3:] or 0))
+            unit, amount = to_base(code, exact.numerator, exact.denominator)
+            if 0 < amount <= AMOUNT_MAX:
+                return unit, amount
+    return None, None
+
+
+def _day_ms(text: str, year: int, zone: tzinfo) -> int:
+    """Return the end of a day that stands as YYMMDD, or of the minute where that follows."""
+    try:
+        if not re.fullmatch(r"[0-9]{6}(?:[0-9]{4})?", text):
+            raise ValueError(text)
+        numbers = [int(text[at : at + 2]) for at in range(0, len(text), 2)]
+        full = year - year % 100 + numbers[0]
+        full += 100 * ((full - year <= -_HALF) - (full - year > _HALF))
+        # Day 00 is the last one of the month (3.4.6).
+        day = numbers[2] or monthrange(full, numbers[1])[1]
+        hour, minute = numbers[3:] or (23, 59)
+        return to_ms(datetime(full, numbers[1], day, hour, minute, 59, 999_000, tzinfo=zone))
+    except ValueError:
+        raise UsageError(
+            _('"{text}" is no day as product codes have it', text=shown(text)),
+            "scan it again, or type the digits under the bar code",
+        ) from None
+
+
+# The code on a thing that its maker has minted: what it is and the proof, without any network.
+#
+# short = its link ‖ "#s=" ‖ base64url of what `protocol.product` makes code = its link ‖ "#p=" ‖
+# base64url of the proof proof = uvarint place ‖ u8 n ‖ hash b32 × n ‖ uvarint m ‖ serial number[m]
+# ‖ record of the mint
+#
+# A browser does not send what stands behind the "#", so no server learns of the proof. The link is
+# a GS1 Digital Link where there is a product number, else `passby://thing/` and the serial number.
+
+MINTED_MARK: Final = "#p="
+"""Stands between the link and the proof."""
+SHORT_MARK: Final = "#s="
+"""And between the link and a short code."""
+
+
+_RECORD: Final = 300
+"""Bytes of an entry without its payload."""
+_LINK_MAX: Final = 120
+"""Letters of a usual link."""
+_CODE_READ_MAX: Final = 8192
+"""Letters of a code that is read: more than a QR code holds."""
+_SERIAL_BYTES: Final = 256
+"""Of a serial number of 64 letters."""
+
+
+def is_makers_code(text: str) -> bool:
+    """Tell whether a text is meant to be a code with its maker's word, long or short."""
+    return MINTED_MARK in text or SHORT_MARK in text
+
+
+def short_codes(key: SigningKey, mint: Record, serials: Sequence[str]) -> list[str]:
+    """Return the short code of each thing, signed by the author of the mint."""
+    product = minted_product(mint)
+    return [
+        _link(product, serial, mint.entry.at_ms)
+        + SHORT_MARK
+        + to_base64(short_code(key, mint.entry.id, msgspec.structs.replace(product, serial=serial)))
+        for serial in serials
+    ]
+
+
+def code_length(count: int, payload: int) -> int:
+    """Return about how many letters the codes of `count` things have, whose description is so long.
+
+    Args:
+        count: how many are minted together.
+        payload: bytes of what they have in common.
+    """
+    depth = (count - 1).bit_length()
+    return _LINK_MAX + (HASH_BYTES * depth + _RECORD + payload) * 4 // 3
+
+
+def minted_codes(mint: Record, serials: Sequence[str]) -> Iterator[tuple[str, str, str]]:
+    """Yield serial number, link and code of all things that were minted together.
+
+    Args:
+        mint: the maker's entry, with its payload.
+        serials: all of them, in their order.
+    """
+    product = minted_product(mint)
+    tree = SerialTree([serial_leaf(product.gtin, product.batch, one) for one in serials])
+    record = encode_record(mint)
+    for place, serial in enumerate(serials):
+        path, named = tree.path(place), serial.encode()
+        proof = b"".join(
+            (
+                encode_uvarint(place),
+                bytes([len(path)]),
+                *path,
+                encode_uvarint(len(named)),
+                named,
+                record,
+            )
+        )
+        link = _link(product, serial, mint.entry.at_ms)
+        yield serial, link, link + MINTED_MARK + to_base64(proof)
+
+
+def _link(product: Product, serial: str, at_ms: int) -> str:
+    if product.gtin is None:
+        return f"passby://thing/{quote(serial, safe='')}"
+    return thing_link(
+        HOST, msgspec.structs.replace(product, serial=serial), b"", at_ms, local_zone()
+    )
+
+
+def minted_product(mint: Record) -> Product:
+    """Return what a mint says of its things; its author is their maker.
+
+    Raises:
+        RemoteError: it says nothing, or what does not fit.
+    """
+    said = decode_detail(mint.payload or b"", Product)
+    return msgspec.structs.replace(said, maker=mint.entry.author)
+
+
+def read_minted_code(text: str) -> ThingDraft:
+    """Return the thing that a code names, with its maker's word for the serial number."""
+    _, mark, packed = text.strip()[:_CODE_READ_MAX].partition(MINTED_MARK)
+    try:
+        if mark:
+            product, mint = _read_proof(from_base64(packed))
+        else:
+            packed = text.strip()[:_CODE_READ_MAX].partition(SHORT_MARK)[2]
+            (_, product), mint = read_short_code(from_base64(packed)), b""
+    except (RemoteError, ValueError) as error:
+        if isinstance(error, RemoteError) and error.code is Code.BAD_SIGNATURE:
+            raise UsageError(
+                "This code is not from the maker whom it names.",
+                "Somebody has copied or changed it. Ask whoever has sold you the thing.",
+            ) from error
+        raise UsageError(
+            "This code is cut off, or was not read whole.", "Scan it again, with the camera closer."
+        ) from error
+    return ThingDraft(product=product, amount=product.content or 1, mint=mint)
+
+
+def _read_proof(proof: bytes) -> tuple[Product, bytes]:
+    """Return what a long code says, and the entry of its mint."""
+    place, at = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
+    depth, at = read_bytes(proof, at, 1)
+    hashes, at = read_bytes(proof, at, depth[0] * HASH_BYTES)
+    length, at = read_uvarint(proof, at, _SERIAL_BYTES)
+    serial, at = read_bytes(proof, at, length)
+    mint, end = read_record(proof, at)
+    check_record(mint)
+    check_signature(mint.entry)
+    path = tuple(hashes[n : n + HASH_BYTES] for n in range(0, len(hashes), HASH_BYTES))
+    product = msgspec.structs.replace(
+        minted_product(mint), serial=serial.decode(), minted=Minted(mint.entry.id, place, path)
+    )
+    if end != len(proof) or not is_minted(product, mint.entry):
+        raise RemoteError(Code.BAD_SIGNATURE, "a serial number that was not given out")
+    return product, mint.entry.raw

@@ -1,0 +1,142 @@
+"""Things and their histories as lines that people read; several commands show them."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import clean
+from passby.node.features.items.provenance_text import cautions, levels, measure_words
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.protocol.i18n import gettext as _
+
+_TABLES: Final = tables(__file__)
+_PIECE: Final = "H87"
+_DID: Final = lines_of(_TABLES["did"])
+
+
+def name_of(thing: dict[str, Any]) -> str:
+    """Return what a thing is called."""
+    return clean((thing["product"] or {}).get("name") or "?")
+
+
+def unit_of(thing: dict[str, Any]) -> str:
+    """Return the unit in which a thing is counted."""
+    return str((thing["product"] or {}).get("unit", _PIECE))
+
+
+def much_of(thing: dict[str, Any]) -> str:
+    """Return how much of a thing there is; nothing for a single one."""
+    if unit_of(thing) == _PIECE and thing["amount"] == thing["whole"] == 1:
+        return ""
+    return formatting.amount(thing["amount"], unit_of(thing))
+
+
+def event_words(event: dict[str, Any], unit: str) -> str:
+    """Return what happened, and what was said of it."""
+    said = event["said"] or {}
+    is_single = unit == _PIECE and event["amount"] == 1
+    much = formatting.amount(event["amount"], unit) if event["amount"] and not is_single else ""
+    kind = _(_DID.get(event["kind"], event["kind"]), much=much).strip(" :")
+    if event["kind"] in {"made", "registered", "described"}:
+        return kind
+    value = said.get("value")
+    measured = "" if value is None else measure_words(value, said.get("unit"))
+    told = [said.get("what"), measured, said.get("text")]
+    more = clean(", ".join(part for part in told if part))
+    signed = _("signed by who did it") if event["signed_by"] else ""
+    return (
+        f"{kind}: {more}"
+        if more and not signed
+        else ", ".join(filter(None, (f"{kind}: {more}" if more else kind, signed)))
+    )
+
+
+def history_lines(thing: dict[str, Any]) -> list[str]:
+    """Return what has happened to a thing, the oldest first, and who has signed what of it."""
+    unit, events = unit_of(thing), thing["events"]
+    came = next((one for one in reversed(events) if one["kind"] == "received"), None)
+    lines = [
+        f"  {formatting.day(one['at_ms'])}  "
+        + (_("came to you") if one is came and "is_here" in thing else event_words(one, unit))
+        for one in sorted(events, key=lambda one: one["at_ms"])
+    ]
+    return [*lines, *level_lines(thing)]
+
+
+def level_lines(thing: dict[str, Any]) -> list[str]:
+    """Return who has signed what of a thing; nothing if the answer does not say."""
+    return (
+        [f"  {clean(line)}" for line in levels(thing, formatting.day)] if "level" in thing else []
+    )
+
+
+def caution_lines(thing: dict[str, Any]) -> list[str]:
+    """Return what speaks against a thing, the most urgent first."""
+    return [click.style(f"! {clean(one.text)}", bold=one.is_grave) for one in cautions(thing)]
+
+
+def fact_lines(thing: dict[str, Any]) -> list[str]:
+    """Return what is known of a thing itself, and what only its owner has noted."""
+    product, notes = thing["product"] or {}, thing.get("notes") or {}
+    left, whole = much_of(thing), formatting.amount(thing["whole"], unit_of(thing))
+    paid = notes.get("paid_minor")
+    bought = [
+        "" if paid is None else formatting.money(paid, notes.get("currency") or "EUR"),
+        clean(notes.get("bought_at") or ""),
+        # Of whoever says "in 2019" only the year is known.
+        formatting.day(notes["bought_ms"]).removesuffix("-01-01") if notes.get("bought_ms") else "",
+    ]
+    grams, best = product.get("grams"), thing["best_before_ms"]
+    ends = "" if best is None else f"{formatting.day(best)}, {formatting.until(best)}"
+    until = product.get("warranty_until_ms")
+    return formatting.facts(
+        [
+            (
+                "left",
+                left
+                if thing["amount"] == thing["whole"]
+                else _("{left} of {whole}", left=left or "0", whole=whole),
+            ),
+            ("lies in", clean(", ".join(notes.get("place") or ()))),
+            ("use by", ends if product.get("use_by") else ""),
+            ("best before", "" if product.get("use_by") else ends),
+            ("warranty", "" if until is None else _("until {day}", day=formatting.day(until))),
+            ("maker", clean(product.get("brand") or "")),
+            ("model", clean(product.get("model") or "")),
+            ("serial number", clean(product.get("serial") or "")),
+            ("batch", clean(product.get("batch") or "")),
+            ("bar code", clean(product.get("gtin") or "")),
+            ("weight", formatting.amount(grams, "GRM") if grams else ""),
+            *_battery(product),
+            ("bought", ", ".join(part for part in bought if part)),
+            ("note", clean(", ".join((notes.get("text") or "").splitlines()))),
+            ("tags", clean(", ".join(notes.get("tags") or ()))),
+            *((clean(name), clean(value)) for name, value in notes.get("fields", {}).items()),
+        ]
+    )
+
+
+def _battery(product: dict[str, Any]) -> list[tuple[str, str]]:
+    from passby.node.features.items.standards.battery_passport import battery_words
+
+    return [(name, clean(value)) for name, value in battery_words(product.get("battery") or {})]
+
+
+def standing(thing: dict[str, Any]) -> str:
+    """Return how it stands with a thing, in a word or two."""
+    if not thing["amount"]:
+        return _(_GONE.get(thing["last"], "gone"))
+    if thing["is_lost"]:
+        return _("lost")
+    return _("open") if thing["opened_ms"] else ""
+
+
+_GONE: Final = {
+    "used": "used up",
+    "wasted": "thrown away",
+    "recycled": "recycled",
+    "handed_on": "handed on",
+}

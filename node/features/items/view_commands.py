@@ -1,0 +1,348 @@
+"""thing list, show, history: what you have, and what has happened to it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.options import limit_option
+from passby.node.cli.resolve import which
+from passby.node.features.items.provenance_text import cautions
+from passby.node.features.items.terminal_output import (
+    caution_lines,
+    fact_lines,
+    history_lines,
+    level_lines,
+    much_of,
+    name_of,
+    standing,
+    unit_of,
+)
+from passby.node.parsing.times import local_zone
+from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
+from passby.protocol.text_folding import folded
+
+
+@command("list", "passby thing list", "passby thing list cellar")
+@click.argument("words", nargs=-1)
+@click.option("--gone", is_flag=True, help="Also what you had, and have no more.")
+@limit_option(50)
+def thing_list(session: Session, *, words: tuple[str, ...], gone: bool, limit: int) -> None:
+    """Show what you have, the newest first.
+
+    With WORDS, what has them in its name, place or notes.
+    """
+    things = session.get("/v1/things", gone=int(gone))["things"]
+    found = _with_words(things, words)
+    session.out({"things": found}, lambda: _listed(session, things, found, limit))
+
+
+def _with_words(things: list[dict[str, Any]], words: Sequence[str]) -> list[dict[str, Any]]:
+    wanted = folded(" ".join(words)).split()
+    return [one for one in things if all(word in _words_of(one) for word in wanted)]
+
+
+def show_found(session: Session, words: Sequence[str]) -> None:
+    """Show the thing that has these words, or all of them in a table."""
+    things = session.get("/v1/things")["things"]
+    found = _with_words(things, words)
+    if len(found) == 1:
+        show_thing(session, found[0]["id"])
+        return
+    session.out({"things": found}, lambda: _listed(session, things, found, len(found)))
+
+
+def _words_of(thing: dict[str, Any]) -> str:
+    """Return all by which a thing may be looked for."""
+    product, notes = thing["product"] or {}, thing["notes"]
+    said = [product.get(key) for key in ("name", "brand", "model", "serial", "batch", "category")]
+    noted = [*notes.get("place", ()), *notes.get("tags", ()), notes.get("text")]
+    return folded(" ".join(str(one) for one in (*said, *noted) if one))
+
+
+def _is_recalled(session: Session, thing: dict[str, Any]) -> bool:
+    if not thing["amount"] or not (thing["product"] or {}).get("maker"):
+        return False
+    return any(one["is_makers_word"] for one in session.get(f"/v1/things/{thing['id']}")["recalls"])
+
+
+def _listed(
+    session: Session, things: list[dict[str, Any]], found: list[dict[str, Any]], limit: int
+) -> list[str]:
+    if not things:
+        return [
+            _(
+                "You have written down no things yet. Write one down: {command}",
+                command=session.line("thing add bike"),
+            )
+        ]
+    if not found:
+        return [_("None of your things has these words.")]
+    rows = [
+        [
+            formatting.short(one["id"]),
+            name_of(one),
+            much_of(one) if one["amount"] else "",
+            clean(", ".join(one["notes"].get("place", ()))),
+            formatting.until(one["best_before_ms"]) if one["amount"] else "",
+            _("recalled") if _is_recalled(session, one) else standing(one),
+        ]
+        for one in found[:limit]
+    ]
+    heads = ["id", "what", ">left", "lies in", "best before", ""]
+    kept = [at for at in range(len(heads)) if any(row[at] for row in rows)]
+    lines = formatting.table([heads[at] for at in kept], [[row[at] for at in kept] for row in rows])
+    if (more := len(found) - limit) > 0:
+        said = gettext_plural(more, "One more is not shown.", "{number} more are not shown.")
+        lines.append(f"  {said}")
+    return lines
+
+
+@command("show", "passby thing show bike")
+@click.argument("thing", nargs=-1)
+def thing_show(session: Session, *, thing: tuple[str, ...]) -> None:
+    """Show a thing and its history."""
+    show_thing(session, which(session, "owned", thing))
+
+
+def show_thing(session: Session, identity: str) -> None:
+    """Show an own thing with its history."""
+    found = session.get(f"/v1/things/{identity}")
+    state = standing(found)
+    title = click.style(name_of(found), bold=True) + (f" ({state})" if state else "")
+    session.out(
+        found, lambda: [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
+    )
+
+
+@command("history", "passby thing history ladder")
+@click.argument("offer", nargs=-1)
+def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
+    """Show what has happened to something that a neighbour offers.
+
+    Your node has checked every signature.
+    """
+    try:
+        lot = which(session, "take", offer)
+    except LocalError as error:
+        if error.exit_code != Exit.REFUSED:
+            raise
+        show_thing(session, which(session, "owned", offer))
+        return
+    found = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    if "is_away" in found:
+        for line in caution_lines({"recalls": found["recalls"]}):
+            session.note(line)
+        found = session.get(f"/v1/lots/{lot}/history")  # says why there is none
+    if found.get("fault"):
+        raise RefusedError(
+            _("The history of this is false: {why}.", why=clean(found["fault"])),
+            "Do not rely on what is said of it.",
+        )
+    session.out(found, lambda: _checked(found))
+
+
+def _checked(found: dict[str, Any]) -> list[str]:
+    owners = gettext_plural(found["owners"], "one owner on record", "{number} owners on record")
+    title = click.style(name_of(found), bold=True) + ("" if found["is_imported"] else f": {owners}")
+    return [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
+
+
+def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
+    """Show what is known of something on offer; what is grave takes a word of its own.
+
+    Raises:
+        UsageError: it is grave, and nobody can be asked.
+    """
+    found = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    if session.as_json:
+        # Anybody can list a rival, and must not stop programs by that: they read a lot's `warning`.
+        found["rivals"] = []
+    heed(session, found, _("Do you want it all the same?"), anyway=anyway)
+    for line in level_lines(found):
+        session.note(line)
+
+
+def heed(session: Session, found: dict[str, Any], question: str, *, anyway: bool) -> None:
+    """Show what speaks against a thing, and go on only after a yes where that is grave."""
+    is_asked = not anyway and any(one.is_grave for one in cautions(found))
+    if is_asked and not session.can_ask:
+        told = " ".join(clean(one.text) for one in cautions(found))
+        raise UsageError(told, _("{question} Then add --anyway.", question=question))
+    for line in caution_lines(found):
+        session.note(line)
+    if is_asked:
+        click.confirm(question, abort=True)
+
+
+# What is on offer of a thing that somebody has: no more than there is of it.
+
+
+def offers_of(
+    session: Session, thing: dict[str, Any], *, lent: bool = False
+) -> list[dict[str, Any]]:
+    """Return the open offers of this device by which a thing would change its owner.
+
+    Args:
+        session: asks the node.
+        thing: of the local API.
+        lent: also those by which it would come back.
+    """
+    if not thing["published"]:
+        return []
+    found = []
+    for lot in session.get("/v1/book", own=1, side="offer")["lots"]:
+        # A device that is lost offers nothing any more.
+        if (entry := lot.get("thing")) and not (
+            (lot["lent_s"] and not lent) or lot["other_device"]
+        ):
+            (about, *_) = session.get(f"/v1/ledger/entries/{entry}")["facts"]
+            found += [lot] if about == thing["id"] else []
+    return found
+
+
+def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
+    """Refuse to offer twice what is there once."""
+    offered = offers_of(session, thing)
+    if offered and sum(lot["remaining"] for lot in offered) + amount > thing["amount"]:
+        short, cheaper = formatting.short(offered[0]["id"]), _("to 5 euro")
+        raise RefusedError(
+            _("{name} is on offer already.", name=name_of(thing)),
+            f"{session.line(f'edit {short} {cheaper}')}\n{session.line(f'close {short}')}",
+        )
+
+
+def too_much_offered(session: Session, thing: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return how to offer no more than is left, where some has gone otherwise; label and text."""
+    left = 0 if thing["is_lost"] else thing["amount"]
+    offered = offers_of(session, thing, lent=not left)
+    if sum(lot["remaining"] for lot in offered) <= left:
+        return []
+    short = formatting.short(offered[0]["id"])
+    if left and not offered[1:]:
+        much = formatting.amount(left, unit_of(thing))
+        return [("still on offer", session.line(f"edit {short} {_('{much} left', much=much)}"))]
+    return [
+        ("still on offer", session.line(f"close {formatting.short(lot['id'])}")) for lot in offered
+    ]
+
+
+# thing account: what has become of your things, in kilograms and pieces.
+
+FIGURES: Final = {
+    "made": "put into the world",
+    "came": "came to you",
+    "kept": "kept in use",
+    "mended": "mended",
+    "handed_on": "handed on",
+    "used": "used, all or some",
+    "recycled": "recycled",
+    "wasted": "gone to waste",
+    "lost": "lost",
+}
+"""The figures of an account, in the order in which they are read, and in words."""
+
+_TOLD: Final = ("kept", "mended", "handed_on", "recycled", "wasted")
+"""Those that are told in a line."""
+
+
+@command(
+    "account",
+    "passby thing account",
+    "passby thing account --year 2026 --each mended",
+    "passby thing account bike",
+)
+@click.argument("thing", nargs=-1)
+@click.option("--year", type=click.IntRange(1970, 9999), metavar="YEAR", help="This year alone.")
+@click.option("--maker", metavar="BRAND", help="Only what is of this maker.")
+@click.option(
+    "--each",
+    type=click.Choice(list(FIGURES)),
+    help="List what a figure consists of.",
+)
+def thing_account(
+    session: Session,
+    *,
+    thing: tuple[str, ...],
+    year: int | None,
+    maker: str | None,
+    each: str | None,
+) -> None:
+    """See what was kept, mended, handed on, recycled or wasted.
+
+    Of THING, all of its life counts, also with former owners.
+    """
+    chosen = which(session, "owned", thing) if thing else None
+    found = session.get("/v1/things/account", year=year, thing=chosen, maker=maker, figure=each)
+    session.out(found, lambda: _lines(session, found, year))
+
+
+def _lines(session: Session, found: dict[str, Any], year: int | None) -> list[str]:
+    years = [one for one in found["years"] if any(one[key]["pieces"] for key in FIGURES)]
+    if not years:
+        return [
+            _("Nothing is written down for that."),
+            _("Write down what you have: {command}", command=session.line("thing add bike")),
+        ]
+    columns = [(str(one["year"]), one) for one in years]
+    if year is None and len(years) > 1:
+        columns.append((_("in all"), found["all"]))
+    rows = [
+        [_(words), *(much(one[key]) for _, one in columns)]
+        for key, words in FIGURES.items()
+        if any(one[key]["pieces"] for _, one in columns)
+    ]
+    lines = formatting.table(["", *(f">{head}" for head, _ in columns)], rows)
+    last = columns[-1][1]
+    if any(last[key]["unweighed"] for key in FIGURES):
+        lines.append(_("  Things of unknown weight are counted, and not weighed."))
+    if "entries" in found:
+        rows = [
+            [
+                formatting.day(one["at_ms"]),
+                clean(one["name"] or "?"),
+                formatting.amount(one["amount"], one["unit"]),
+                "" if one["grams"] is None else formatting.amount(one["grams"], "GRM"),
+                formatting.short(one["thing"]),
+            ]
+            for one in found["entries"]
+        ]
+        lines += ["", *formatting.table(["day", "what", ">amount", ">weight", "id"], rows)]
+    return lines
+
+
+def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
+    """Return in a line what has become of own things, in the year of a span or in all."""
+    from passby.node.parsing.times import from_ms as moment
+
+    first, last = (moment(at_ms, local_zone()).year for at_ms in (from_ms, until_ms - 1))
+    year = first if first == last else None
+    found = session.get("/v1/things/account", year=year)
+    figures = found["all"] if year is None else next(iter(found["years"]), {})
+    told = [
+        _("{what} {much}", what=_(FIGURES[key]), much=much(figures[key]))
+        for key in _TOLD
+        if figures and figures[key]["pieces"]
+    ]
+    if not told:
+        return []
+    line = session.line("thing account")
+    return ["", _("Your things: {told}. More: {command}", told=", ".join(told), command=line)]
+
+
+def much(figure: dict[str, int]) -> str:
+    """Return a figure in words: "14 kg", "3 things", "14 kg and 3 things"."""
+    weight = formatting.amount(figure["grams"], "GRM") if figure["grams"] else ""
+    counted = figure["unweighed_things"]
+    pieces = gettext_plural(counted, "one thing", "{number} things") if counted else ""
+    return (
+        _("{weight} and {pieces}", weight=weight, pieces=pieces)
+        if weight and pieces
+        else weight or pieces
+    )

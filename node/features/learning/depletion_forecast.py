@@ -1,0 +1,209 @@
+"""When the things at home run out, by what sensors measured of them or what was written down."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Callable, Iterable, Sequence
+from typing import Final, NamedTuple
+
+import numpy as np
+import trio
+
+from passby.node.callbacks import Callbacks
+from passby.node.clock import Clock
+from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.learning.market_history import DAY_MS
+from passby.node.features.sensors.registry import SensorNow, Sensors
+from passby.node.features.sensors.rule_conditions import AMOUNTS, RunsOut
+from passby.protocol.errors import LocalError
+from passby.protocol.item_events import BEGINNINGS, LEAVING, ONWARD, Happened, LifeStep
+
+SUPPLIES_EVERY_S: Final = 6 * 3600
+"""What lasts for days is not foretold anew every minute."""
+SUPPLIES_MAX: Final = 1_000
+"""The newest things: a household has no more; a look takes a second then."""
+
+# When something runs out: the day, and the band around it, from how its level fell so far.
+#
+# What is used in a time is taken for a gamma process: never less than nothing, with some days of
+# much use and many of little. Its speed and its unrest come from the falls between levels, the
+# last months above all; a rise is a refill, and says nothing of use.
+
+FALLS_MIN: Final = 4
+"""With fewer nothing is said: two falls may be one spilt glass."""
+USE_DAYS: Final = 60.0
+"""After so many days, what was used counts for half: habits change with the season."""
+FAR_DAYS: Final = 730.0
+"""What lasts for two years runs out some day."""
+BAND: Final = (0.05, 0.5, 0.95)
+_STEPS: Final = 40
+_NEARLY_NORMAL: Final = 600
+
+
+class Level(NamedTuple):
+    """How much there was.
+
+    Attributes:
+        day: days since any moment, with their parts.
+        left: in any unit.
+    """
+
+    day: float
+    left: float
+
+
+def _gamma_above(shape: float, x: float) -> float:
+    """Return the chance that a gamma variable of scale 1 is above `x`, within 1e-5.
+
+    By the series of DLMF 8.7.1; where that is long, by the cube root of Wilson and Hilferty (1931).
+    """
+    if x <= 0:
+        return 1.0
+    if shape > _NEARLY_NORMAL:
+        return math.erfc((math.cbrt(x / shape) - 1 + 1 / (9 * shape)) * math.sqrt(4.5 * shape)) / 2
+    if x > shape + 10 * math.sqrt(shape) + 30:
+        return 0.0
+    total = term = 1.0
+    step = shape
+    while term > 1e-12 * total:
+        step += 1
+        term *= x / step
+        total += term
+    return 1 - total * math.exp(shape * math.log(x) - x - math.lgamma(shape + 1))
+
+
+def runs_out(levels: Sequence[Level]) -> RunsOut | None:
+    """Return when something runs out, counted from its last level; None if that cannot be told.
+
+    Args:
+        levels: in order of time.
+    """
+    if len(levels) <= FALLS_MIN:
+        return None
+    day, left = np.array(levels, float).T
+    lasted, used = np.diff(day), -np.diff(left)
+    is_fall = (used >= 0) & (lasted > 0)
+    lasted, used, ended = lasted[is_fall], used[is_fall], day[1:][is_fall]
+    if (used > 0).sum() < FALLS_MIN:
+        return None
+    fade = 0.5 ** ((day[-1] - ended) / USE_DAYS)
+    days = float((fade * lasted).sum())
+    speed = float((fade * used).sum()) / days
+    unrest = float((fade * (used - speed * lasted) ** 2).sum()) / days
+    # The speed itself is only known so well, which matters the more the longer it has to last.
+    until = left[-1] / speed
+    unrest *= 1 + until / days
+    grain = max(unrest / speed, 1e-9 * speed)
+
+    def day_of(chance: float) -> float:
+        soon, far = 0.0, FAR_DAYS
+        for _ in range(_STEPS):
+            middle = (soon + far) / 2
+            if _gamma_above(max(speed * middle / grain, 1e-12), left[-1] / grain) < chance:
+                soon = middle
+            else:
+                far = middle
+        return far
+
+    return RunsOut(*(day_of(chance) for chance in BAND))
+
+
+log = logging.getLogger(__name__)
+_DAYS: Final = 180
+"""By more, a winter would say how the summer is."""
+_LEVELS: Final = frozenset({"level", "fuel", *AMOUNTS.values()})
+
+
+class Supplies:
+    """Foretells when things run out.
+
+    Args:
+        sensors: what measures them.
+        clock: returns Unix milliseconds.
+    """
+
+    def __init__(self, things: OwnThings, sensors: Sensors, clock: Clock) -> None:
+        self._things = things
+        self._sensors = sensors
+        self._clock = clock
+        self._found: dict[bytes, tuple[int, RunsOut]] = {}
+        """Thing -> when that was foretold, and what."""
+        self.on_found = Callbacks[Callable[[], None]]()
+        """Called after each look."""
+
+    def lasts(self, thing: bytes) -> RunsOut | None:
+        """Return in how many days from now a thing is used up; None if that cannot be told."""
+        if (found := self._found.get(thing)) is None:
+            return None
+        since = (self._clock() - found[0]) / DAY_MS
+        return RunsOut(*(max(days - since, 0.0) for days in found[1]))
+
+    async def run(self) -> None:
+        """Look every SUPPLIES_EVERY_S, until cancelled."""
+        while True:
+            try:
+                await self.look()
+            except LocalError as error:
+                log.warning("nobody can say when things run out: %s", error)
+            await trio.sleep(SUPPLIES_EVERY_S)
+
+    async def look(self) -> None:
+        """Foretell for all things that are here."""
+        measured = {
+            one.said.thing: one for one in self._sensors.every() if one.said.quantity in _LEVELS
+        }
+        now_ms = self._clock()
+        here = [one for one in self._things.every() if one.is_here][-SUPPLIES_MAX:]
+        by_hand = [one for one in here if one.id not in measured]
+        written = await self._things.over_lives(
+            by_hand, lambda lives: [(thing.id, written_levels(steps)) for thing, steps in lives]
+        )
+        levels = dict(written)
+        for thing in here:
+            if (sensor := measured.get(thing.id)) is not None:
+                levels[thing.id] = await self._measured(sensor, now_ms)
+        found = await trio.to_thread.run_sync(lambda: _foretold(here, levels, now_ms))
+        self._found = {thing: (now_ms, days) for thing, days in found}
+        for tell in self.on_found:
+            tell()
+
+    async def _measured(self, sensor: SensorNow, now_ms: int) -> list[Level]:
+        series = await self._sensors.series(sensor.name, now_ms - _DAYS * DAY_MS, now_ms)
+        # The last value of a day, but now as it is now: a day's sum goes on until its end.
+        levels = [Level(one.at_s * 1000 / DAY_MS + 1, one.last) for one in series]
+        today = now_ms / DAY_MS
+        levels = [one for one in levels if one.day < today]
+        if sensor.steady is None or sensor.is_stale:
+            return levels
+        return [*levels, Level(today, sensor.steady)]
+
+
+def written_levels(steps: Iterable[LifeStep]) -> list[Level]:
+    """Return how much of a thing there was after each step of its life."""
+    levels: list[Level] = []
+    left = 0
+    for step in steps:
+        event = step.event
+        if event.kind in BEGINNINGS | ONWARD:
+            left = event.amount
+        elif event.kind in LEAVING:
+            left -= event.amount
+        elif event.kind is Happened.MERGED:
+            left += event.amount
+        else:
+            continue
+        levels.append(Level(event.at_ms / DAY_MS, left))
+    return levels
+
+
+def _foretold(
+    things: Sequence[OwnThing], levels: dict[bytes, list[Level]], now_ms: int
+) -> list[tuple[bytes, RunsOut]]:
+    found = []
+    for thing in things:
+        known = levels.get(thing.id, [])
+        if (days := runs_out(known)) is not None:
+            since = now_ms / DAY_MS - known[-1].day
+            found.append((thing.id, RunsOut(*(max(day - since, 0.0) for day in days))))
+    return found

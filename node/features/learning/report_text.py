@@ -1,0 +1,132 @@
+"""What was learnt, as the sentences that people read, in the terminal and on the pages."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from passby.geo.lexicon.classify import called
+from passby.geo.product_kinds import name_of
+from passby.node.parsing.prices import show_money
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.protocol.i18n import current_language, gettext_plural
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.features.learning.responses import Reasons, UsualPrice, WantedKind
+
+_TABLES: Final = tables(__file__)
+
+_ON: Final = tuple(lines_of(_TABLES["on"]).values())
+MODELS: Final = lines_of(_TABLES["models"])
+QUESTIONS: Final = lines_of(_TABLES["questions"])
+
+
+def wanted_words(wanted: WantedKind) -> str:
+    """Return how much a kind is asked for here; `wanted` as the API answers."""
+    if wanted["week"] >= 1:
+        times = gettext_plural(
+            round(wanted["week"]), "about once a week", "about {number} times a week"
+        )
+    else:
+        times = _("less than once a week")
+    often = (
+        _("Asked for here {times}, {day}.", times=times, day=_(_ON[wanted["weekday"]]))
+        if wanted["weekday"] is not None and wanted["week"] >= 1
+        else _("Asked for here {times}.", times=times)
+    )
+    if not wanted["people"]:
+        return often
+    people = gettext_plural(
+        wanted["people"],
+        "One person asked in the last four weeks.",
+        "{number} people asked in the last four weeks.",
+    )
+    return f"{often} {people}"
+
+
+def price_words(
+    price: UsualPrice,
+    currency: str,
+    days: int,
+    money: Callable[[int, str], str] = show_money,
+) -> list[str]:
+    """Return what to ask for a thing, and the chance that it goes.
+
+    Args:
+        price: as the API answers.
+        currency: of it.
+        days: for how long it can be had.
+        money: writes (minor, currency) for people.
+    """
+    usual, low, high, *falling = (
+        money(minor, currency)
+        for minor in (
+            *(price["usual_minor"], price["low_minor"], price["high_minor"]),
+            *price["falling_minor"],
+        )
+    )
+    if price["people"] == 1:
+        found = [_("Only one neighbour has offered such things, mostly for {usual}.", usual=usual)]
+    elif low == high:
+        found = [_("Such things cost {usual} here.", usual=usual)]
+    else:
+        found = [
+            _(
+                "Such things cost {usual} here; most are between {low} and {high}.",
+                usual=usual,
+                low=low,
+                high=high,
+            )
+        ]
+    if price["goes"] is None:
+        return found
+    found.append(
+        gettext_plural(
+            days,
+            "For {usual} it goes within a day with a chance of {chance} %.",
+            "For {usual} it goes within {number} days with a chance of {chance} %.",
+            usual=usual,
+            chance=_percent(price["goes"]),
+        )
+    )
+    if price["falling_goes"] is not None and falling[0] != falling[-1]:
+        found.append(
+            _(
+                "If the price falls from {first} to {last}, the chance is {chance} %.",
+                first=falling[0],
+                last=falling[-1],
+                chance=_percent(price["falling_goes"]),
+            )
+        )
+    return found
+
+
+def gift_words(chance: float) -> str:
+    """Return how soon a gift goes."""
+    if chance >= _LIKELY:
+        return _("As a gift it would be gone today.")
+    return _("As a gift it goes today with a chance of {chance} %.", chance=_percent(chance))
+
+
+def reason_words(offer: Reasons) -> str:
+    """Return why an offer may suit; `offer` as the API answers."""
+    if offer["is_habit"]:
+        return _("You get one now and then.")
+    return _("Who has {things} often asks for it.", things=_(" and ").join(offer["because"][:2]))
+
+
+_LIKELY: Final = 0.75
+
+
+def _percent(chance: float) -> int:
+    """Return whole per cent: of a chance nothing finer is known, and nothing is sure."""
+    return min(max(round(chance * 100), 1), 99)
+
+
+# What a kind is called in the language that is spoken.
+
+
+def kind_words(kind: str) -> str:
+    """Return "cordless drill" for "tools/cordless-drill", "Akkubohrschrauber" in German."""
+    return called(kind, current_language().split("-")[0]) or name_of(kind)

@@ -1,0 +1,162 @@
+"""Mailbox: who keeps your messages while your node is off, and for whom your node does."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Literal
+
+from passby.node.feature import NodeFeature, route
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+
+if TYPE_CHECKING:
+    from passby.node.api.service import Service
+    from passby.node.features.mailbox.responses import Mailboxes
+    from passby.node.participant import Participant
+
+
+class MailboxFeature(NodeFeature):
+    """Shows and changes what `mailbox_client` and `mailbox_server` do."""
+
+    def __init__(self, node: Service) -> None:
+        from passby.node.features.mailbox.client import MailboxClient
+        from passby.node.features.mailbox.server import MailboxServer
+
+        self._node, self._people = node.participant, node.people
+        self._client, self.server = self._node.part(MailboxClient), self._node.part(MailboxServer)
+        self._notices, self._language = node.notices, node.spoken
+        node.health.checks["mailbox"] = self.check
+        self._client.on_moved(self._tell_moved)
+
+    @staticmethod
+    def take_part(node: Participant) -> None:
+        from passby.node.features.mailbox.client import MailboxClient
+        from passby.node.features.mailbox.server import MailboxServer
+
+        network, chains, private = node.network, node.chains, node.private
+        server = MailboxServer(
+            network, chains, node.clock, node.circle.has, private.mail_path, private.served_path
+        )
+        server.addresses, node.holds_for = node.addresses, server.holds_for
+        node.add("mailbox_server", server)
+        client = MailboxClient(
+            network, chains, node.sealing, node.joining, node.identity.key, node.messenger
+        )
+        node.add("mailbox_client", client, client.run)
+
+    @route("GET /v1/mailbox")
+    async def show(self) -> Mailboxes:
+        """Show who holds your mail, and whose mail your node holds."""
+        return self._shown()
+
+    @route("POST /v1/mailbox/use")
+    async def use(self, at: str = "") -> Mailboxes:
+        """Have mail held by another node: an invite, an address or a connected neighbour's name.
+
+        Where it is empty, nobody holds it any more.
+
+        Raises:
+            RefusedError: it holds none for this device.
+        """
+        if at:
+            await self._client.use(self._peer_called(at.strip()))
+        else:
+            await self._client.leave()
+        return self._shown()
+
+    @route("POST /v1/mailbox/serve")
+    async def serve(
+        self, whom: Literal["nobody", "vouched"] = "vouched", author: str | None = None
+    ) -> Mailboxes:
+        """Hold mail for nobody, for all who are vouched for, or for one author more.
+
+        Raises:
+            RefusedError: nobody or several are called so, or too many are served.
+        """
+        from passby.node.messages.message_store import MAIL_OWNERS_MAX
+
+        server = self.server
+        if author is None:
+            server.serve_all(on=whom == "vouched")
+        elif not server.serve_also(self._people.author(author)):
+            raise RefusedError(
+                _(
+                    "Mail is held for {mail_owners_max} devices at most.",
+                    mail_owners_max=MAIL_OWNERS_MAX,
+                )
+            )
+        return self._shown()
+
+    def _shown(self) -> Mailboxes:
+        from passby.node.api.limits import API_LIST_MAX
+
+        node, server = self._node, self.server
+        box, fetched = self._client.named_by(node.chains.author), self._client.fetched
+        count, size = Counter[bytes](), Counter[bytes]()
+        for mail in server.room.all():
+            count[mail.owner] += 1
+            size[mail.owner] += mail.size
+        owners = list(dict.fromkeys((*map(bytes.fromhex, server.served.authors), *count)))
+        return {
+            "uses": None
+            if box is None
+            else {
+                "peer": box.peer,
+                "addresses": list(box.at),
+                "connected": fetched.connected,
+                "fetched": fetched.messages,
+                "note": fetched.said,
+            },
+            "serves": server.served.whom,
+            "held": [
+                {
+                    "author": owner.hex(),
+                    "name": node.names.of(owner),
+                    "messages": count[owner],
+                    "bytes": size[owner],
+                    "served": server.holds_for(owner),
+                }
+                for owner in owners[:API_LIST_MAX]
+            ],
+        }
+
+    def _peer_called(self, text: str) -> str:
+        node = self._node
+        found = [
+            peer
+            for peer in node.network.peers()
+            if (author := node.peer_identities.of(peer)) is not None
+            and node.names.of(author) == text
+        ]
+        return found[0] if len(found) == 1 else text
+
+    def check(self) -> tuple[bool, str, str]:
+        """Tell whether the own mailbox is reached, how it is, and what would mend it."""
+        uses = self._shown()["uses"]
+        if uses is None:
+            return True, _("nobody holds your mail while this node is off"), ""
+        if uses["connected"]:
+            return True, _("held by {peer}", peer=uses["peer"]), ""
+        found = _("{peer} is not reached. {note}", peer=uses["peer"], note=uses["note"]).rstrip()
+        return False, found, _("See that it is up, or choose another: `passby mailbox use PEER`.")
+
+    def _tell_moved(self, gone: str, now_at: str | None) -> None:
+        """Tell the person that a neighbour no longer keeps the messages, and who does now."""
+        from passby.node.notifications.notice_store import Notice, notice_id, shortened
+
+        now_ms = self._node.clock()
+        with use_catalogue(self._language):
+            who, other = (self._name(peer) for peer in (gone, now_at))
+            text = _("{who} no longer keeps your messages while you are away.", who=who)
+            then = (
+                _("{other} does now.", other=other)
+                if now_at
+                else _("Ask another neighbour: `passby mailbox use NAME`")
+            )
+        named = notice_id("mailbox", gone, now_at or "", str(now_ms // 86_400_000))
+        self._notices.add(Notice(named, "mailbox", shortened(f"{text} {then}"), now_ms))
+
+    def _name(self, peer: str | None) -> str:
+        author = None if peer is None else self._node.peer_identities.of(peer)
+        return _("Your mailbox") if author is None else self._node.names.shown(author)

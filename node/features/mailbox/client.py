@@ -1,0 +1,389 @@
+"""Using mailboxes: the own one, where others leave messages while this device is away, and theirs.
+
+A device names its mailbox in its chain. Each such entry refers to the one before, the first to the
+genesis; the last one counts. Whoever may write to the device holds that chain already.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import logging
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+import trio
+
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.lot_views import updates_of
+from passby.node.callbacks import Callbacks
+from passby.node.features.mailbox.server import MAIL_PROTOCOL
+from passby.node.messages.delivery import MailboxErrand, NamedMailboxes
+from passby.node.messages.message_store import MAIL_ASK_AGAIN_S, MAIL_BOX_MAX, TALK_WAITING_MAX
+from passby.node.messages.messenger import Messenger
+from passby.node.messages.trade_encryption import TradeEncryption
+from passby.node.network.interface import Network, PeerId, Stream
+from passby.node.network.limits import ASK_WITHIN_S
+from passby.node.network.rpc import ask, connect_first, read_framed
+from passby.node.storage.chains import Chains
+from passby.node.trust.invite_link import Invite
+from passby.node.trust.invite_redemption import Joining
+from passby.protocol.codec import decode, encode_uvarint
+from passby.protocol.direct_messages import (
+    ANSWER_MAX,
+    NONCE_BYTES,
+    SEALED_MAX,
+    MailStatus,
+    Message,
+    Status,
+    encode_ask,
+    encode_back,
+    encode_fetch,
+    encode_named,
+    encode_put,
+    encode_status,
+    fetching,
+    mail_id,
+    parse_answer,
+    seal_message,
+)
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import Code, LocalError, RefusedError, RemoteError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.keys import SigningKey
+from passby.protocol.limits import MAIL_ADDRESSES_MAX
+from passby.protocol.payloads import Posted, decode_payload, encode_payload
+
+MAIL_MOVES_MAX: Final = 256
+"""Mailboxes that one device may name one after the other; readers of its chain look no further."""
+MAIL_FETCH_AGAIN_S: Final = 20
+"""From one try to reach the own mailbox to the next."""
+MAIL_DIAL_AGAIN_S: Final = 300
+"""How often another's mailbox that cannot be reached is dialled: its owner may name any address."""
+
+WELCOME_MAX = 4096
+log = logging.getLogger(__name__)
+
+
+class _NotHeldError(RemoteError):
+    """A mailbox answered that it holds nothing for this device."""
+
+
+@dataclass(slots=True)
+class MailboxState:
+    """How the own mailbox is doing."""
+
+    connected: bool = False
+    messages: int = 0
+    said: str = ""
+
+
+class MailboxClient(NamedMailboxes):
+    """Fetches from the own mailbox, and leaves messages in those of others.
+
+    Args:
+        sealing: gives the readers' box keys.
+        joining: connects by invites.
+        key: proves whose mail is fetched.
+        talk: takes what was fetched, and hands over what it cannot deliver.
+    """
+
+    def __init__(
+        self,
+        network: Network,
+        chains: Chains,
+        sealing: TradeEncryption,
+        joining: Joining,
+        key: SigningKey,
+        talk: Messenger,
+    ) -> None:
+        super().__init__()
+        self._network = network
+        self._chains = chains
+        self._sealing = sealing
+        self._joining = joining
+        self._key = key
+        self._hear = talk.hear
+        talk.post = self.post
+        self._fetching = trio.CancelScope()
+        self._wakeup = trio.Event()
+        self._asked_s: dict[bytes, float] = {}
+        self._dialled_s: dict[PeerId, float] = {}
+        self.fetched = MailboxState()
+        self._sought_s = -float(MAIL_ASK_AGAIN_S)
+        self.on_moved = Callbacks[Callable[[PeerId, PeerId | None], None]]()
+        """Called when a mailbox gives up: which one, and which takes its place, if any."""
+
+    # --- which mailbox ---------------------------------------------------------------
+
+    def named_by(self, author: bytes) -> Posted | None:
+        last = self._last(author)
+        if last is None or last.payload is None or last.entry.body.type != EntryType.MAILBOX:
+            return None
+        try:
+            posted = decode_payload(last.payload, Posted)
+        except RemoteError:
+            return None
+        return posted if all(_leads_to(at, posted.peer) for at in posted.at) else None
+
+    def _last(self, author: bytes) -> Record | None:
+        """Return the entry that counts: the last about a mailbox, or the genesis."""
+        moves = list(self._moves(author))
+        return moves[-1] if moves else None
+
+    def _moves(self, author: bytes) -> Iterator[Record]:
+        """Yield the genesis, and each entry that replaces the one before."""
+        return updates_of(self._chains.reader, EntryType.MAILBOX, author, MAIL_MOVES_MAX)
+
+    async def use(self, text: str) -> Posted:
+        """Use another node as mailbox from now on, and say so in the own chain.
+
+        Args:
+            text: an invite, an address, or the id of a connected peer.
+
+        Raises:
+            RefusedError: the node holds no mail for this device, or is not connected.
+        """
+        told: tuple[str, ...] = ()
+        if Invite.is_link(text) or text.strip().startswith("/"):
+            told = Invite.parse(text).addresses if Invite.is_link(text) else (text.strip(),)
+            peer, __ = await self._joining.join(text, prove=True)
+        else:
+            peer = text.strip()
+        if peer not in self._network.peers():
+            raise RefusedError(
+                _("No peer {peer} is connected.", peer=peer[:60]),
+                "Give its address, or an invite to it.",
+            )
+        try:
+            stream, addresses = await self._enter(peer)
+        except _NotHeldError:
+            raise RefusedError(
+                "That node holds no mail for you.",
+                "Ask its person to type: passby mailbox serve --for YOUR_NAME",
+            ) from None
+        except RemoteError as error:
+            raise RefusedError(
+                _("That node does not answer: {detail}.", detail=error.detail),
+                "Try again in a moment; `passby peers` shows whether it is connected.",
+            ) from None
+        await stream.close()
+        known = [at for at in (*told, *addresses) if _leads_to(at, peer)]
+        posted = Posted(peer, tuple(dict.fromkeys(known))[:MAIL_ADDRESSES_MAX])
+        if posted != self.named_by(self._chains.author):
+            await self._say(encode_payload(posted))
+        self._move()
+        return posted
+
+    async def leave(self) -> None:
+        """Use no mailbox any more; what it still holds is not fetched."""
+        if self.named_by(self._chains.author) is not None:
+            await self._say(None)
+        self._move()
+
+    async def _find_another(self, box: Posted) -> None:
+        """Use another neighbour's node as mailbox: the one in use holds nothing any more."""
+        now_s = trio.current_time()
+        if now_s - self._sought_s < MAIL_ASK_AGAIN_S:
+            return
+        self._sought_s = now_s
+        found: PeerId | None = None
+        for peer in [one for one in self._network.peers() if one != box.peer]:
+            if self.may_hold(peer):
+                try:
+                    found = (await self.use(peer)).peer
+                    break
+                except LocalError as error:
+                    log.debug("%s is no mailbox: %s", peer, error)
+        log.info("the mailbox at %s holds nothing any more; now it is %s", box.peer, found)
+        for tell in self.on_moved:
+            tell(box.peer, found)
+
+    def _move(self) -> None:
+        self._fetching.cancel()
+        self._wakeup.set()
+
+    async def _say(self, payload: bytes | None) -> None:
+        moves = list(self._moves(self._chains.author))
+        if len(moves) > MAIL_MOVES_MAX:
+            raise RefusedError(
+                _(
+                    "This device has changed its mailbox {mail_moves_max} "
+                    "times; others look no further.",
+                    mail_moves_max=MAIL_MOVES_MAX,
+                ),
+                "Make a new device: `passby init --for`.",
+            )
+        draft = Draft(EntryType.MAILBOX, refs=(moves[-1].entry.id,), payload=payload)
+        await self._chains.say(lambda _at_ms: [draft])
+
+    # --- fetching own mail -----------------------------------------------------------
+
+    def look(self) -> None:
+        """Try at once to fetch: somebody has come."""
+        self._wakeup.set()
+
+    async def run(self) -> None:
+        """Fetch what is held, and what comes, until cancelled."""
+        while True:
+            self._wakeup = trio.Event()
+            box = self.named_by(self._chains.author)
+            if box is not None:
+                with trio.CancelScope() as self._fetching:
+                    await self._fetch_until_told(box)
+            with trio.move_on_after(MAIL_FETCH_AGAIN_S if box is not None else float("inf")):
+                await self._wakeup.wait()
+
+    async def _fetch_until_told(self, box: Posted) -> None:
+        """Fetch from this mailbox as long as it answers and is in use."""
+        try:
+            if not await self._reach(box):
+                self.fetched.said = "It cannot be reached."
+                return
+            stream, _ = await self._enter(box.peer)
+            self.fetched.connected, self.fetched.said = True, ""
+            try:
+                await self._fetch(stream)
+            finally:
+                self.fetched.connected = False
+                with trio.CancelScope(shield=True):
+                    await stream.reset()
+        except _NotHeldError as error:
+            self.fetched.said = error.detail
+            await self._find_another(box)
+        except RemoteError as error:
+            self.fetched.said = error.detail
+            log.info("the mailbox at %s: %s", box.peer, error)
+
+    async def _enter(self, peer: PeerId) -> tuple[Stream, list[str]]:
+        """Prove to a mailbox whose mail is fetched; return the stream that mail arrives on."""
+        me = self._chains.author
+        with trio.move_on_after(ASK_WITHIN_S):
+            stream = await self._network.open_stream(peer, MAIL_PROTOCOL)
+            await stream.send_all(encode_fetch(me))
+            nonce = await read_framed(stream, NONCE_BYTES)
+            if len(nonce) != NONCE_BYTES:
+                # It answers at once that it takes no more questions now.
+                raise RemoteError(Code.GONE, "it is busy", penalty=0)
+            signature = self._key.sign(fetching(nonce, peer, self._network.peer_id, me))
+            await stream.send_all(encode_uvarint(len(signature)) + signature)
+            match decode(await read_framed(stream, WELCOME_MAX), WELCOME_MAX):
+                case [MailStatus.WELCOME, list(addresses)]:
+                    return stream, [at for at in addresses if isinstance(at, str)]
+                case _:
+                    await stream.reset()
+                    raise _NotHeldError(Code.GONE, "nothing is held there for you", penalty=0)
+        raise RemoteError(Code.GONE, "no answer", penalty=0)
+
+    async def _fetch(self, stream: Stream) -> None:
+        await stream.send_all(encode_uvarint(0))
+        wasted = 0
+        while wasted < MAIL_BOX_MAX:
+            sealed = await read_framed(stream, SEALED_MAX)
+            try:
+                status, receipt = await self._hear(sealed)
+            except RemoteError as error:
+                log.info("mail that is no message: %s", error)
+                status, receipt = Status.NOT_MINE, b""
+            self.fetched.messages += status is Status.TAKEN
+            wasted = 0 if status is Status.TAKEN else wasted + 1
+            await stream.send_all(encode_status(status, receipt))
+        # More than a full mailbox could hold, and no message among it: enough for this time.
+        raise RemoteError(Code.FLOOD, "a mailbox full of what is no mail", penalty=0)
+
+    # --- leaving mail for others -----------------------------------------------------
+
+    async def post(self, message: Message, errand: MailboxErrand) -> MailStatus:
+        """Go to a reader's mailbox.
+
+        Args:
+            message: an own one.
+            errand: to leave the message; to ask after it, and leave it again if it was lost; or
+                to take it back.
+
+        Returns:
+            TAKEN or REFUSED as its reader answered, HELD, TAKEN_BACK, or why it is not held.
+        """
+        box = self.named_by(message.to)
+        key = self._sealing.key_of(message.to)
+        if box is None or key is None or box.peer == self._network.peer_id:
+            return MailStatus.NOT_SERVED
+        now_s = trio.current_time()
+        asked_s = self._asked_s.get(message.id, -MAIL_ASK_AGAIN_S)
+        if errand is MailboxErrand.ASK and now_s - asked_s < MAIL_ASK_AGAIN_S:
+            return MailStatus.HELD
+        sealed = _unframed(seal_message(message, key, self._drawn_for(message)))
+        was_here = box.peer in self._network.peers()
+        try:
+            if not await self._reach(box):
+                return MailStatus.NOT_NOW
+            try:
+                return await self._do(errand, box.peer, message, sealed)
+            finally:
+                if not was_here:
+                    with trio.CancelScope(shield=True):
+                        await self._network.disconnect(box.peer, forget=False)
+        except RemoteError as error:
+            log.debug("the mailbox at %s: %s", box.peer, error)
+            return MailStatus.NOT_NOW
+
+    async def _do(
+        self, errand: MailboxErrand, peer: PeerId, message: Message, sealed: bytes
+    ) -> MailStatus:
+        async def answer_to(request: bytes) -> MailStatus:
+            answer = await ask(self._network, peer, MAIL_PROTOCOL, request, ANSWER_MAX)
+            return parse_answer(answer, message.receipt)
+
+        if errand is MailboxErrand.TAKE_BACK:
+            return await answer_to(encode_back(message.to, mail_id(message.to, sealed)))
+        status = MailStatus.UNKNOWN
+        if errand is MailboxErrand.ASK:
+            status = await answer_to(encode_ask(message.to, mail_id(message.to, sealed)))
+        if status is MailStatus.UNKNOWN:
+            status = await answer_to(encode_put(message.to, sealed))
+        if status is MailStatus.CROWDED:
+            # Strangers share little room. An author that proves who it is may have room of its own.
+            status = await answer_to(encode_named(message.to, sealed, self._key, peer))
+        if status is MailStatus.HELD:
+            while len(self._asked_s) >= TALK_WAITING_MAX:
+                del self._asked_s[next(iter(self._asked_s))]
+            self._asked_s[message.id] = trio.current_time()
+        return status
+
+    def _drawn_for(self, message: Message) -> Callable[[int], bytes]:
+        """Return a stand-in for chance: a message that is left again must be the same bytes."""
+        secret = self._key.sign(b"passby mail\x00" + message.id)
+        return lambda size: hashlib.blake2b(message.raw, key=secret, digest_size=size).digest()
+
+    async def _reach(self, box: Posted) -> bool:
+        """Connect to a mailbox by the addresses in its entry; return whether that worked."""
+        if box.peer in self._network.peers():
+            return True
+        now_s = trio.current_time()
+        own = box == self.named_by(self._chains.author)
+        pause_s = 0 if own else MAIL_DIAL_AGAIN_S
+        if now_s - self._dialled_s.get(box.peer, -MAIL_DIAL_AGAIN_S) < pause_s:
+            return False
+        while len(self._dialled_s) >= TALK_WAITING_MAX:
+            del self._dialled_s[next(iter(self._dialled_s))]
+        self._dialled_s[box.peer] = now_s
+        if not box.at:
+            return False
+        try:
+            await connect_first(self._network, box.at, keep=own)
+        except LocalError as error:
+            log.debug("no mailbox at %s: %s", ", ".join(box.at), error)
+            return False
+        # It is there: the next message for it need not wait.
+        self._dialled_s.pop(box.peer, None)
+        return True
+
+
+def _leads_to(address: str, peer: PeerId) -> bool:
+    return address.startswith("/") and address.endswith(f"/p2p/{peer}")
+
+
+def _unframed(framed: bytes) -> bytes:
+    at = next(place for place, byte in enumerate(framed) if byte < 0x80)
+    return framed[at + 1 :]

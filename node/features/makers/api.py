@@ -1,0 +1,304 @@
+"""Makers: they reach whoever has their things, and number what they make; owners answer them.
+
+Nobody learns who has a thing. What is kept stands in `makers.db` of the home, with the notices of
+all makers, which each node carries for the others (`maker_notices.py`).
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, Any
+
+from passby.node.feature import NodeFeature, route
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.api.service import Service
+    from passby.node.features.items.inventory import OwnThing
+    from passby.node.features.makers.notice_matching import Concern
+    from passby.node.features.makers.owner_contact import GivenAnswer
+    from passby.node.parsing.json_value import Json
+    from passby.node.participant import Participant
+    from passby.protocol.entry import Record
+    from passby.protocol.maker_notice import NoticeFit, SignedNotice
+
+_CODES_SHOWN = 50
+
+
+class MakersFeature(NodeFeature):
+    """Notices about own things, and what a maker does."""
+
+    def __init__(self, node: Service) -> None:
+        from passby.node.features.items.api import ItemsFeature
+        from passby.node.features.makers.anonymous_replies import MakerNotices
+        from passby.node.features.makers.owner_contact import MakerContact, tell_of_makers
+
+        self._node = node.participant
+        keeping = node.feature(ItemsFeature)
+        self._things = keeping.things
+        self._makers = MakerContact(self._node, self._things)
+        tell_of_makers(self._makers, node.notices, self._node.clock, node.spoken)
+        node.tasks["the notices of makers"] = self._makers.run
+        keeping.recalls = self._makers.concerned.recalls
+        keeping.mints = self._makers.minting.entries
+        node.at_end.append(self._node.part(MakerNotices).kept.close)
+
+    @staticmethod
+    def take_part(node: Participant) -> None:
+        from passby.node.features.makers.anonymous_replies import MakerNotices
+
+        carried = MakerNotices(node.private.makers_path, node.network, node.chains, node.circle.has)
+        node.add("maker_notices", carried, carried.run)
+
+    # --- as an owner -------------------------------------------------------------------------
+
+    @route("GET /v1/maker-notices")
+    async def notices(self, thing: str = "") -> Json:
+        """Return notices about own things, or about one, the most urgent first."""
+        concerned = self._makers.concerned
+        concerns = await (concerned.about(self._things.find(thing)) if thing else concerned.every())
+        return {"notices": [self._concern(one) for one in concerns]}
+
+    @route("POST /v1/maker-notices/{id}/answer")
+    async def answer(self, id: str, thing: str, text: str) -> Json:
+        """Answer a notice about a thing; the maker does not learn who does."""
+        for concern in await self._makers.concerned.every():
+            if id and concern.notice.id.hex().startswith(id.lower()):
+                break
+        else:
+            raise RefusedError(
+                _("There is no notice {notice} about your things.", notice=id),
+                "`passby thing notices` shows them.",
+            )
+        found = self._things.find(thing)
+        if found.id not in concern.things:
+            raise RefusedError("This notice is not about that thing.")
+        await self._makers.answers.give(concern.notice, found.id, text)
+        return self._concern(concern)
+
+    @route("GET /v1/muted-makers")
+    async def muted(self) -> Json:
+        """Return the makers of whom the person wants to hear no more."""
+        return {"makers": [self._who(author) for author in self._makers.muted()]}
+
+    @route("POST /v1/muted-makers")
+    async def mute(self, maker: str, muted: bool = True) -> Json:  # noqa: FBT001, FBT002  # a question of the API
+        """Hear no more of a maker, or hear of it again."""
+        senders = {one.author for one in self._makers.notices} | {*self._makers.muted()}
+        found = [one for one in senders if one.hex().startswith(maker.lower())]
+        if len(found) != 1 or not maker:
+            raise RefusedError(
+                _("No maker, or more than one, begins with {text}.", text=maker),
+                "`passby thing notices` shows who has sent each.",
+            )
+        await self._makers.mute(found[0], silent=muted)
+        return {**self._who(found[0]), "muted": muted}
+
+    def _who(self, author: bytes) -> Json:
+        said = (one.said.maker for one in self._makers.notices if one.author == author)
+        return {"maker": author.hex(), "maker_name": next(said, None)}
+
+    def _concern(self, concern: Concern) -> Json:
+        notice = concern.notice
+        return {
+            **_notice(notice),
+            "is_makers_word": concern.is_makers_word,
+            "muted": self._makers.is_silent(notice.author),
+            "things": [self._thing(notice, thing, fit) for thing, fit in concern.things.values()],
+        }
+
+    def _thing(self, notice: SignedNotice, thing: OwnThing, fit: NoticeFit) -> Json:
+        product = thing.life.product
+        return {
+            "id": thing.id.hex(),
+            "name": None if product is None else product.name,
+            "sure": fit.name == "SURE",
+            "is_makers_word": product is not None and product.maker in notice.makers,
+            "answer": _given(self._makers.answers.given(notice.id, thing.id)),
+        }
+
+    # --- as a maker --------------------------------------------------------------------------
+
+    @route("GET /v1/own-notices")
+    async def own_notices(self) -> Json:
+        """Return the own notices that hold, the newest first, with what has come back."""
+        return {"notices": [self._own(one) for one in self._makers.own()]}
+
+    @route("POST /v1/own-notices")
+    async def notify(
+        self,
+        kind: str,
+        text: str,
+        maker: str | None = None,
+        gtin: str | None = None,
+        batch: str | None = None,
+        serials: list[str] | None = None,
+        made_ms: list[int] | None = None,
+        opened: bool = False,  # noqa: FBT001, FBT002  # a question of the API
+        older_than_s: int | None = None,
+        link: str | None = None,
+        until_ms: int | None = None,
+        replaces: tuple[str, ...] = (),
+    ) -> Json:
+        """Tell whoever has some things; see `protocol.maker_notice` for what says which."""
+        import msgspec
+
+        from passby.protocol.limits import MAKER_NOTICE_LASTS_MAX_S
+        from passby.protocol.maker_notice import MakerNotice
+
+        given = {
+            "kind": kind,
+            "text": text,
+            "maker": maker or self._node.identity.name,
+            "gtin": gtin,
+            "batch": batch,
+            "serials": serials,
+            "made_ms": made_ms,
+            "opened": opened,
+            "older_than_s": older_than_s,
+            "link": link,
+        }
+        try:
+            said = msgspec.convert(
+                {name: value for name, value in given.items() if value is not None}, MakerNotice
+            )
+            former = [bytes.fromhex(one) for one in replaces]
+        except (msgspec.ValidationError, ValueError) as error:
+            raise UsageError(_("This notice cannot be read: {error}.", error=error)) from None
+        latest_ms = self._node.clock() + MAKER_NOTICE_LASTS_MAX_S * 1000
+        return self._own(await self._makers.notify(said, until_ms or latest_ms, former))
+
+    def _own(self, notice: SignedNotice) -> Json:
+        counted = self._makers.counting.total(notice.id)
+        return {
+            **_notice(notice),
+            "homes": counted.homes,
+            "have": min(counted.homes, max(0, counted.sum)),
+            "off_by": counted.off_by,
+            "answers": [
+                {
+                    "id": key.hex(),
+                    "who": one.name.hex(),
+                    "at_ms": one.at_ms,
+                    "text": one.text,
+                    "replies": list(one.replies),
+                }
+                for key, one in self._makers.answers.got(notice.id).items()
+            ],
+        }
+
+    @route("POST /v1/thing-answers/{id}/reply")
+    async def reply(self, id: str, text: str) -> Json:
+        """Reply to an answer, whoever has given it."""
+        found = [
+            key
+            for notice in self._makers.own()
+            for key in self._makers.answers.got(notice.id)
+            if key.hex().startswith(id.lower())
+        ]
+        if len(found) != 1:
+            raise RefusedError("There is no such answer.", "`passby maker answers` shows them.")
+        await self._makers.answers.reply(found[0], text)
+        return {"id": found[0].hex()}
+
+    @route("POST /v1/mints")
+    async def mint(
+        self,
+        product: dict[str, Any],
+        serials: tuple[str, ...] = (),
+        first: str | None = None,
+        last: str | None = None,
+    ) -> Json:
+        """Publish serial numbers: each of `serials`, and all from the first to the last."""
+        from passby.node.features.items.serialization import product_of
+        from passby.node.features.makers.serial_numbers import in_a_row
+
+        row = () if first is None or last is None else in_a_row(first, last)
+        said = product_of({}, product)
+        return _mint((await self._makers.minting.mint(said, [*serials, *row])).record)
+
+    @route("GET /v1/mints")
+    async def mints(self) -> Json:
+        """Return what was minted here, the newest first."""
+        return {"mints": [_mint(one) for one in self._makers.minting.entries()]}
+
+    @route("GET /v1/mints/{id}")
+    async def minted(self, id: str, short: bool = False) -> Json:  # noqa: FBT001, FBT002  # a question of the API
+        """Return what was minted together, with every serial number; `short`: and its code."""
+        import trio
+
+        from passby.node.features.items.standards.scanned_code import short_codes
+
+        found, key = self._makers.minting.find(id), self._node.identity.key
+        told = {**_mint(found.record), "serials": list(found.serials)}
+        if short and found.record.entry.author == key.public:
+            told["short"] = await trio.to_thread.run_sync(
+                short_codes, key, found.record, found.serials
+            )
+        return told
+
+    @route("GET /v1/mints/{id}/codes")
+    async def codes(self, id: str, skip: int = 0, limit: int = _CODES_SHOWN) -> Json:
+        """Return the codes of some of what was minted together, from a place on."""
+        from passby.node.features.items.standards.scanned_code import minted_codes
+
+        found, end = self._makers.minting.find(id), skip + limit
+        codes = islice(minted_codes(found.record, found.serials), skip, end)
+        named = ("serial", "link", "code")
+        return {"codes": [dict(zip(named, each, strict=True)) for each in codes]}
+
+    @route("POST /v1/mints/{id}/make")
+    async def make(self, id: str, serials: tuple[str, ...], amount: int | None = None) -> Json:
+        """Write down that some of what was minted is here, with so much in each, as own things."""
+        found = self._makers.minting.find(id)
+        made = await self._makers.minting.make(found, serials, amount)
+        return {"things": [{"id": one.id.hex()} for one in made]}
+
+
+def _notice(notice: SignedNotice) -> Json:
+    said = notice.said
+    return {
+        "id": notice.id.hex(),
+        "kind": said.kind.value,
+        "maker": notice.author.hex(),
+        "maker_name": said.maker,
+        "text": said.text,
+        "link": said.link,
+        "at_ms": notice.at_ms,
+        "until_ms": notice.until_ms,
+        "gtin": said.gtin,
+        "batch": said.batch,
+        "serials": said.serials and list(said.serials),
+        "made_ms": said.made_ms and list(said.made_ms),
+        "opened": said.opened,
+        "older_than_s": said.older_than_s,
+        "takes_answers": said.box is not None,
+    }
+
+
+def _given(answer: GivenAnswer | None) -> Json | None:
+    if answer is None:
+        return None
+    return {
+        "text": answer.text,
+        "at_ms": answer.at_ms,
+        "replies": [{"at_ms": one.at_ms, "text": one.text} for one in answer.replies],
+    }
+
+
+def _mint(mint: Record) -> Json:
+    import msgspec
+
+    from passby.node.features.items.standards.scanned_code import minted_product
+    from passby.node.parsing.json_value import plain
+    from passby.protocol.entry import encode_record
+
+    product = minted_product(mint)
+    return {
+        "id": mint.entry.id.hex(),
+        "at_ms": mint.entry.at_ms,
+        "count": mint.entry.body.facts[1],
+        "product": plain(msgspec.to_builtins(product, builtin_types=(bytes,))),
+        "record": encode_record(mint).hex(),
+    }

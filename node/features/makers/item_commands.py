@@ -1,0 +1,153 @@
+"""thing notices, answer, mute: what the makers of own things say, and what one says to them."""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean, command
+from passby.node.cli.resolve import thing_in, which
+from passby.node.features.makers.api import MakersFeature
+from passby.node.parsing.ids import is_id
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.text_folding import folded
+
+_KINDS: Final = {
+    "recall": "recall",
+    "take_back": "take-back",
+    "part": "part",
+    "software": "software",
+    "manual": "manual",
+}
+
+
+@command("notices", "passby thing notices", "passby thing notices brake fluid")
+@click.argument("thing", nargs=-1)
+def thing_notices(session: Session, *, thing: tuple[str, ...]) -> None:
+    """Show what makers say about your things, recalls first.
+
+    Your node finds out by itself. Nobody learns that you have them.
+    """
+    found = session.call(MakersFeature.notices, which(session, "owned", thing) if thing else "")
+    session.out(found, lambda: _lines(session, found["notices"]))
+
+
+def _lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
+    heard = [one for one in notices if not one["muted"]]
+    if not heard:
+        return [_("No maker has anything to say about your things.")]
+    lines = []
+    for one in heard:
+        kind, who = click.style(_(_KINDS[one["kind"]]), bold=True), clean(one["maker_name"])
+        lines.append(f"{kind}  {who}, {formatting.moment(one['at_ms'])}: {clean(one['text'])}")
+        if one["link"]:
+            lines.append(f"  {clean(one['link'])}")
+        lines += [line for thing in one["things"] for line in _about(session, one, thing)]
+    return lines + [
+        _(
+            "You still offer {name} ({warning}). To take it down: {command}",
+            name=clean(lot["name"] or "?"),
+            warning=lot["warning"],
+            command=session.line(f"close {formatting.short(lot['id'])}"),
+        )
+        for lot in session.get("/v1/book", own=1, side="offer")["lots"]
+        if lot.get("warning")
+    ]
+
+
+def _about(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> list[str]:
+    name, short = clean(thing["name"] or "?"), formatting.short(thing["id"])
+    line = f"  {short}  {name}"
+    if not thing["sure"]:
+        line += _(", if it is one of these: {which}", which=_which(notice))
+    if not thing["is_makers_word"]:
+        told = _(
+            "Your thing names no maker: this is only the word of {who}.",
+            who=clean(notice["maker_name"]),
+        )
+        line += f"\n      {told}"
+    answer = thing["answer"]
+    if answer is None:
+        ask = session.line(f"thing answer {short} {_('Where can I bring it?')}")
+        return [line, f"      {_('to answer:')} {ask}"] if notice["takes_answers"] else [line]
+    replies = [f"      {clean(one['text'])}" for one in answer["replies"]]
+    return [line, f"      {_('you:')} {clean(answer['text'])}", *replies]
+
+
+def _which(notice: dict[str, Any]) -> str:
+    """Return what stands on the things that are meant."""
+    parts = [notice["batch"], "..".join(notice["serials"] or ())]
+    if notice["made_ms"]:
+        parts.append(" - ".join(map(formatting.moment, notice["made_ms"])))
+    if notice["older_than_s"]:
+        parts.append(_("older than {days} days", days=notice["older_than_s"] // 86_400))
+    return clean(", ".join(part for part in parts if part))
+
+
+@command("answer", "passby thing answer brake fluid Where can I bring it?")
+@click.argument("thing", nargs=-1, required=True, metavar="THING TEXT")
+def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
+    """Answer the maker of a thing, who does not learn who you are.
+
+    The answer goes from neighbour to neighbour, sealed. Say nothing in it that tells who you are.
+    """
+    named = thing_in(session, "owned", thing)
+    if not named.rest:
+        raise UsageError("What do you want to say?", session.line("thing notices"))
+    notices = session.call(MakersFeature.notices, named.id)["notices"]
+    waiting = [one for one in notices if one["takes_answers"] and not _answered(one, named.id)]
+    if not waiting and any(_answered(one, named.id) for one in notices):
+        raise UsageError(
+            "You have answered this already: each thing has one answer.",
+            _("What its maker replies: {command}", command=session.line("thing notices")),
+        )
+    if not waiting:
+        raise UsageError(
+            "There is no notice about this that you can answer.", session.line("thing notices")
+        )
+    done = session.call(MakersFeature.answer, waiting[0]["id"], named.id, " ".join(named.rest))
+    who = clean(done["maker_name"])
+    session.out(
+        done, lambda: [_("Your answer is on its way to {who}, without your name.", who=who)]
+    )
+
+
+def _answered(notice: dict[str, Any], thing: str) -> bool:
+    return any(one["answer"] and one["id"].startswith(thing) for one in notice["things"])
+
+
+@command("mute", "passby thing mute Volt", "passby thing mute Volt --off")
+@click.argument("maker", nargs=-1, required=True)
+@click.option("--off", is_flag=True, help="Hear of this maker again.")
+def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
+    """Hear no more of a maker, not even of recalls."""
+    name = folded(" ".join(maker))
+    known = (
+        session.call(MakersFeature.notices)["notices"] + session.call(MakersFeature.muted)["makers"]
+    )
+    keys = {one["maker"] for one in known if folded(one["maker_name"] or "") == name}
+    if len(keys) > 1:
+        raise UsageError(
+            _("Several makers are called {name}.", name=name),
+            _("Name one by its key: {keys}", keys=", ".join(sorted(map(formatting.short, keys)))),
+        )
+    if not keys and not is_id(name):
+        raise UsageError(
+            _("No maker of your things is called {name}.", name=" ".join(maker)),
+            session.line("thing notices"),
+        )
+    key = keys.pop() if keys else name
+    done = session.call(MakersFeature.mute, key, muted=not off)
+    who = formatting.who(done["maker_name"], done["maker"])
+    told = (
+        _("You hear of {who} again.", who=who)
+        if off
+        else _("You hear no more of {who}, not even of recalls.", who=who)
+    )
+    session.out(done, lambda: [told])
+
+
+COMMANDS: Final = (thing_notices, thing_answer, thing_mute)

@@ -1,0 +1,171 @@
+"""Minting: one entry for the serial numbers of many things, of which each can prove itself."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+import msgspec
+import trio
+
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.item_provenance import SerialTree, serial_leaf
+from passby.node.features.items.inventory import OwnThing, OwnThings
+from passby.node.features.items.persistent_maps import KeptMaps
+from passby.node.features.items.standards.item_draft import ThingDraft
+from passby.node.features.items.standards.scanned_code import code_length, minted_product
+from passby.node.storage.chains import Chains
+from passby.protocol.entry import HASH_BYTES, Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.maker_notice import SerialRange
+from passby.protocol.product_description import Minted, Product, encode_detail
+
+MINTED_MAX: Final = 100_000
+"""Serial numbers in one mint: their list is a request of 2 MB. Each further doubling adds 43
+letters to the code of every thing."""
+MINTS_MAX: Final = 1024
+"""Mints of which the list of serial numbers is kept."""
+CODE_MAX: Final = 1600
+"""Letters of a thing's code: a QR code of 133 modules, 5 cm wide, that any phone reads."""
+SERIAL_MAX: Final = 64
+"""Letters of a serial number, as a `Product` has it."""
+
+
+class Mint(NamedTuple):
+    """What was minted together: the entry, what the things are, and their serial numbers."""
+
+    record: Record
+    product: Product
+    serials: Sequence[str]
+
+
+class _SerialList(msgspec.Struct, frozen=True):
+    """Serial numbers, packed; `mint` is their entry, once it is there."""
+
+    serials: bytes
+    mint: bytes = b""
+
+
+class Minting:
+    """Mints, and makes own things of what was minted."""
+
+    def __init__(self, chains: Chains, things: OwnThings, kept: KeptMaps) -> None:
+        self._chains = chains
+        self._things = things
+        self._saving = kept
+        self._lists = kept.map("minted", _SerialList, MINTS_MAX)
+        """By the root of their tree."""
+
+    async def mint(self, product: Product, serials: Sequence[str]) -> Mint:
+        """Publish serial numbers; the entry and their list are on disk when this returns.
+
+        Args:
+            product: what the things have in common.
+            serials: in the order that the proofs name.
+        """
+        self._check(serials)
+        common = msgspec.structs.replace(product, serial=None, minted=None, maker=None, code=None)
+        payload = encode_detail(common)
+        if code_length(len(serials), len(payload)) > CODE_MAX:
+            raise UsageError(
+                "With this description, the code of each thing is too long for a sticker.",
+                "Say less of them, or number fewer at a time. A link can lead to the rest.",
+            )
+        root = (await trio.to_thread.run_sync(_tree, common, serials)).root
+        # The list first: a crash in between leaves one without an entry, which costs only room.
+        kept = _SerialList(zlib.compress("\n".join(serials).encode()))
+        self._lists.put(root, kept)
+        await self._saving.save()
+        draft = Draft(EntryType.MINT, facts=(root, len(serials)), payload=payload)
+        (record,) = await self._chains.say(lambda _at_ms: [draft])
+        self._lists.put(root, msgspec.structs.replace(kept, mint=record.entry.id))
+        await self._saving.try_save()
+        return Mint(record, minted_product(record), serials)
+
+    def _check(self, serials: Sequence[str]) -> None:
+        if not 1 <= len(serials) <= MINTED_MAX:
+            raise _too_many()
+        if len(set(serials)) < len(serials):
+            raise UsageError("A serial number stands there twice.", "Each thing needs its own.")
+        for one in serials:
+            if not 1 <= len(one) <= SERIAL_MAX or not one.isprintable() or one != one.strip():
+                raise UsageError(
+                    _("{serial!r} is no serial number.", serial=one[:SERIAL_MAX]),
+                    "Use 1 to 64 letters and digits.",
+                )
+
+    def get(self, mint: bytes) -> Mint:
+        record = self._chains.reader.record(mint)
+        root = record.entry.body.facts[0] if record and record.entry.body.facts else None
+        kept = self._lists.get(root) if isinstance(root, bytes) else None
+        if record is None or kept is None or record.entry.body.type != EntryType.MINT:
+            raise RefusedError(
+                "You have numbered nothing with this id.", "`passby maker mint --list` shows all."
+            )
+        serials = zlib.decompress(kept.serials).decode().split("\n")
+        return Mint(record, minted_product(record), serials)
+
+    def find(self, text: str) -> Mint:
+        """Return what was minted by the one own entry whose id begins with `text`."""
+        found = [one for one in self.every() if text and one.hex().startswith(text.lower())]
+        return self.get(found[0] if len(found) == 1 else bytes(HASH_BYTES))
+
+    def entries(self) -> list[Record]:
+        """Return own mints without their lists, the newest first."""
+        found = (self._chains.reader.record(one) for one in self.every())
+        return [one for one in found if one is not None]
+
+    def every(self) -> list[bytes]:
+        """Return the ids of own mints, the newest first."""
+        return [one.mint for _, one in self._lists.items() if one.mint][::-1]
+
+    async def make(
+        self, mint: Mint, serials: Sequence[str], amount: int | None = None
+    ) -> list[OwnThing]:
+        """Write down that some of what was minted is here, as things of one's own.
+
+        Args:
+            mint: from which.
+            serials: those that are here.
+            amount: how much is in each, in the product's unit; None: as it was minted.
+        """
+        places = {serial: place for place, serial in enumerate(mint.serials)}
+        if missing := [serial for serial in serials if serial not in places]:
+            raise UsageError(_("{serial} is not among these numbers.", serial=missing[0]))
+        product = mint.product
+        tree = await trio.to_thread.run_sync(_tree, product, mint.serials)
+
+        def draft(serial: str) -> ThingDraft:
+            place = places[serial]
+            minted = Minted(mint.record.entry.id, place, tree.path(place))
+            return ThingDraft(
+                amount=amount or product.content or 1,
+                product=msgspec.structs.replace(product, serial=serial, minted=minted),
+            )
+
+        return await self._things.add([draft(serial) for serial in serials])
+
+
+def _tree(product: Product, serials: Sequence[str]) -> SerialTree:
+    return SerialTree([serial_leaf(product.gtin, product.batch, one) for one in serials])
+
+
+def in_a_row(first: str, last: str) -> SerialRange:
+    """Return the serial numbers from the first to the last, if they are not too many."""
+    try:
+        between = SerialRange(first, last)
+    except ValueError:
+        raise UsageError(
+            "These are no serial numbers in a row.", "Like this: A0001..A9999"
+        ) from None
+    if between.count > MINTED_MAX:
+        raise _too_many()
+    return between
+
+
+def _too_many() -> UsageError:
+    message = _("From 1 to {most} things are numbered at once.", most=MINTED_MAX)
+    return UsageError(message, "Number the rest after them.")

@@ -1,0 +1,132 @@
+"""The model as the node knows it: a file in the home, and two programs that fetch and ask it."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from subprocess import CompletedProcess
+from typing import Final
+
+import msgspec
+import trio
+
+from passby.node import kept_code
+from passby.node.features.photo_recognition.limits import (
+    FETCH_WITHIN_S,
+    FETCHED,
+    LOOK_WITHIN_S,
+    Failed,
+)
+from passby.node.features.photo_recognition.responses import ModelState, PhotoPart, Sighting
+from passby.node.home.atomic_files import unwritable
+from passby.node.home.data_directory import Home
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+
+FILE: Final = "cache/siglip-base.npz"
+"""In the home; no backup holds it."""
+
+
+class PhotoModel:
+    """The model of a home; a guest has that of the host."""
+
+    def __init__(self, home: Path) -> None:
+        host = home.parent.parent
+        self._is_own = not (home.parent.name == "guests" and Home(host).config_path.exists())
+        self._file = (home if self._is_own else host) / FILE
+        self.seen = (home / FILE).with_suffix(".seen")
+        """A folder with the vector of each photo of an own thing."""
+        self._fetching: trio.CancelScope | None = None
+        self._wanted = trio.Event()
+        self._failed = 0
+        self._turn = trio.Lock()
+
+    def state(self) -> ModelState:
+        """Return whether it is here, and how far it has come."""
+        is_here, has = self._file.exists(), 0
+        with suppress(OSError):
+            has = self._file.with_suffix(".part").stat().st_size
+        return {
+            "state": "here" if is_here else "missing" if self._fetching is None else "coming",
+            "is_own": self._is_own,
+            "fetched": FETCHED if is_here else has,
+            "size": FETCHED,
+            "fault": why(self._failed) if self._failed and not is_here else "",
+        }
+
+    def want(self, *, wanted: bool) -> None:
+        """Have it come; or stop that, and delete it."""
+        if not self._is_own:
+            raise RefusedError(_("Only your host can change that."))
+        self._failed = 0
+        if not wanted:
+            if self._fetching is not None:
+                self._fetching.cancel()
+            self._fetching = None
+            shutil.rmtree(self.seen, ignore_errors=True)
+            try:
+                for ending in (".part", ".new", ".npz"):
+                    self._file.with_suffix(ending).unlink(missing_ok=True)
+            except OSError as error:
+                raise unwritable(self._file, error) from None
+        elif self.state()["state"] == "missing":
+            self._fetching = trio.move_on_after(FETCH_WITHIN_S)
+            self._wanted.set()
+
+    async def run(self) -> None:
+        """Fetch it whenever it is wanted, for ever."""
+        while True:
+            await self._wanted.wait()
+            self._wanted, failed = trio.Event(), int(Failed.UNREACHED)
+            if (fetching := self._fetching) is None:
+                continue
+            with fetching, suppress(OSError):
+                failed = (await self._program("download")).returncode
+            if fetching is self._fetching:
+                self._fetching, self._failed = None, failed
+
+    async def look(self, parts: Sequence[PhotoPart]) -> list[Sighting]:
+        """Return what each part shows.
+
+        Raises:
+            RefusedError: the model is not here, or gives no answer.
+        """
+        if not self._file.exists():
+            raise RefusedError(_("The model for photos is not here."))
+        with trio.move_on_after(LOOK_WITHIN_S), suppress(OSError):
+            async with self._turn:
+                done = await self._program("inference_process", msgspec.msgpack.encode(parts))
+            if done.returncode == 0:
+                return msgspec.msgpack.decode(done.stdout, type=list[Sighting])
+            if done.returncode == Failed.DAMAGED and self._is_own:
+                self._file.unlink()
+                self._failed = Failed.DAMAGED
+                raise RefusedError(why(Failed.DAMAGED))
+        raise RefusedError(_("This photo could not be looked at."))
+
+    async def _program(self, name: str, given: bytes = b"") -> CompletedProcess[bytes]:
+        return await trio.run_process(
+            [sys.executable, "-P", "-m", f"{__package__}.{name}", self._file],
+            stdin=given,
+            capture_stdout=True,
+            check=False,
+            # On a busy machine, threads that wait for each other are slower than one.
+            env={"OPENBLAS_NUM_THREADS": "1", **kept_code.environment()},
+        )
+
+
+def why(failed: int) -> str:
+    """Return for people why the model is not here, by the exit code of a program."""
+    reasons: dict[int, str] = {
+        Failed.OFFLINE: _("The model is not fetched while HF_HUB_OFFLINE is set."),
+        Failed.UNREACHED: _("The model’s server cannot be reached. Is this computer online?"),
+        Failed.CERTIFICATE: _("The certificate of the model’s server is not trusted here."),
+        Failed.REFUSED: _("The model’s server does not give it now. Try again later."),
+        Failed.CHECKSUM: _("What came was not the model, and is deleted."),
+        Failed.DISK: _("The model cannot be saved. It needs 750 MB of free disk to come."),
+        Failed.DAMAGED: _("The model was damaged, and is deleted."),
+    }
+    return reasons.get(failed) or _("Fetching the model was cut off.")

@@ -1,0 +1,1 @@
+"""Push notifications to phones, through Web Push or ntfy."""

@@ -1,0 +1,76 @@
+"""Phones: told that something waits, also while no page is open there; and a topic of ntfy.
+
+Which phones, the home's `phones.json` says. Begin reading in `phones.py`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated
+
+from msgspec import Meta
+
+from passby.node.api.admin import shown_pass
+from passby.node.feature import NodeFeature, route
+from passby.node.features.push.subscriptions import Phones, PushAddress, something_waits, tell_topic
+from passby.node.home.data_directory import Home
+from passby.node.i18n.catalogue import catalogue
+from passby.node.notifications.notifier import NotificationChannel
+from passby.node.parsing.json_value import Json
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+
+if TYPE_CHECKING:
+    from passby.node.api.service import Service
+    from passby.node.home.config import Config
+    from passby.node.notifications.notifier import Notifier
+
+
+class PushFeature(NodeFeature):
+    """Adds phones and ntfy to the ways by which the person is told."""
+
+    def __init__(self, node: Service) -> None:
+        self._passes = node.passes
+        path, clock = Home(node.home).phones_path, node.participant.clock
+        self._phones = phones = Phones(path, node.passes, node.config, clock, node.pushes)
+        node.passes.on_take_back(phones.forget)
+        self.tell_by(node.teller, phones)
+        node.tasks["telling phones later"] = lambda: phones.run(
+            node.teller.is_quiet, lambda: bool(node.notices.unseen())
+        )
+
+    @staticmethod
+    def tell_by(teller: Notifier, phones: Phones) -> None:
+        """Give a teller the two ways."""
+        phones.on_told_later = lambda: teller.faults.pop("phones", None)
+        teller.by["phones"] = NotificationChannel(
+            lambda: _("on your phone"), lambda _: bool(phones.all()), lambda *_: phones.tell()
+        )
+        teller.by["ntfy"] = NotificationChannel(
+            lambda: _("by ntfy"), lambda config: config.ntfy is not None, _tell_topic
+        )
+
+    @route("GET /v1/phones")
+    async def show(self) -> Json:
+        """Say by which key browsers know this node, and which are told that something waits."""
+        told = [one.holder for one in self._phones.all() if self._phones.can_tell(one.address)]
+        return {"key": self._phones.key(), "told": told}
+
+    @route("POST /v1/passes/{id}/tell")
+    async def tell(
+        self,
+        id: str,
+        address: PushAddress | None = None,
+        language: Annotated[str, Meta(max_length=35)] = "en",
+    ) -> Json:
+        """Tell a browser from now on, also while it shows no page; without an address no more."""
+        held = self._passes.find(id)
+        if address is None:
+            self._phones.forget(held.id)
+        else:
+            self._phones.add(held.id, address, language)
+        return shown_pass(held)
+
+
+async def _tell_topic(config: Config, _: Json) -> str | None:
+    with use_catalogue(catalogue(config.language)):
+        return await tell_topic(config.ntfy or "", something_waits())

@@ -1,0 +1,189 @@
+"""Rides: own ways of the next hours, and what lies beside them; and ways made again and again.
+
+Only this node knows them, but for what a person publishes for a ride. The home keeps them in
+`rides.json`. Begin reading in `rides.py`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated
+
+from msgspec import Meta
+
+from passby.node.feature import NodeFeature, route
+from passby.node.features.rides.ride import TRIPS_MAX, RidePlan
+from passby.node.parsing.json_value import Latitude, Longitude
+from passby.protocol.errors import LocalError, RefusedError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from passby.geo.route_corridor import Commute
+    from passby.node.api.service import Service
+    from passby.node.features.rides.ride import Ride
+    from passby.node.parsing.json_value import Json
+
+
+class RidesFeature(NodeFeature):
+    """Keeps rides and habits, and finds the stops beside them."""
+
+    def __init__(self, node: Service) -> None:
+        from passby.node.events import lot_on_the_way
+        from passby.node.features.rides.ride_listings import RideListings
+        from passby.node.features.rides.ride_planner import Rides
+        from passby.node.home.data_directory import Home
+
+        self._lots, self._node = node.shown, node.participant
+        chains, market, clock = self._node.chains, self._node.market, self._node.clock
+        told, tell = self._node.location_privacy.cell, self._node.events.tell
+        self._listings = RideListings(chains, market.home, clock, told)
+        self.rides = rides = Rides(Home(node.home).rides_path, market, chains.author, clock)
+        rides.know_places(self._node.quotes.places)
+        rides.on_stop(lambda stop: tell(lot_on_the_way(stop.ride.id, stop.lot, stop.meeting)))
+        rides.on_topics(self._node.interest.travel)
+        rides.on_over(self._listings.forget)
+        node.tasks["the rides that are over"] = rides.run
+        node.own_records["rides"] = self._kept
+        node.meant.knows(
+            "ride",
+            lambda: ((ride.id, f"ride {ride.id}") for ride in rides.planned()),
+            lambda: RefusedError("You have planned no rides.", "`passby ride` lists them."),
+        )
+
+    @route("GET /v1/rides")
+    async def every(self, limit: int = 20, likely: int | None = None) -> Json:
+        """Return the rides that are not over, each with at most `limit` stops beside it.
+
+        Args:
+            limit: how many stops of each.
+            likely: how likely a stop must be within the detour, in per cent; 55 unless told.
+        """
+        return {"rides": [self._shown(ride, limit, likely) for ride in self.rides.planned()]}
+
+    @route("POST /v1/rides")
+    async def add(self, plan: RidePlan, *, likely: int | None = None) -> Json:
+        """Keep a ride, publish what goes with it, and return it with the stops beside it."""
+        from passby.node.api.limits import API_LIST_MAX
+        from passby.node.market.listing import read_listed
+
+        ride = plan.ride()
+        wish = read_listed(plan.wish) if plan.wish is not None else None
+        drafts = self._listings.drafts(ride, wish, [read_listed(room) for room in plan.rooms])
+        kept = self.rides.add(ride)
+        if drafts:
+            try:
+                kept = self.rides.note(kept, await self._listings.publish(drafts))
+            except LocalError:
+                self.rides.stop(kept.id)
+                raise
+        return self._shown(kept, API_LIST_MAX, likely)
+
+    @route("POST /v1/rides/{id}/stop")
+    async def stop(self, id: str) -> Json:
+        """Take off the market what was published for a ride, and forget it."""
+        ride = self.rides.find(id)
+        taken_back = await self._listings.take_back(ride)
+        self.rides.stop(ride.id)
+        return {"id": ride.id, "published": len(ride.listed), "taken_back": taken_back}
+
+    @route("GET /v1/commutes")
+    async def commutes(self) -> Json:
+        """Return the ways that are made again and again."""
+        return {"commutes": [_commute(one) for one in self.rides.commutes()]}
+
+    @route("POST /v1/commutes")
+    async def learn(
+        self,
+        trips: Annotated[list[list[tuple[Latitude, Longitude, int]]], Meta(max_length=TRIPS_MAX)],
+        more: bool = False,  # noqa: FBT001, FBT002  # a question of the API
+    ) -> Json:
+        """Learn such ways from recorded trips, in place of those before, or `more` of them."""
+        return {"commutes": [_commute(one) for one in self.rides.learn(trips, more=more)]}
+
+    def _kept(self) -> Iterator[Json]:
+        """Yield what a copy of everything says of own rides."""
+        for ride in self.rides.planned():
+            from_ms, until_ms = self.rides.times_ms(ride)
+            yield {
+                "id": ride.id,
+                "places": [list(place) for place in ride.places],
+                "vehicle": str(ride.vehicle),
+                "from_ms": from_ms,
+                "until_ms": until_ms,
+            }
+
+    def _shown(self, ride: Ride, limit: int, likely: int | None) -> Json:
+        from passby.geo.cells import cell_text
+        from passby.geo.route_corridor import LIKELY
+        from passby.node.api.limits import API_LIST_MAX
+
+        from_ms, until_ms = self.rides.times_ms(ride)
+        ends = ride.track or ride.places
+        least = LIKELY if likely is None else min(likely, 100) / 100
+        return {
+            "id": ride.id,
+            "from": _town(ends[0]),
+            "to": None if ride.is_moving else _town(ends[-1]),
+            "places": [list(place) for place in ride.places],
+            "vehicle": str(ride.vehicle),
+            "heading_deg": ride.heading_deg,
+            "speed_km_h": ride.speed(),
+            "from_ms": from_ms,
+            "until_ms": until_ms,
+            "limit_s": ride.limit_s,
+            "category": ride.category,
+            "capacity": {unit.value: amount for unit, amount in ride.capacity.items()},
+            "published": [shown for text in ride.listed if (shown := self._published(text))],
+            "stops": [
+                {
+                    "lot": self._lots.lot(stop.lot),
+                    "amount": stop.amount,
+                    "detour_s": stop.meeting.detour_s,
+                    "passing_ms": stop.meeting.passing_ms,
+                    "likelihood": round(stop.meeting.likelihood, 2),
+                    "exact": stop.exact,
+                }
+                for stop in self.rides.stops(ride, min(limit, API_LIST_MAX), least)
+            ],
+            "listens": [cell_text(cell) for cell in self.rides.listened(ride)],
+            "as_trip": self._node.identity.trip,
+        }
+
+    def _published(self, text: str) -> Json | None:
+        """Return what everybody was told by an own entry: which cell, and when."""
+        from passby.geo.cells import cell_text
+        from passby.geo.places.reverse_geocode import place_near
+        from passby.ledger.lot_views import said_in
+        from passby.node.api.lots import shown_window
+        from passby.protocol.payloads import Offer
+
+        said = said_in(self._node.chains.reader.record(bytes.fromhex(text)))
+        if said is None:
+            return None
+        return {
+            "id": text,
+            "side": "offer" if isinstance(said, Offer) else "request",
+            "name": said.name,
+            "cell": cell_text(said.cell),
+            "near": place_near(said.cell),
+            "window": shown_window(said.window),
+        }
+
+
+def _town(at: Sequence[float]) -> str:
+    """Return the name of the town or quarter nearest to a point; empty where nobody lives."""
+    from passby.geo.places.reverse_geocode import nearest_place
+
+    town = nearest_place((at[0], at[1]))
+    return town.name if town else ""
+
+
+def _commute(commute: Commute) -> Json:
+    """Return a habit without its track."""
+    return {
+        "weekdays": list(commute.weekdays),
+        "minute": commute.minute,
+        "trips": commute.trips,
+        "from": list(commute.track[0][:2]),
+        "to": list(commute.track[-1][:2]),
+    }

@@ -1,0 +1,28 @@
+"""Manifest of the rides feature."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from passby.node.manifest import CommandRef, Manifest
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from passby.node.feature import NodeFeature
+
+
+def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.rides.api import RidesFeature
+
+    return [RidesFeature]
+
+
+FEATURE: Final = Manifest(
+    package=__package__,
+    services=_services,
+    commands=(
+        CommandRef("ride", "Things and wishes"),
+        CommandRef("commute", "Things and wishes", after="ride"),
+    ),
+)

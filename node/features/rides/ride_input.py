@@ -1,0 +1,206 @@
+"""A ride as a person types it, in the form of the local API: the way, the room, what is wanted."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any, Final
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session
+from passby.node.cli.lot_input import lot_of, read_words, until_clear
+from passby.node.cli.options import amount_option, place_option, span_option
+from passby.node.features.rides.ride import WAY_FIXES_MAX
+from passby.node.features.rides.tracks import next_way, read_trips, thinned
+from passby.node.parsing.prices import show_money
+from passby.node.parsing.times import from_ms, local_zone, parse_moment
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+_SEATS: Final = re.compile(
+    r",?(?: (?:and|und|en|et|y))?(?: (?:(?:i|we) have|i've got|with|room for|(?:ich "
+    r"|wir )?haben?|mit"
+    r"|(?:ik )?heb|met|j'ai|avec|tengo|con))?"
+    r" ?\b(\d{1,2}) (?:free |freie |vrije )?"
+    r"(?:seats?|people|persons|plätze|platz|plaats|plaatsen|plekken|places?|plazas?)\b"
+    r"(?: (?:free|left|frei|vrij|libres?)\b)?",
+    re.IGNORECASE,
+)
+
+
+_ROOM_FOR: Final = re.compile(
+    r"\b(?:room|space|platz|plek|plaats) (?:for|für|voor) ([0-9]{1,2})\b(?! (?:people|persons))",
+    re.I,
+)
+_BY_CAR: Final = re.compile(
+    r",? (?:by car|mit dem auto|met de auto|en voiture|en coche)\b", re.IGNORECASE
+)
+
+
+def spoken_ride(session: Session, words: Sequence[str], given: dict[str, Any]) -> dict[str, Any]:
+    """Return the options of `passby ride`, with what `words` say: ends, time, seats and price.
+
+    Who says a ride in words offers a seat in it, unless another number is said.
+    """
+    text = until_clear(session, words, lambda typed, _: typed)
+    text = _ROOM_FOR.sub(r"\1 seats", _BY_CAR.sub("", text))
+    seats = _SEATS.search(text)
+    said = read_words(session, ["ride", *_SEATS.sub("", text).split()])
+    found = {**given, "goal": given["goal"] or said.to}
+    found["start"] = given["start"] or said.start or "home"
+    found["seats"] = given["seats"] or (int(seats[1]) if seats else 1)
+    if said.window is not None and not (given["when"] or given["window"]):
+        begins = from_ms(said.window.from_ms, local_zone())
+        found["when"] = begins.isoformat(timespec="seconds")
+    if said.price is not None and said.price.minor and not given["seat_price"]:
+        found["seat_price"] = show_money(said.price.minor, said.price.currency)
+    return found
+
+
+def ride_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
+    """Return all that was typed of a ride but its way."""
+    capacity: dict[str, int] = {}
+    for text in given["capacity"]:
+        amount = amount_option(session, text, None)
+        if amount.unit.value in capacity:
+            raise UsageError(
+                _("You give room in this unit twice: {text!r}.", text=text), "Give it once."
+            )
+        capacity[amount.unit.value] = amount.value
+    body: dict[str, Any] = {
+        "vehicle": given["vehicle"],
+        "limit_s": given["detour"] * 60,
+        "category": given["category"],
+        "speed_km_h": given["speed"],
+        "capacity": capacity,
+    }
+    if given["publish"]:
+        body["wish"] = _published_request(session, given)
+    elif given["amount"] or given["price"]:
+        raise UsageError(
+            "--amount and --price work only with --publish.", "Say what you want: --publish Eggs"
+        )
+    rooms = _offered_rooms(session, given)
+    return {**body, "rooms": rooms} if rooms else body
+
+
+def _published_request(session: Session, given: dict[str, Any]) -> dict[str, Any]:
+    return _lot(
+        session,
+        "request",
+        given["price"],
+        name=given["publish"],
+        amount=given["amount"] or "1",
+        category=given["category"],
+    )
+
+
+def _offered_rooms(session: Session, given: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the offers that go with a ride: its seats, and room in the boot."""
+    rooms = []
+    if given["seats"]:
+        rooms.append(
+            _lot(
+                session,
+                "offer",
+                given["seat_price"],
+                name=_seat(session, given["vehicle"], given["goal"]),
+                amount=_("{seats} seats", seats=given["seats"]),
+                category="carriage/seats",
+            )
+        )
+    elif given["seat_price"]:
+        raise UsageError("There are no seats to pay for.", "Say how many: --offer-seats 2")
+    if given["boot"]:
+        size = given["boot"].strip()
+        size = f"{size} l" if size.isdecimal() else size
+        rooms.append(
+            _lot(
+                session,
+                "offer",
+                given["boot_price"],
+                name=_("Room in the boot"),
+                amount=size,
+                step="1 l" if size.endswith("l") else None,
+                category="carriage/boot",
+            )
+        )
+    elif given["boot_price"]:
+        raise UsageError("There is no boot to pay for.", "Say how large it is: --boot 200l")
+    return rooms
+
+
+def _seat(session: Session, vehicle: str, goal: str | None) -> str:
+    """Return the name of a seat; it says where the ride goes if no map has that.
+
+    Others see towns and quarters by themselves, and nobody is told of own places.
+    """
+    from passby.node.home.named_places import OwnPlaces, UnnamedPlaceError
+
+    try:
+        if goal is not None:
+            OwnPlaces.of(session.home).find(goal)
+    except UnnamedPlaceError:
+        pass
+    except UsageError:
+        return _("Seat in a {vehicle} to {place}", vehicle=_(vehicle), place=goal)
+    return _("Seat in a {vehicle}", vehicle=_(vehicle))
+
+
+def _lot(session: Session, side: str, price: str | None, **typed: str | None) -> dict[str, Any]:
+    """Return a lot for which only these options were typed."""
+    return lot_of(session, side, price or "free", defaultdict(lambda: None, typed))
+
+
+# --- the way -------------------------------------------------------------------------------
+
+
+def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
+    """Return the way that was typed: places and a time, a direction, or a recorded track."""
+    if given["track"] is not None:
+        way = next_way(read_trips(given["track"]).values(), formatting.now_ms())
+        return {"track": thinned(way, WAY_FIXES_MAX)}
+    start, goal, when = given["start"], given["goal"], given["when"]
+    if given["heading"] is not None:
+        if goal is not None or given["via"]:
+            raise UsageError(
+                "With --heading you go straight on.", "Give --to or --heading, not both."
+            )
+        if (start or when) is None:
+            raise UsageError("Where are you?", "Add --from latitude,longitude to --heading.")
+        if given["speed"] is None:
+            raise UsageError("--heading needs a speed.", "Add --speed in km/h.")
+        return moving_body(_place(session, start or when), given["heading"], given["speed"])
+    if start is None or goal is None:
+        raise UsageError("A ride has two ends.", "Give both --from and --to.")
+    body: dict[str, Any] = {"places": [_place(session, at) for at in (start, *given["via"], goal)]}
+    if given["window"] is None:
+        return {**body, "depart_ms": _depart_ms(when)}
+    if when is not None:
+        raise UsageError(
+            "A ride begins at one time, or some time in a span.", "Give --at or --window, not both."
+        )
+    window = span_option(given["window"])
+    begins_ms = max(window["from_ms"], formatting.now_ms())
+    return {**body, "depart_ms": begins_ms, "until_ms": window["until_ms"]}
+
+
+def moving_body(place: list[float], heading_deg: float, speed_km_h: float) -> dict[str, Any]:
+    """Return the way of somebody who is at `place` now, and goes straight on."""
+    return {
+        "places": [place],
+        "heading_deg": heading_deg,
+        "speed_km_h": speed_km_h,
+        "depart_ms": formatting.now_ms(),
+    }
+
+
+def _depart_ms(when: str | None) -> int:
+    now_ms = formatting.now_ms()
+    return now_ms if when is None else parse_moment(when, now_ms, local_zone())
+
+
+def _place(session: Session, text: str) -> list[float]:
+    """Return latitude and longitude as exactly as typed: they never leave this computer."""
+    return list(place_option(session, text).at)

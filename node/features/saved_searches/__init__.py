@@ -1,0 +1,1 @@
+"""Saved searches, automatic buying and auctions."""

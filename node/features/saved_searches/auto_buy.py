@@ -1,0 +1,437 @@
+"""Saved wishes that buy by themselves: this node bids for what fits, and proposes when it wins.
+
+Only wishes that were saved so, or that a `[[take]]` rule names, do so, within what the rule allows
+in a day, and never above the wish's own price. For each, again and again (`AutoBuy.run`):
+
+    1. find the lots that fit
+    2. propose for a lot that was promised to the wish, or whose lister's node has no queue
+    3. bid in the queues of the others, as `geo.queue.Seeker` advises
+
+What a queue says of other bids cannot be checked: a liar could invent bids up to the wish's price.
+So a wish bids at most half way from the price asked to its own. A liar then gains no more than half
+of what the wish would have saved, and among wishes that all do so the one that would pay most still
+bids most.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import msgspec
+import trio
+
+from passby.geo.auction import STEP, Seeker, amounts_of
+from passby.geo.book_lots import BookLot
+from passby.geo.lexicon.classify import SURE
+from passby.geo.match import Match
+from passby.ledger.fulltext_sqlite import speaks_of
+from passby.ledger.lot_views import said_in
+from passby.node.features.saved_searches.watcher import Wish, Wishes
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.corrupt_files import check_decided
+from passby.node.participant import Participant
+from passby.node.storage.chains import Chains
+from passby.node.storage.trade_queries import terms_in
+from passby.node.trade.auto_accept import TakeRule
+from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S, TAKES_A_DAY_MAX
+from passby.node.trade.terms_check import Seen, as_seen
+from passby.protocol.direct_messages import Message, MessageKind, QueueTotals, Quote, Seek
+from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.limits import AMOUNT_MAX
+from passby.protocol.trade import OPEN_STATES, Trade, TradeState
+
+log = logging.getLogger(__name__)
+BID_LOTS_MAX: Final = 24
+"""Lots for which one wish bids at the same time: each bid is a message to another node."""
+BID_EVERY_S: Final = 180
+"""How often bids are said again, in case either side has forgotten them."""
+_REMEMBERED_MAX: Final = 1000
+"""Purchases that are remembered; the oldest are forgotten first, and are long over."""
+_DAY_MS: Final = 24 * 3_600_000
+_SERVED: Final = OPEN_STATES | {TradeState.SETTLED, TradeState.DISPUTED}
+"""Trades in these states count as what the wish asked for."""
+
+
+class _BuyingWish(NamedTuple):
+    """A wish that buys by itself.
+
+    Attributes:
+        wish: the wish.
+        rule: what allows it to.
+        seeker: decides for which lots to bid.
+        matches: the lots that fit, by id.
+        bids: by lot: the last bid, and when it was said.
+    """
+
+    wish: Wish
+    rule: TakeRule
+    seeker: Seeker
+    matches: dict[bytes, Match]
+    bids: dict[bytes, tuple[Seek, int]]
+
+
+class AutoBuy:
+    """The wishes of this device that buy by themselves."""
+
+    def __init__(
+        self,
+        path: Path | None,
+        wishes: Wishes,
+        node: Participant,
+        tell: Callable[[Wish, Trade], None] = lambda _wish, _trade: None,
+    ) -> None:
+        self._path = path
+        self._file = PrivateFile[tuple[AutoBought, ...]](path, tuple[AutoBought, ...], ())
+        self._bought = AutoBoughtTrades(self._file, node.chains, node.desk.trade)
+        self._wishes = wishes
+        self._rules, self._talk, self._quoting = node.rules, node.messenger, node.quotes
+        self._desk, self._chains, self._clock = node.desk, node.chains, node.clock
+        self._tell = tell
+        self._buying: dict[str, _BuyingWish] = {}
+        self._is_warned_of = node.is_warned_of
+        self._warned: dict[bytes, int] = {}
+        """Lots that are recalled or in doubt, and until when they are passed over."""
+        self._wakeup = trio.Event()
+        wishes.on_fulfilled(lambda _wish, _match: self.look())
+        node.messenger.on_heard(self._heard)
+        node.messenger.on_refused(lambda _message: self.look())
+        node.desk.on_trade(lambda _trade: self.look())
+
+    def look(self) -> None:
+        self._wakeup.set()
+
+    async def run(self) -> None:
+        """Bid and propose until cancelled."""
+        while True:
+            self._wakeup = trio.Event()
+            try:
+                await self._seek_all()
+            except LocalError as error:
+                log.warning("saved wishes buy nothing now: %s", error)
+            with trio.move_on_after(BID_EVERY_S):
+                await self._wakeup.wait()
+                # Several changes at once are looked at together.
+                await trio.sleep(0.05)
+
+    async def _seek_all(self) -> None:
+        if self._path is not None:
+            check_decided(self._path)  # nothing is to be bought twice
+        self._bought.finish_interrupted()
+        self._warned = {lot: ms for lot, ms in self._warned.items() if ms > self._clock()}
+        allowed = []
+        for wish in self._wishes.held():
+            rule = self._rule_for(wish)
+            if rule is not None:
+                allowed.append((wish, rule))
+        for gone in self._buying.keys() - {wish.id for wish, _ in allowed}:
+            former = self._buying.pop(gone)
+            for lot in [*former.bids]:
+                self._withdraw_bid(former, lot)
+        for wish, rule in allowed:
+            buying = self._buying[wish.id] = self._find_lots(wish, rule)
+            await self._propose_for_won(buying)
+            self._bid(buying)
+
+    def _rule_for(self, wish: Wish) -> TakeRule | None:
+        listed = wish.listed
+        if wish.buys_every_days is not None:
+            most, currency = _limit_minor(wish, listed.amount), listed.price.currency
+            return TakeRule(per_day=most, currency=currency, trades_a_day=TAKES_A_DAY_MAX)
+        return self._rules.takes(listed.category, listed.price.currency, listed.name)
+
+    # --- finding lots ----------------------------------------------------------------
+
+    def _find_lots(self, wish: Wish, rule: TakeRule) -> _BuyingWish:
+        """Return a wish with the lots that it may bid for now."""
+        before = self._buying.get(wish.id)
+        seeker = Seeker(0) if before is None else before.seeker
+        trades = [trade for bought, trade in self._bought.all() if bought.wish == wish.id]
+        days = wish.buys_every_days
+        since_ms = self._clock() - days * _DAY_MS if days else 0
+        seeker.wanted = wish.listed.amount - sum(
+            leg.amount
+            for trade in trades
+            if trade.state in _SERVED and trade.propose.at_ms > since_ms
+            for leg in trade.legs
+        )
+        # A lot is proposed for once, whatever came of it; and two wishes do not bid for the same.
+        excluded = {leg.lot for trade in trades for leg in trade.legs} | self._warned.keys()
+        for other in self._buying.values():
+            if other.wish.id != wish.id:
+                excluded |= other.seeker.held.keys()
+        matches = {
+            match.offer.id: match
+            for match in self._wishes.matches(wish, BID_LOTS_MAX)
+            if seeker.wanted > 0
+            and match.offer.id not in excluded
+            and self._is_named(wish, match.offer)
+        }
+        for lot in [*seeker.gains]:
+            if lot not in matches:
+                seeker.forget(lot)
+        now_ms = self._clock()
+        for lot, match in matches.items():
+            seeker.knows(lot, _gains(wish, match.offer, seeker.wanted, now_ms))
+        return _BuyingWish(wish, rule, seeker, matches, {} if before is None else before.bids)
+
+    def _is_named(self, wish: Wish, offer: BookLot) -> bool:
+        """Tell whether a lot is surely what the wish names, in the wish's unit.
+
+        A person who asked for tea may like to hear of what is called much the same, but not to
+        have bought it. Numbers must be there as they are: a ladder of 3 m is none of 5 m.
+        """
+        if wish.listed.unit is not offer.unit:
+            return False
+        if wish.listed.gtin is not None and wish.listed.gtin == offer.gtin:
+            return True
+        said = said_in(self._chains.reader.record(offer.id))
+        if said is None:
+            return False
+        name = wish.listed.name
+        numbers = " ".join(word for word in name.split() if any(map(str.isdigit, word)))
+        is_sure = self._wishes.meanings.same(name, said.name) >= SURE
+        return is_sure and speaks_of(f"{said.name} {said.brand or ''}", numbers)
+
+    # --- bidding ---------------------------------------------------------------------
+
+    def _heard(self, message: Message) -> None:
+        if isinstance(message.body, Quote):
+            self.look()
+        if isinstance(message.body, QueueTotals):
+            for buying in self._buying.values():
+                self._take_in(buying, message, message.body)
+
+    def _take_in(self, buying: _BuyingWish, message: Message, answer: QueueTotals) -> None:
+        """Note what a lot's queue answers: whether a bid has a place, and what it takes to win."""
+        lot = message.about
+        match = buying.matches.get(lot)
+        if match is None or match.offer.author != message.author:
+            return
+        now_ms = self._clock()
+        above_price = {
+            amount: max(total - match.offer.price.total_minor(amount, now_ms), 0)
+            for amount, total in answer.totals
+        }
+        if answer.held:
+            buying.seeker.told(lot, above_price)
+        elif lot in buying.seeker.held or lot in buying.bids:
+            buying.seeker.beaten(lot, above_price)
+            if lot in buying.bids:
+                # The queue has dropped the bid, so it must be said again even if it stays the same.
+                buying.bids[lot] = buying.bids[lot][0], 0
+        self.look()
+
+    def _bid(self, buying: _BuyingWish) -> None:
+        now_ms = self._clock()
+        for lot in buying.seeker.moves(self._chains.author).leave:
+            self._withdraw_bid(buying, lot)
+        for lot, bid in buying.seeker.held.items():
+            match = buying.matches.get(lot)
+            if match is None:
+                continue
+            offer, amount = match.offer, bid.needs[0]
+            asked = offer.price.total_minor(amount, now_ms)
+            most = _most_minor(buying.wish, offer, amount, now_ms)
+            total = min(asked + bid.worth, most, AMOUNT_MAX)
+            seek = Seek(amount, total, buying.wish.listed.price.currency)
+            last, at_ms = buying.bids.get(lot, (None, 0))
+            if seek != last or now_ms - at_ms >= BID_EVERY_S * 1000:
+                self._say(offer.author, lot, seek)
+                buying.bids[lot] = seek, now_ms
+
+    def _withdraw_bid(self, buying: _BuyingWish, lot: bytes) -> None:
+        match = buying.matches.get(lot)
+        if match is not None and buying.bids.pop(lot, None) is not None:
+            currency = buying.wish.listed.price.currency
+            self._say(match.offer.author, lot, Seek(0, 0, currency))
+
+    def _say(self, to: bytes, lot: bytes, seek: Seek) -> None:
+        try:
+            self._talk.say(to, MessageKind.SEEK, lot, seek)
+        except LocalError as error:
+            log.info("a bid cannot be made: %s", error)
+
+    # --- proposing -------------------------------------------------------------------
+
+    async def _propose_for_won(self, buying: _BuyingWish) -> None:
+        """Propose for lots that were promised to this wish, or that nobody has to bid for."""
+        quotes = {quote.about: quote.body for quote in self._quoting.standing()}
+        for lot, (seek, _) in [*buying.bids.items()]:
+            match, quote = buying.matches.get(lot), quotes.get(lot)
+            if match is None or seek.amount > buying.seeker.wanted:
+                continue
+            if isinstance(quote, Quote):
+                is_bid_for = quote.amount == seek.amount and lot in buying.seeker.held
+                if is_bid_for and quote.total_minor <= seek.total_minor:
+                    await self._propose(buying, match, quote.amount, quote.total_minor)
+            elif self._has_no_queue(match.offer):
+                await self._propose(buying, match, seek.amount, None)
+
+    def _has_no_queue(self, offer: BookLot) -> bool:
+        """Tell whether the lister's node has refused a bid for this lot."""
+        return any(
+            held.state == "refused" and held.message.to == offer.author
+            for held in self._talk.about(offer.id)
+            if held.message.kind is MessageKind.SEEK
+        )
+
+    async def _propose(
+        self, buying: _BuyingWish, match: Match, amount: int, quoted_minor: int | None
+    ) -> None:
+        wish, lot = buying.wish, match.offer.id
+        if await self._is_warned_of(lot):
+            self._warned[lot] = self._clock() + BID_EVERY_S * 1000
+            self._withdraw_bid(buying, lot)
+            self.look()
+            return
+        total, now_ms = quoted_minor, self._clock()
+        if total is None:
+            total = match.offer.price.total_minor(amount, now_ms)
+        if total > _limit_minor(wish, amount) or not self._may_spend(buying, total):
+            return
+        finish = self._bought.begin(wish.id, lot, now_ms)
+        try:
+            trade = await self._desk.propose(
+                lot,
+                amount,
+                respond_within_s=NODE_ANSWERS_WITHIN_S,
+                quoted_minor=quoted_minor,
+                check=as_seen([Seen(amount=amount, total_minor=total)]),
+            )
+        except RefusedError as error:
+            log.info("a saved wish cannot buy this: %s", error)
+            buying.seeker.beaten(lot, {})
+            finish(None)
+            return
+        buying.seeker.forget(lot)
+        buying.seeker.wanted -= amount
+        del buying.bids[lot], buying.matches[lot]
+        finish(trade.id)
+        self._tell(wish, trade)
+
+    def _may_spend(self, buying: _BuyingWish, total_minor: int) -> bool:
+        """Tell whether the rule allows so much more within 24 hours."""
+        rule = buying.rule
+        if self._rule_for(buying.wish) != rule:
+            return False  # rules.toml has changed since
+        wishes = {wish.id: wish for wish in self._wishes.held()}
+        if buying.wish.id not in wishes:
+            return False
+
+        def counts(wish_id: str) -> bool:
+            # Nobody knows by which rule a dropped wish bought, so it counts against each.
+            return wish_id not in wishes or self._rule_for(wishes[wish_id]) == rule
+
+        trades, spent = self._bought.spent(self._clock() - _DAY_MS, counts)
+        return trades < rule.trades_a_day and spent + total_minor <= rule.per_day
+
+
+def _limit_minor(wish: Wish, amount: int) -> int:
+    """Return the most that the wish would pay for an amount."""
+    price = wish.listed.price
+    return amount * price.minor // price.per_amount
+
+
+def _most_minor(wish: Wish, offer: BookLot, amount: int, now_ms: int) -> int:
+    """Return the most that is bid: half way from what is asked to what the wish would pay."""
+    asked, limit = offer.price.total_minor(amount, now_ms), _limit_minor(wish, amount)
+    return min(limit, asked + max(limit - asked, 0) // 2)
+
+
+def _gains(wish: Wish, offer: BookLot, wanted: int, now_ms: int) -> dict[int, int]:
+    """Return for each amount how far above the price asked the wish would bid.
+
+    A little is added, so that the wish also bids if the price is exactly what it would pay.
+    """
+    gains: dict[int, int] = {}
+    for amount in amounts_of(offer.minimum, offer.step, min(wanted, offer.remaining)):
+        asked = offer.price.total_minor(amount, now_ms)
+        if asked <= _limit_minor(wish, amount):
+            gains[amount] = _most_minor(wish, offer, amount, now_ms) - asked + STEP + 1
+    return gains
+
+
+class AutoBought(msgspec.Struct, frozen=True):
+    """A trade that a wish has proposed by itself.
+
+    Attributes:
+        wish: the wish's id.
+        trade: the trade's id; empty while it is being proposed, for `lot` from `at_ms` on.
+    """
+
+    wish: str
+    trade: bytes = b""
+    lot: bytes = b""
+    at_ms: int = 0
+
+
+class AutoBoughtTrades:
+    """The purchases of all wishes, remembered over crashes.
+
+    A purchase is noted before it is proposed, and completed with the trade's id afterwards. If a
+    crash comes in between, the next look finds the trade in the ledger, or forgets the purchase if
+    there is none. So no wish buys twice.
+    """
+
+    def __init__(
+        self,
+        file: PrivateFile[tuple[AutoBought, ...]],
+        chains: Chains,
+        trade_of: Callable[[bytes], Trade],
+    ) -> None:
+        self._file = file
+        self._chains = chains
+        self._trade_of = trade_of
+
+    def all(self) -> Iterator[tuple[AutoBought, Trade]]:
+        """Yield the purchases whose trade is held here, and that trade."""
+        for bought in self._file.read():
+            try:
+                yield bought, self._trade_of(bought.trade)
+            except RefusedError:
+                continue
+
+    def begin(self, wish: str, lot: bytes, at_ms: int) -> Callable[[bytes | None], None]:
+        """Note that a wish is about to propose for a lot.
+
+        Returns:
+            What to call with the id of the trade, or with None if there is none.
+        """
+        before = self._file.read()[1 - _REMEMBERED_MAX :]
+        self._file.write((*before, AutoBought(wish, lot=lot, at_ms=at_ms)))
+
+        def finish(trade: bytes | None) -> None:
+            self._file.write(before if trade is None else (*before, AutoBought(wish, trade)))
+
+        return finish
+
+    def finish_interrupted(self) -> None:
+        """Complete the purchases that a crash has interrupted, or forget them."""
+        bought = self._file.read()
+        if all(each.trade for each in bought):
+            return
+        found = (each if each.trade else self._proposed(each) for each in bought)
+        self._file.write(tuple(each for each in found if each is not None))
+
+    def _proposed(self, begun: AutoBought) -> AutoBought | None:
+        reader = self._chains.reader
+        for trade_id in reader.trades(begun.at_ms):
+            record = reader.record(trade_id)
+            if record is None or record.entry.author != self._chains.author:
+                continue
+            if begun.lot in record.entry.body.refs:
+                return AutoBought(begun.wish, trade_id)
+        return None
+
+    def spent(self, since_ms: int, counts: Callable[[str], bool]) -> tuple[int, int]:
+        """Return how many trades were proposed since then, and for how much in all."""
+        number = total_minor = 0
+        for bought, trade in self.all():
+            if trade.propose.at_ms >= since_ms and counts(bought.wish):
+                terms = terms_in(self._chains, trade)
+                number += 1
+                total_minor += sum(lot.total_minor for lot in terms.lots) if terms else 0
+        return number, total_minor

@@ -1,0 +1,58 @@
+"""What wishes add to the answers of other commands."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session, clean
+from passby.node.cli.render_lots import is_single, named, price_of, taking
+from passby.node.manifest import CommandHook
+from passby.protocol.i18n import gettext as _
+
+
+def wish_lines(session: Session, wish: dict[str, Any]) -> list[str]:
+    """Return the lines of a wish and of what fits it."""
+    lot = wish["lot"]
+    title = click.style(_("Wish {id}", id=wish["id"]), bold=True)
+    much = "" if is_single(lot) else f", {formatting.amount(lot['amount'], lot['unit'])}"
+    alone = _bought_alone(wish["buys_every_days"])
+    lines = [f"{title}: {clean(lot['name'])}{much}, {price_of(lot)}{alone}"]
+    if not wish["matches"]:
+        return [*lines, _("  Nothing fits yet. `passby status` tells you when something does.")]
+    rows = [
+        [
+            formatting.short(match["offer"]["id"]),
+            named(match["offer"]),
+            formatting.amount(match["amount"], match["offer"]["unit"]),
+            formatting.money(match["total_minor"], match["currency"]),
+            formatting.who(match["offer"].get("author_name"), match["offer"]["author"]),
+            formatting.distance(match["distance_m"]),
+        ]
+        for match in wish["matches"]
+    ]
+    lines += formatting.table(["id", "what", ">amount", ">for", "by", ">away"], rows, squeeze=1)
+    best = wish["matches"][0]
+    amount = formatting.amount(best["amount"], best["offer"]["unit"])
+    line = taking(session, best["offer"], f' --amount "{amount}"', best["amount"])
+    return [*lines, _("  take one: {line}", line=line)]
+
+
+def _bought_alone(every_days: int | None) -> str:
+    """Return whether it is bought without a question, and how often."""
+    if every_days is None:
+        return ""
+    if not every_days:
+        return _(", bought once without asking you")
+    return _(", bought without asking you, again after {days} days", days=every_days)
+
+
+def _met(session: Session, answer: dict[str, Any]) -> list[str]:
+    """Return what is on offer of what is wished for."""
+    return [line for wish in answer["wishes"] for line in wish_lines(session, wish)]
+
+
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"matches": _met}

@@ -1,0 +1,176 @@
+"""wish and garage: what you look for and what you own. Only your node knows it."""
+
+from __future__ import annotations
+
+import shlex
+from typing import Any
+
+import click
+
+from passby.node.cli import formatting
+from passby.node.cli.aliases import CommandSuggestionError, or_list, words_end
+from passby.node.cli.framework import TYPED, CommandGroup, Session, clean
+from passby.node.cli.lot_input import ANY, lot_of
+from passby.node.cli.lots import wanted_options
+from passby.node.cli.render_lots import price_of
+from passby.node.cli.resolve import which
+from passby.node.features.saved_searches.api import SavedSearchesFeature
+from passby.node.features.saved_searches.command_hooks import wish_lines
+from passby.node.parsing.times import local_zone
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
+
+wish_command = CommandGroup("wish", help="Keep a secret wish, and learn when somebody offers it.")
+wish_command.examples = ('passby wish save "Ladder" --category tools/ladder --price 20EUR',)
+
+
+class _GarageGroup(CommandGroup):
+    """Shows what is there without a subcommand; what lies in a real garage is another matter."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        return super().parse_args(ctx, or_list(args))
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args[0] not in self.commands:
+            raise CommandSuggestionError(["thing", "add", *args[: words_end(args)]])
+        return super().resolve_command(ctx, args)
+
+
+garage_command = _GarageGroup(
+    "garage", help="List your cars and devices, to see which products fit them."
+)
+garage_command.examples = ("passby garage add VW Golf 2009", "passby garage list")
+
+
+@wish_command.add(
+    "save", 'passby wish save "Ladder" --category tools/ladder --price 20EUR --radius 3km'
+)
+@click.option("--buy", is_flag=True, help="Have your node buy it without asking you.")
+@click.option(
+    "--every",
+    type=click.IntRange(1, 366),
+    metavar="DAYS",
+    help="With --buy: as much again after so many days.",
+)
+@click.option("--yes", is_flag=True, help="With --buy: do not ask me first.")
+@wanted_options
+def wish_save(
+    session: Session, *, price: str | None, buy: bool, every: int | None, yes: bool, **given: Any
+) -> None:
+    """Save a wish. It stays until --until, or until you drop it."""
+    if buy and price is None:
+        price = session.ask("The most that you pay", '--price "20 EUR"')
+    lot = lot_of(session, "request", price, given, otherwise=ANY)
+    if buy and not yes:
+        _check_buying(session, lot, every or 0)
+    wish = session.call(SavedSearchesFeature.save, lot, (every or 0) if buy else None)
+    session.out(wish, lambda: _lines(session, [wish]))
+
+
+def _check_buying(session: Session, lot: dict[str, Any], every_days: int) -> None:
+    """Show what the node would buy by itself, and go on after a yes.
+
+    Raises:
+        UsageError: nobody can be asked; it has the line that says yes.
+    """
+    text = _(
+        "Your node buys this without asking you: {thing}, {much}, for {price} at most.",
+        thing=clean(lot["name"]),
+        much=formatting.amount(lot["amount"], lot["unit"]),
+        price=price_of(lot),
+    )
+    if every_days:
+        again = gettext_plural(
+            every_days, "As much again every day.", "As much again every {number} days."
+        )
+        text = f"{text} {again}"
+    if not session.can_ask:
+        typed = click.get_current_context().meta[TYPED]
+        raise UsageError(text, session.line(f"wish save {shlex.join(typed)} --yes"))
+    click.echo(text)
+    click.confirm(_("Shall it?"), abort=True)
+
+
+@wish_command.add("list", "passby wish list")
+def wish_list(session: Session) -> None:
+    """Show your wishes, and what fits them now."""
+    answer = session.call(SavedSearchesFeature.every)
+    session.out(answer, lambda: _lines(session, answer["wishes"]))
+
+
+@wish_command.add("drop", "passby wish drop 3f2a")
+@click.argument("wish", nargs=-1)
+def wish_drop(session: Session, *, wish: tuple[str, ...]) -> None:
+    """Delete a wish."""
+    answer = session.call(SavedSearchesFeature.drop, which(session, "wish", wish))
+    session.out(answer, lambda: [_("Wish {id} is deleted.", id=answer["id"])])
+
+
+_FIRST_WISH = 'wish save "Ladder" --price 20EUR'
+_FIRST_THING = "garage add VW Golf 2009"
+
+
+def _lines(session: Session, wishes: list[dict[str, Any]]) -> list[str]:
+    if not wishes:
+        return [
+            _(
+                "You have saved no wishes yet. Save one: {command}",
+                command=session.line(_FIRST_WISH),
+            )
+        ]
+    return [line for wish in wishes for line in wish_lines(session, wish)]
+
+
+@garage_command.add("add", "passby garage add VW Golf 2009")
+@click.argument("name", nargs=-1, required=True)
+def garage_add(session: Session, *, name: tuple[str, ...]) -> None:
+    """Add a thing you own. Offers of parts that fit it then say so."""
+    text = " ".join(name)
+    if _tells_more(text):
+        # A garage holds names; what is told of a thing stands in its history.
+        raise CommandSuggestionError(["thing", "add", *text.split()])
+    thing = session.call(SavedSearchesFeature.add, text)
+    session.out(thing, lambda: [_("{name} is in your garage.", name=clean(thing["name"]))])
+
+
+def _tells_more(text: str) -> bool:
+    """Tell whether words say more of a thing than how it is called, like when it was bought."""
+    from passby.node.parsing.item_description import read_said_thing
+
+    try:
+        said = read_said_thing(text, formatting.now_ms(), local_zone(), "EUR")
+    except UsageError:
+        return False
+    return bool(said.notes or said.product.keys() - {"brand", "model"})
+
+
+@garage_command.add("list", "passby garage list")
+def garage_list(session: Session) -> None:
+    """Show the things in your garage."""
+    answer = session.call(SavedSearchesFeature.garage)
+
+    def lines() -> list[str]:
+        things = answer["things"]
+        if not things:
+            return [
+                _(
+                    "Your garage is empty. Add a thing: {command}",
+                    command=session.line(_FIRST_THING),
+                )
+            ]
+        return formatting.table(
+            ["id", "what"], [[thing["id"], clean(thing["name"])] for thing in things]
+        )
+
+    session.out(answer, lines)
+
+
+@garage_command.add("drop", "passby garage drop 7b1c")
+@click.argument("thing", nargs=-1)
+def garage_drop(session: Session, *, thing: tuple[str, ...]) -> None:
+    """Delete a thing."""
+    answer = session.call(SavedSearchesFeature.remove, which(session, "thing", thing))
+    session.out(answer, lambda: [_("{id} is deleted.", id=answer["id"])])

@@ -1,0 +1,95 @@
+"""Wishes and own things, joined with the node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from passby.geo.match import Match
+from passby.node.api.limits import API_LIST_MAX
+from passby.node.api.service import Service
+from passby.node.events import wish_matched, wish_proposed
+from passby.node.features.saved_searches.auto_buy import AutoBuy
+from passby.node.features.saved_searches.watcher import Garage, Wish, Wishes
+from passby.node.home.data_directory import Home
+from passby.node.market.offer_entries import first_id
+from passby.node.notifications.from_events import thing_called
+from passby.node.notifications.notice_store import Notice, notice_id, shortened
+from passby.node.parsing.json_value import Json
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+
+
+class WishParts:
+    """What keeps wishes and own things, and what the core asks of them."""
+
+    def __init__(self, service: Service) -> None:
+        self._lots, self._notices = service.shown, service.notices
+        self._language = service.spoken
+        self._node = node = service.participant
+        home, tell = Home(service.home), node.events.tell
+        self.garage = garage = Garage(home.garage_path)
+        self.wishes = wishes = Wishes(home.wishes_path, node.market, node.chains.author, node.clock)
+        wishes.on_fulfilled(lambda wish, match: tell(wish_matched(wish.id, match)))
+        wishes.on_fulfilled(self._tell_person)
+        self.buying = buying = AutoBuy(
+            home.taken_path,
+            wishes,
+            node,
+            lambda wish, trade: tell(wish_proposed(wish.id, trade.id)),
+        )
+        service.tasks["the wishes that buy by themselves"] = buying.run
+        service.shown.fitted = garage.fitted
+        service.health.figures.append(
+            lambda: {"wishes": len(wishes.held()), "wishes_met": wishes.met()}
+        )
+        service.lots.beside_matches["wishes"] = lambda limit: [
+            wish for wish in self.shown(limit) if wish["matches"]
+        ]
+        service.own_records["wishes"] = lambda: map(_said, wishes.held())
+        service.own_records["things"] = self.things
+        service.meant.knows(
+            "wish",
+            lambda: ((wish.id, wish.listed.name) for wish in wishes.held()),
+            lambda: RefusedError("You have saved no wishes.", "`passby wish save` saves one."),
+        )
+        service.meant.knows(
+            "thing",
+            lambda: ((thing.id, thing.name) for thing in garage.held()),
+            lambda: RefusedError("Your garage is empty.", "`passby garage add` adds a thing."),
+        )
+
+    def shown(self, limit: int) -> list[Json]:
+        return [self.with_matches(wish, limit) for wish in self.wishes.held()]
+
+    def with_matches(self, wish: Wish, limit: int) -> Json:
+        matches = self.wishes.matches(wish, min(limit, API_LIST_MAX))
+        return {**_said(wish), "matches": [self._lots.match(match) for match in matches]}
+
+    def things(self) -> Iterator[Json]:
+        return map(msgspec.to_builtins, self.garage.held())
+
+    def _tell_person(self, wish: Wish, match: Match) -> None:
+        node, lot = self._node, match.offer
+        with use_catalogue(self._language):
+            text = _(
+                "{who} offers {thing}, which fits your wish.",
+                who=node.names.shown(lot.author),
+                thing=thing_called(node, lot.id),
+            )
+        first, now_ms = first_id(node.chains, lot.id), node.clock()
+        named = notice_id("wish", wish.id, first)
+        self._notices.add(
+            Notice(named, "wish", shortened(text), now_ms, lot.author.hex(), first.hex())
+        )
+
+
+def _said(wish: Wish) -> Json:
+    return {
+        "id": wish.id,
+        "saved_ms": wish.saved_ms,
+        "lot": msgspec.to_builtins(wish.listed),
+        "buys_every_days": wish.buys_every_days,
+    }

@@ -1,0 +1,45 @@
+"""Manifest of the saved searches feature."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from passby.node.manifest import CommandRef, Manifest, WebUi
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping, Sequence
+    from typing import Any
+
+    from passby.node.feature import NodeFeature
+    from passby.node.manifest import CommandHook
+
+
+def _services() -> Sequence[type[NodeFeature]]:
+    from passby.node.features.saved_searches.api import SavedSearchesFeature
+
+    return [SavedSearchesFeature]
+
+
+def _command_hooks() -> Mapping[CommandHook, Callable[..., Any]]:
+    from passby.node.features.saved_searches.command_hooks import HOOKS
+
+    return HOOKS
+
+
+def _web() -> WebUi:
+    from passby.node.features.saved_searches import pages
+
+    return WebUi(paths=pages.PATHS, slots=pages.SLOTS)
+
+
+FEATURE: Final = Manifest(
+    package=__package__,
+    services=_services,
+    commands=(
+        CommandRef("wish", "Things and wishes"),
+        CommandRef("garage", "Things and wishes", after="wish"),
+    ),
+    command_hooks=_command_hooks,
+    web=_web,
+    templates="templates",
+)

@@ -1,0 +1,81 @@
+"""Wishes on the pages: what was found, what is looked for, and the choice to tell nobody of it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from markupsafe import Markup
+from starlette.responses import Response
+
+from passby.node.features.saved_searches.api import SavedSearchesFeature
+from passby.node.web.form_preview import seen_by_others
+from passby.node.web.lot_view import thing_view
+from passby.node.web.request_context import HomeRow, HomeStep, Path, RequestContext, Slots
+from passby.protocol.i18n import gettext as _
+
+
+async def forget(visit: RequestContext) -> Response:
+    """Look for something no longer."""
+    await visit.node.feature(SavedSearchesFeature).drop(visit.part("id"))
+    return visit.go("/things")
+
+
+async def _found(visit: RequestContext) -> list[HomeRow]:
+    """Return what is on offer of what this person wanted to be told of."""
+    found = []
+    for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]:
+        enough = HomeStep(f"/things/{wish['id']}/forget", _("Look no longer"), is_main=False)
+        for match in wish["matches"]:
+            view = thing_view(match["offer"], visit.now_ms, visit.zone)
+            heading = _("Somebody has what you look for: {thing}", thing=view.name)
+            mark, button = _("Found"), _("Look at it")
+            found.append(
+                HomeRow(
+                    mark,
+                    heading,
+                    view.where,
+                    view.path,
+                    view.picture,
+                    button,
+                    steps=(enough,),
+                    is_open=False,
+                )
+            )
+    return found
+
+
+async def _wanted(visit: RequestContext) -> Markup:
+    """Return rows of what is looked for without a word to others."""
+    now_ms, zone = visit.now_ms, visit.zone
+    return visit.piece(
+        "wishes",
+        wishes=[
+            {
+                "id": wish["id"],
+                "view": thing_view(seen_by_others(wish["lot"], now_ms), now_ms, zone),
+                "found": [thing_view(one["offer"], now_ms, zone) for one in wish["matches"]],
+            }
+            for wish in (await visit.node.feature(SavedSearchesFeature).every(1))["wishes"]
+        ],
+    )
+
+
+async def _choice(visit: RequestContext, typed: Mapping[str, str]) -> Markup:
+    """Return the choice to be told alone."""
+    return visit.piece("look_alone", typed=typed)
+
+
+async def _look_alone(visit: RequestContext, lot: dict[str, Any]) -> str:
+    """Save a wish; return where it is seen."""
+    await visit.do(visit.node.feature(SavedSearchesFeature).save, lot=lot)
+    return "/things?done=wish"
+
+
+PATHS: Final[list[Path]] = [("POST", "/things/{id}/forget", forget)]
+SLOTS: Final[Slots] = {
+    "home": _found,
+    "wanted": _wanted,
+    "look": _choice,
+    "look_alone": _look_alone,
+}

@@ -1,0 +1,191 @@
+"""The parts of sensors and rules, joined with the node."""
+
+from __future__ import annotations
+
+from importlib.metadata import version
+from typing import Final
+
+import trio
+
+from passby.node.api.service import Service
+from passby.node.features.items.api import ItemsFeature
+from passby.node.features.rides.api import RidesFeature
+from passby.node.features.rides.ride_planner import Rides
+from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.tracks import moving, ways
+from passby.node.features.sensors.home_assistant import ShownThings
+from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.registry import Sensors
+from passby.node.features.sensors.rule_drafts import RuleDraft, RuleDrafts
+from passby.node.features.sensors.sources import SensorSources
+from passby.node.home.data_directory import Home
+from passby.node.notifications.notice_store import Notice, NoticeStore, notice_id, shortened
+from passby.node.parsing.amounts import TypedAmount, show_amount
+from passby.node.parsing.times import local_zone
+from passby.node.participant import Participant
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import use_catalogue
+from passby.protocol.units import Unit
+
+
+def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, LearntWays]:
+    """Return what hears, keeps and drafts, joined with the node."""
+    node, home, config = service.participant, Home(service.home), service.config()
+    things = service.feature(ItemsFeature).things
+    sensors = Sensors(home.series_path, node.clock)
+    name, zone = node.chains.author.hex()[:12], local_zone()
+    sources = SensorSources(
+        home.path / "sources.json",
+        sensors,
+        Topics(zone),
+        node.clock,
+        f"passby-{name}",
+        zone,
+        ShownThings(name, f"passby: {config.name}", version("passby"), things, sensors),
+        service.spoken,
+    )
+    drafts = RuleDrafts(
+        home.path / "drafts.json",
+        node,
+        things,
+        sensors,
+        lambda: node.rules.all().when,
+        config.currency,
+        lambda request: _is_answered(node, request),
+        service.spoken,
+    )
+    ways = LearntWays(sensors, service.feature(RidesFeature).rides)
+    language = service.spoken
+
+    def tell(draft: RuleDraft) -> None:
+        with use_catalogue(language):
+            tell_draft(service.notices, draft, node.clock())
+
+    drafts.on_draft(tell)
+    service.at_end.append(sensors.close)
+    for name, part in (
+        *(("sensors", sensors), ("sources", sources), ("drafts", drafts), ("ways", ways)),
+    ):
+        service.tasks[f"the {name} of rules and readings"] = part.run
+    return sensors, sources, drafts, ways
+
+
+def _is_answered(node: Participant, request: bytes) -> bool:
+    """Tell whether a trade is for an own request, or somebody has written about it."""
+    asked = node.fulfilled_requests.request_of
+    return any(asked(trade.id) == request for trade in node.desk.trades()) or any(
+        held.message.about == request and held.message.author != node.chains.author
+        for held in node.messenger.every()
+    )
+
+
+# Notices of what the person's rules propose, and of what they have done alone.
+
+
+def tell_draft(book: NoticeStore, draft: RuleDraft, now_ms: int) -> None:
+    """Note a draft, once: as a question, or with how to take back what was done."""
+    text = f"{draft.name}: {draft.reason} {_then(draft)}".rstrip()
+    named = notice_id("rule", draft.id, draft.state)
+    book.add(Notice(named, "rule", shortened(text), now_ms, lot=draft.entry, thing=draft.thing))
+
+
+def _then(draft: RuleDraft) -> str:
+    lot = draft.lot
+    if lot is None:
+        return draft.link
+    much = show_amount(TypedAmount(lot["amount"], Unit(lot["unit"])))
+    if not draft.alone:
+        return {
+            "ask": _("Ask your neighbours for {amount}?", amount=much),
+            "offer": _("Offer your neighbours {amount}?", amount=much),
+            "give": _("Give {amount} away?", amount=much),
+        }[draft.then]
+    done = {
+        "ask": _("Your neighbours were asked for {amount}.", amount=much),
+        "offer": _("{amount} of it is on offer now.", amount=much),
+        "give": _("{amount} of it is given away now.", amount=much),
+    }[draft.then]
+    return f"{done} {_('`passby rule undo` or your home page takes that back.')}"
+
+
+# Ways learnt from one's own positions, so that what lies along them is there before one leaves.
+#
+# Positions become trips, trips that come again become habits, and `features.rides` treats those as
+# rides to come. Positions never leave this node, and go after four weeks; a way stays a while
+# longer.
+
+WAYS_LOOK_S: Final = 3600
+"""How often ways are learnt from new positions: a habit is weeks old before it is one."""
+WAY_KEPT_S: Final = 60 * 24 * 3600
+"""A way that nobody has made for so long is no habit; a long holiday is shorter."""
+WAY_POINTS_MAX: Final = 60_000
+"""Points of all trips from which ways are learnt: 200 for each of three hundred."""
+
+_FASTEST_KM_H: Final = 350
+"""Whoever was faster was not there: a phone takes a wrong network for its place."""
+
+
+class LearntWays:
+    """Teaches rides from positions."""
+
+    def __init__(self, sensors: Sensors, rides: Rides) -> None:
+        self._sensors = sensors
+        self._rides = rides
+        self._seen: list[tuple[int, int]] = []
+        self._forgotten = trio.Event()
+        rides.on_forgotten(self._forget)
+
+    def _forget(self) -> None:
+        self._forgotten.set()
+
+    async def run(self) -> None:
+        """Learn whenever there is something new, until cancelled."""
+        while True:
+            if self._forgotten.is_set():
+                # Else the same ways would be learnt again from the same positions.
+                self._forgotten = trio.Event()
+                await self._sensors.forget_positions()
+            else:
+                await self.learn()
+            with trio.move_on_after(WAYS_LOOK_S):
+                await self._forgotten.wait()
+
+    async def learn(self) -> None:
+        """Learn the ways in all positions that are kept."""
+        tracks = await self._sensors.tracks()
+        # Some come late, as a log that was copied after the drive.
+        seen = [(len(track), track[-1][2]) for track in tracks if track]
+        if seen == self._seen:
+            return
+        trips = await trio.to_thread.run_sync(_trips, tracks)
+        self._rides.learn_more(trips, WAY_KEPT_S * 1000)
+        self._seen = seen
+
+
+def _trips(tracks: list[list[TrackPoint]]) -> list[list[TrackPoint]]:
+    """Return the trips in tracks, each once, although a phone and a car may both have seen it."""
+    found: list[list[TrackPoint]] = []
+    for trip in ways([_possible(track) for track in tracks if track], WAY_POINTS_MAX):
+        if not found or trip[0][2] >= found[-1][-1][2]:
+            found.append(trip)
+        elif len(trip) > len(found[-1]):
+            found[-1] = trip
+    return found
+
+
+def _possible(track: list[TrackPoint]) -> list[TrackPoint]:
+    """Return a track without points that are too far from both their neighbours."""
+
+    def is_far(one: TrackPoint, other: TrackPoint) -> bool:
+        moved = moving(one, other)
+        return moved is not None and moved[1] > _FASTEST_KM_H
+
+    return [
+        point
+        for at, point in enumerate(track)
+        if not (
+            0 < at < len(track) - 1
+            and is_far(track[at - 1], point)
+            and is_far(point, track[at + 1])
+        )
+    ]

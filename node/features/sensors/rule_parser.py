@@ -1,0 +1,361 @@
+"""Rules in words of the street, and as the lines of rules.toml.
+
+when the brake fluid is under 200 ml, ask for half a litre for at most 5 euro
+remind me when the oil gets low
+wenn Milch in 2 Tagen abläuft, verschenke sie
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import msgspec
+
+from passby.node.home.atomic_files import replace_private, unwritable
+from passby.node.market.inventory_rules import READY, WhenRule, check_when, condition_in
+from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount, show_amount
+from passby.node.parsing.prices import parse_price
+from passby.node.parsing.quantity_phrase import take_amount
+from passby.node.parsing.table_loader import words
+from passby.node.trade.auto_accept import parse_rules, read_rules
+from passby.node.trade.limits import RULES_MAX
+from passby.protocol.errors import ConfigError, RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
+from passby.protocol.text_encoding import in_utf_8
+from passby.protocol.text_folding import folded
+
+TYPED_RULE_MAX: Final = 300
+"""Characters of a rule: the longest that anybody has said has half of that."""
+_WHEN: Final = r"(?:when(?:ever)?|if|once|as soon as|wenn|sobald|falls)"
+_BEGIN: Final = re.compile(rf"\s*{_WHEN}\s+", re.IGNORECASE)
+_BEHIND: Final = re.compile(rf"(.+?),?\s+{_WHEN}\s+(.+)", re.IGNORECASE)
+"""What is to be done may come first: "remind me when ..."."""
+_ACTIONS: Final[tuple[tuple[str, re.Pattern[str]], ...]] = tuple(
+    (name, re.compile(rf"(?:please\s+|bitte\s+)?(?:{verbs})\b\s*(.*)", re.IGNORECASE))
+    for name, verbs in (
+        (
+            "ask",
+            "ask|look|get|buy|order|find|frage?|such\\w*|besorge?|kaufe?|hole?|bestelle?",
+        ),
+        ("give", "give|donate|verschenke?"),
+        ("offer", "offer|sell|biete?|verkaufe?"),
+        ("remind", "remind|tell|warn|notify|let me know|erinner\\w*|sag\\w*|warne?|melde?"),
+    )
+)
+_THEN: Final = re.compile(
+    r",\s*(?:then\s+|dann\s+)?|\s+then\s+"
+    r"|\s+(?=(?:ask|get|buy|order|offer|sell|give|remind|tell)\b)",
+    re.IGNORECASE,
+)
+_FOR: Final = r"(?:for at most|for up to|at most|up to|for|für höchstens|höchstens|bis zu|für)"
+_PRICE: Final = re.compile(rf",?\s*\b{_FOR}\s+((?:(?!\b{_FOR}\b).)+)$", re.IGNORECASE)
+"""What stands behind the last "for"."""
+_ALONE: Final = re.compile(
+    r",?\s*\b(?:by yourself|without asking(?: me)?|automatically|alone|allein|ohne zu fragen"
+    r"|automatisch|von selbst)\b"
+    r"(?:,?\s*(?:up to|at most|for at most|bis zu|höchstens)\s+(.+?)\s+(?:a|per|im)"
+    r"\s+(?:month|monat))?",
+    re.IGNORECASE,
+)
+_FILLER: Final = words("""
+    it them the rest more some what is left away me us my our neighbours neighbors neighbourhood
+    around for of again new back sie es ihn den die das mehr was übrig an um nach mir uns meine
+    nachbarn neue neues neuen etwas
+""")
+"""Words around an amount or a thing that say nothing here."""
+
+
+def read_when(text: str, currency: str) -> WhenRule:
+    """Return the rule that a sentence says.
+
+    Args:
+        text: as in the head of this file.
+        currency: of a price that names none.
+    """
+    if len(text) > TYPED_RULE_MAX:
+        raise UsageError(_("That is too long for a rule."))
+    plain = " ".join(text.split()).rstrip(".!")
+    alone = _ALONE.search(plain)
+    if alone is not None:
+        plain = plain[: alone.start()] + plain[alone.end() :]
+    wrong: UsageError | None = None
+    for when, then in _halves(plain):
+        try:
+            fields = condition_in(when)
+        except UsageError as error:
+            wrong = wrong or error
+            continue
+        deed = _deed(then, currency)
+        fields |= _about(fields.get("thing"), deed.thing, deed.fields["then"]) | deed.fields
+        if alone is not None:
+            fields |= {"alone": True, **({"per_month": alone[1]} if alone[1] else {})}
+        rule = WhenRule(**fields)
+        check_when(rule, currency)
+        return rule
+    raise wrong or UsageError(
+        "This does not say what to do then.",
+        'For example: "when the oil is under a litre, ask for more for at most 10 euro"',
+    )
+
+
+def _halves(text: str) -> Iterator[tuple[str, str]]:
+    """Yield each way to cut a sentence into a condition and an action."""
+    begun = _BEGIN.match(text)
+    behind = None if begun else _BEHIND.fullmatch(text)
+    if behind is not None and _is_action(behind[1]):
+        yield behind[2], behind[1]
+    plain = text[begun.end() :] if begun else text
+    for part in _THEN.finditer(plain):
+        if _is_action(plain[part.end() :]):
+            yield plain[: part.start()], plain[part.end() :]
+
+
+def _is_action(text: str) -> bool:
+    return any(found.fullmatch(text) for _, found in _ACTIONS)
+
+
+class _Deed(NamedTuple):
+    """What a rule does, and to what, where that is said."""
+
+    fields: dict[str, Any]
+    thing: str = ""
+
+
+def _deed(text: str, currency: str) -> _Deed:
+    name, found = next(
+        (name, found) for name, action in _ACTIONS if (found := action.fullmatch(text))
+    )
+    if name == "remind":
+        return _Deed({"then": name})
+    said, price = found[1], None
+    priced = _PRICE.search(said)
+    if priced is not None and _much(priced[1]) == (None, priced[1].strip()):
+        try:
+            parse_price(priced[1], currency)
+        except UsageError:
+            if any(letter.isdigit() for letter in priced[1]):
+                raise
+        else:
+            price, said = priced[1], said[: priced.start()]
+    amount, thing = _much(said)
+    given = {"amount": amount, "price": price}
+    return _Deed({"then": name, **{key: value for key, value in given.items() if value}}, thing)
+
+
+def _much(said: str) -> tuple[str | None, str]:
+    """Return the amount that words name, None for none, and the thing, "" for none.
+
+    Raises:
+        UsageError: quarts and the like, which are of two sizes.
+    """
+    named = said.strip(" ,").split()
+    while named and named[0].casefold() in _FILLER:
+        del named[0]
+    while named and named[-1].casefold() in _FILLER:
+        del named[-1]
+    text = " ".join(named)
+    if not text:
+        return None, ""
+    try:
+        parse_amount(text)
+    except AmbiguousMeasure:
+        raise
+    except UsageError:
+        amount, thing = take_amount(text, None, None)
+        return None if amount is None else show_amount(amount), thing.strip(" ,")
+    return text, ""
+
+
+def _about(watched: str | None, meant: str, then: str) -> dict[str, str]:
+    """Return the thing of a rule where only what is to be done names it, or what else it asks for.
+
+    Raises:
+        UsageError: one thing is watched, and another is to be offered.
+    """
+    if not meant:
+        return {}
+    if watched is None:
+        return {"thing": meant}
+    one, other = folded(watched), folded(meant)
+    if one in other or other in one:
+        return {}
+    if then == "ask":
+        return {"wanted": meant}
+    raise UsageError(
+        _("This watches {thing}, and offers {other}.", thing=watched, other=meant),
+        _("A rule offers what it watches."),
+    )
+
+
+def as_toml(rule: WhenRule) -> str:
+    """Return the lines of rules.toml that say a rule."""
+    given = {**msgspec.to_builtins(rule), "then": rule.then}
+    # JSON's strings, numbers and booleans are TOML's, too.
+    lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in given.items()]
+    return "\n".join(("", "[[when]]", *lines, ""))
+
+
+# A rule as a sentence for people: the ready ones in words of their own.
+
+
+def ready_name(rule: WhenRule) -> str:
+    """Return by which name a rule is switched on; "" for one of the person's own."""
+    return next((name for name, ready in READY.items() if ready == rule), "")
+
+
+def rule_words(rule: WhenRule) -> str:
+    """Return what a rule does, as a sentence; what the person has typed stands in it as it is."""
+    if name := ready_name(rule):
+        return _ready_words(name)
+    so, *more = _conditions(rule)
+    for other in more:
+        so = _("{one} and {other}", one=so, other=other)
+    thing = rule.thing or _("something")
+    said = _("When {thing} {is_so}, {do_that}.", thing=thing, is_so=so, do_that=_deed_said(rule))
+    if not rule.alone:
+        return said
+    if rule.per_month is None:
+        return f"{said} {_('Your node does it without asking.')}"
+    limit = _("Your node does it without asking, for {money} a month.", money=rule.per_month)
+    return f"{said} {limit}"
+
+
+def _ready_words(name: str) -> str:
+    return {
+        "low": _("Ask for more when only a fifth is left"),
+        "least": _("Never below what you said: neighbours first, then the maker"),
+        "spoils": _("Offer what is good for five weeks only"),
+        "food": _("Give food away two days before it spoils"),
+        "open": _("Offer what is open and good for five weeks only"),
+        "idle": _("Remind me of what was not touched for a year"),
+        "tools": _("Remind me of tools that lie idle for half a year"),
+        "service": _("Remind me when the car has gone 15,000 km"),
+        "battery": _("Ask for batteries when four are left"),
+        "medicine": _("Remind me of medicine two months before its end"),
+    }[name]
+
+
+def _conditions(rule: WhenRule) -> Iterator[str]:
+    if rule.below is not None:
+        yield _("is under {amount}", amount=rule.below)
+    if rule.under_least:
+        yield _("is less than should be there")
+    if rule.reaches is not None:
+        yield _("has gone {distance}", distance=rule.reaches)
+    if rule.is_open:
+        yield _("is open")
+    if rule.best_before_days is not None:
+        yield gettext_plural(
+            rule.best_before_days,
+            "is good for {number} day at most",
+            "is good for {number} days at most",
+        )
+    if rule.runs_out_days is not None:
+        yield gettext_plural(
+            rule.runs_out_days, "runs out within {number} day", "runs out within {number} days"
+        )
+    if rule.unused_days is not None:
+        yield gettext_plural(
+            rule.unused_days, "was not used for {number} day", "was not used for {number} days"
+        )
+
+
+def _deed_said(rule: WhenRule) -> str:
+    """Return what is done then."""
+    much, price = rule.amount, rule.price
+    if rule.wanted is not None:
+        much = f"{much} {rule.wanted}" if much else rule.wanted
+    match rule.then:
+        case "ask" if much and price:
+            return _("ask for {amount} for at most {price}", amount=much, price=price)
+        case "ask" if price:
+            return _("ask for more for at most {price}", price=price)
+        case "ask":
+            return _("ask for {amount}", amount=much) if much else _("ask for more")
+        case "offer" if much and price:
+            return _("offer {amount} for {price}", amount=much, price=price)
+        case "offer" if price:
+            return _("offer it for {price}", price=price)
+        case "offer":
+            return _("offer {amount}", amount=much) if much else _("offer it")
+        case "give":
+            return _("give {amount} away", amount=much) if much else _("give it away")
+        case "remind":
+            return _("remind me")
+
+
+# rules.toml as programs change it: a [[when]] comes or goes, all else stays as it was written.
+
+_HEAD: Final = re.compile(r"\s*\[\[\s*when\s*\]\]")
+
+
+def add_when(path: Path, words: str, currency: str) -> WhenRule:
+    """Add the rule that a sentence says, or a ready one by its name; one that is there stays.
+
+    Args:
+        path: rules.toml.
+        words: see `when_words`.
+        currency: of a price that names none.
+    """
+    rule = READY.get(words.strip()) or read_when(words, currency)
+    held = read_rules(path).when
+    if rule in held:
+        return rule
+    if len(held) >= RULES_MAX:
+        raise RefusedError(_("There are {most} rules already.", most=RULES_MAX))
+    _change(path, _text(path) + as_toml(rule), (*held, rule))
+    return rule
+
+
+def remove_when(path: Path, rule_id: str) -> WhenRule:
+    """Remove a rule; return it.
+
+    Raises:
+        ConfigError: the file has a mistake, or is written so that only a person can change it.
+    """
+    held = read_rules(path).when
+    place = next((at for at, rule in enumerate(held) if rule.id == rule_id), None)
+    if place is None:
+        raise RefusedError(_("There is no such rule."), "`passby rule list` shows them.")
+    lines = _text(path).splitlines(keepends=True)
+    heads = [at for at, line in enumerate(lines) if _HEAD.match(line)]
+    if place < len(heads):
+        begin, end = heads[place], heads[place] + 1
+        while end < len(lines) and not lines[end].lstrip().startswith("["):
+            end += 1
+        # What stands right above the next table is said of that.
+        while end > begin + 1 and (not lines[end - 1].strip() or lines[end - 1].startswith("#")):
+            end -= 1
+        if begin and not lines[begin - 1].strip():
+            begin -= 1
+        del lines[begin:end]
+    _change(path, "".join(lines), (*held[:place], *held[place + 1 :]))
+    return held[place]
+
+
+def _text(path: Path) -> str:
+    if not path.exists():
+        return ""
+    return in_utf_8(path.read_bytes()).decode().replace("\r\n", "\n")
+
+
+def _change(path: Path, text: str, wanted: tuple[WhenRule, ...]) -> None:
+    """Write the file, if it then says what is wanted: with a mistake in it no rule would count."""
+    try:
+        says = parse_rules(text, str(path)).when
+    except ConfigError:
+        says = None
+    if says != wanted:
+        raise ConfigError(
+            _("{path} is written so that only you can change it.", path=path),
+            _("Open it in an editor, and write or delete the rule there."),
+        )
+    try:
+        replace_private(path, text.encode())
+    except OSError as error:
+        raise unwritable(path, error) from None

@@ -1,0 +1,1 @@
+"""Vacation mode: pause all offers for a period and resume them afterwards."""

@@ -1,0 +1,31 @@
+"""`pause` and `resume` of all offers at once are the switch for days away."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+from passby.node.cli import formatting
+from passby.node.cli.framework import Session
+from passby.node.features.vacation_mode.api import VacationModeFeature
+from passby.node.manifest import CommandHook
+
+
+def _go(session: Session, times: dict[str, int]) -> Any:
+    if (
+        times.get("from_ms", 0) > formatting.now_ms()
+        and session.call(VacationModeFeature.show)["away"]
+    ):
+        return []  # the switch is taken: each offer gets a pause for these later days
+    paused = session.get("/v1/book", own=1, limit=1)["paused"]
+    before = {(one["id"], one["paused_until_ms"]) for one in paused}
+    after = session.call(VacationModeFeature.go, **times)["lots"]
+    return [one for one in after if (one["id"], one["paused_until_ms"]) not in before]
+
+
+def _back(session: Session, _times: dict[str, int]) -> Any:
+    # What is paused for another reason is left to the command, which resumes all.
+    return [one for one in session.call(VacationModeFeature.back)["lots"] if not one["paused"]]
+
+
+HOOKS: Final[dict[CommandHook, Callable[..., Any]]] = {"pause": _go, "resume": _back}

@@ -1,0 +1,52 @@
+"""Root types a command for a home that belongs to another user: it is done as that user.
+
+So `sudo passby --home /var/lib/passby status` works for the machine's own node, whose user nobody
+can log in as. Its home lies in a folder that only root may enter; as for the node itself, systemd
+puts another one in its place that has this home alone (systemd.exec(5), DynamicUser). That is done
+here for the one command, in a mount namespace of its own.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from typing import Final
+
+from passby.node.home.data_directory import default_path
+
+_IS_OPENED: Final = "PASSBY_HOME_IS_OPENED"
+_OPEN: Final = """
+exec 9<"$1"
+mount -t tmpfs -o mode=755,size=64k passby "$2"
+mkdir "$1"
+mount --no-canonicalize --bind /proc/self/fd/9 "$1"
+exec 9<&-
+shift 2
+exec "$@"
+"""
+
+
+def act_as_owner(args: list[str]) -> None:
+    """Give up root's rights for those of the home's owner, if root types this and is not that."""
+    if sys.platform != "linux" or os.geteuid() != 0 or "--system" in args:
+        return
+    told = [one.partition("=")[2] for one in args if one.startswith("--home=")]
+    if "--home" in args:
+        told = args[args.index("--home") + 1 :][:1]
+    path = Path(told[0]).expanduser() if told else default_path()
+    try:
+        home = path.resolve(strict=True)
+        owner = home.stat()
+        if owner.st_uid == 0 or not (home / "config.toml").is_file():
+            return
+        is_closed = not home.parent.stat().st_mode & 0o001
+    except OSError:
+        return
+    if is_closed and _IS_OPENED not in os.environ:
+        again = [sys.executable, "-P", "-m", "passby.node.cli", *args]
+        words = ["unshare", "--mount", "sh", "-ec", _OPEN, "sh", str(home), str(home.parent)]
+        os.execvpe("unshare", [*words, *again], os.environ | {_IS_OPENED: "1"})  # noqa: S606, S607
+    os.setgroups([])
+    os.setgid(owner.st_gid)
+    os.setuid(owner.st_uid)

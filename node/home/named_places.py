@@ -1,0 +1,283 @@
+"""Places as the person here names them: "home", "school", "mum", and whatever a map knows.
+
+Own names stay in the home and its backups. Neighbours only ever see the cell of a place.
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final, NamedTuple
+
+import msgspec
+from msgspec import Meta
+
+from passby.geo.cells import (
+    PUBLISHED_RESOLUTION,
+    cell_at,
+    cell_text,
+    centre_of,
+    parent_at,
+    parse_cell,
+    parse_place,
+)
+from passby.geo.limits import PLACES_FOUND_MAX
+from passby.geo.places.geocode import find_place, search_places
+from passby.geo.places.reverse_geocode import Place, Point, fold, nearest_place, town_around
+from passby.node.home.atomic_files import PrivateFile
+from passby.protocol.errors import RefusedError, UsageError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.home.data_directory import Home
+
+LANDMARKS_MAX: Final = 500
+"""Own names for places: a carrier's customers. Each typed place is compared with all."""
+LANDMARK_NAME_MAX: Final = 60
+"""Letters of one of them, which has to fit into a line with its town."""
+
+_ARTICLE: Final = re.compile(
+    r"(?:to )?(?:the|my|our|der|die|das|dem|den|zum|zur|mein|meine|de|het|mijn|la|le|les|el|al|mi)"
+    r"(?: la)? (?=.)"
+)
+_MIDDLE_WORDS: Final = """
+station, train station, railway station, centre, center, city, city centre, city center, town,
+town centre, town center, downtown; bahnhof, hauptbahnhof, hbf, zentrum, innenstadt, stadt;
+centraal, centraal station, centrum, stad; gare, centre ville; estacion, centro
+"""
+_OWN_WORDS: Final = """
+school, work, office, job, gym, shop, store, supermarket, market, church, mosque, hospital, doctor,
+airport, library, pool, harbour, beach, forest, park, nursery, kindergarten, university, mum, mom,
+mother, dad, father, parents, grandma, grandpa, granny, sister, brother;
+schule, arbeit, buro, laden, supermarkt, markt, kirche, krankenhaus, arzt, flughafen, strand, wald,
+kita, uni, mama, mutter, papa, vater, eltern, oma, opa, schwester, bruder;
+werk, kantoor, winkel, kerk, ziekenhuis, dokter, luchthaven, vliegveld, bos, moeder, vader, ouders,
+zus, broer; ecole, travail, bureau, magasin, marche, eglise, hopital, medecin, aeroport, plage,
+maman; escuela, trabajo, oficina, tienda, mercado, iglesia, playa, aeropuerto
+"""
+_MIDDLES: Final = frozenset(re.split(r"[,;]\s+", _MIDDLE_WORDS.strip()))
+"""What stands in the middle of a town, and is meant without naming the town."""
+_EVERYBODYS: Final = frozenset(re.split(r"[,;]\s+", _OWN_WORDS.strip()))
+"""Places of which everybody has another one; some far town has each of these names."""
+_HOME: Final = "home"
+_HOMES: Final = frozenset(
+    {
+        _HOME,
+        "at home",
+        "door",
+        "at my door",
+        "an meiner tur",
+        "tur",
+        "haustur",
+        "zuhause",
+        "zu hause",
+    }
+)
+"""What people say for it, folded."""
+
+
+class Landmark(msgspec.Struct, frozen=True):
+    """An own name for a place, in degrees."""
+
+    name: Annotated[str, Meta(min_length=1, max_length=LANDMARK_NAME_MAX)]
+    latitude: Annotated[float, Meta(ge=-90, le=90)]
+    longitude: Annotated[float, Meta(ge=-180, le=180)]
+
+
+class UnnamedPlaceError(UsageError):
+    """A place of which everybody has an own one, and nobody has said yet where it is.
+
+    Args:
+        name: under which it would be kept.
+        typed: what the person wrote.
+    """
+
+    def __init__(self, name: str, typed: str) -> None:
+        super().__init__(
+            _("Where is {place}?", place=typed),
+            _("Say it once: `passby place add {name} PLACE`", name=name),
+        )
+        self.name = name
+
+
+class TypedPlace(NamedTuple):
+    """What was understood of a typed place.
+
+    Attributes:
+        name: for people; of degrees and cells, the town that is nearest.
+        at: latitude and longitude in degrees, as exactly as they are known.
+        cell: the cell that may be published, in H3's text form.
+        note: what to tell people of how it was understood; mostly empty.
+    """
+
+    name: str
+    at: Point
+    cell: str
+    note: str = ""
+
+
+class OwnPlaces:
+    """Reads places for one home. Every call reads the file, which other programs change too.
+
+    Args:
+        path: the private file of landmarks; None for none.
+        home: the home's own cell; None while there is no home.
+        around: where names are looked for first while there is no home, degrees.
+    """
+
+    def __init__(self, path: Path | None, home: int | None, around: Point | None = None) -> None:
+        self._path = path
+        self._home = home
+        self._around = around if home is None else centre_of(home)
+        self._cells: dict[str, int] = {}
+
+    @classmethod
+    def of(cls, home: Home) -> OwnPlaces:
+        return cls(home.places_path, parse_cell(home.config().cell))
+
+    def landmarks(self) -> tuple[Landmark, ...]:
+        """Return the own places, "home" first."""
+        kept = self._file().read()
+        return kept if self._home is None else (Landmark(_HOME, *centre_of(self._home)), *kept)
+
+    def held(self) -> list[TypedPlace]:
+        """Return the own places as they are read; see `landmarks`."""
+        return [_typed(Place(*msgspec.structs.astuple(one))) for one in self.landmarks()]
+
+    def add(self, name: str, place: str) -> Landmark:
+        """Keep a name for a place, instead of the one that it named before.
+
+        Raises:
+            RefusedError: there are LANDMARKS_MAX already.
+        """
+        called = " ".join(name.split())
+        if not fold(called) or len(called) > LANDMARK_NAME_MAX:
+            raise UsageError(
+                _("{name} is no name for a place.", name=repr(name)),
+                _("Use up to {most} letters, as in: school", most=LANDMARK_NAME_MAX),
+            )
+        if fold(called) == _HOME:
+            raise UsageError(
+                _("Home is where your node is."), "Move it: `passby config set cell PLACE`"
+            )
+        others = [one for one in self._file().read() if fold(one.name) != fold(called)]
+        if len(others) >= LANDMARKS_MAX:
+            raise RefusedError(
+                _("{most} places are kept already.", most=LANDMARKS_MAX),
+                "Remove one: `passby place remove NAME`",
+            )
+        added = Landmark(called, *self.find(place).at)
+        self._file().write((*others, added))
+        return added
+
+    def remove(self, name: str) -> Landmark:
+        kept = self._file().read()
+        gone = next((one for one in kept if fold(one.name) == fold(name)), None)
+        if gone is None:
+            raise RefusedError(
+                _("You have named no place {name}.", name=repr(name)),
+                "These are your places: `passby place list`",
+            )
+        self._file().write(tuple(one for one in kept if one is not gone))
+        return gone
+
+    def find(self, text: str) -> TypedPlace:
+        """Return the place in `text`: an own name, a town, a postcode, degrees or a cell.
+
+        Raises:
+            UsageError: there is none, or several are as likely; then the hint names two.
+        """
+        if (exact := _exact(text)) is not None:
+            return exact
+        if (own := self._own(text)) is not None:
+            return own
+        name = _ARTICLE.sub("", fold(text), count=1)
+        if name in _EVERYBODYS:
+            raise UnnamedPlaceError(name, " ".join(text.split()))
+        return _typed(find_place(text, self._around))
+
+    def cell_of(self, text: str) -> int:
+        """Return the cell of a typed place that may be published; a file names one many times."""
+        if text not in self._cells:
+            if len(self._cells) >= LANDMARKS_MAX:
+                self._cells.clear()
+            self._cells[text] = parse_cell(self.find(text).cell)
+        return self._cells[text]
+
+    def search(self, text: str, most: int = PLACES_FOUND_MAX) -> list[TypedPlace]:
+        """Return the places that `text` may mean, the likeliest first; for lists to choose from.
+
+        Raises:
+            UsageError: a postcode that may be of several countries.
+        """
+        if (exact := _exact(text)) is not None:
+            return [exact]
+        begun = fold(text)
+        own = [one for one in self.held() if begun and fold(one.name).startswith(begun)]
+        return [*own, *(_typed(one) for one in search_places(text, self._around, most))][:most]
+
+    def _own(self, text: str) -> TypedPlace | None:
+        """Return what only somebody here calls so, or None."""
+        names = {fold(text), _ARTICLE.sub("", fold(text), count=1)}
+        if names & _HOMES:
+            names.add(_HOME)
+        for one in self.held():
+            if fold(one.name) in names:
+                return one
+        town = town_around(self._around) if self._around and names & _MIDDLES else None
+        if town is None:
+            return None
+        name = " ".join(text.split())
+        note = _(
+            "{place} is taken as the middle of {town}. Say where it is once: `passby place add"
+            " {name} PLACE`",
+            place=name,
+            town=town.name,
+            name=min(names & _MIDDLES, key=len),
+        )
+        return _typed(town._replace(name=f"{name}, {town.name}", note=note))
+
+    def _file(self) -> PrivateFile[tuple[Landmark, ...]]:
+        return PrivateFile(self._path, tuple[Landmark, ...], ())
+
+
+def around_zone(zone: str) -> Point | None:
+    """Return the town that a time zone is named after, as "Europe/Amsterdam"; None if none is.
+
+    It says in which country names are looked for while there is no home.
+    """
+    region, _, town = zone.rpartition("/")
+    found = search_places(town.replace("_", " "), None, 1) if region else []
+    return found[0].at if found else None
+
+
+def home_cell(cell: str) -> str:
+    """Return the cell by which a home is known, from a typed one that may be finer."""
+    return cell_text(parent_at(parse_cell(cell), PUBLISHED_RESOLUTION))
+
+
+def _exact(text: str) -> TypedPlace | None:
+    """Return the place that degrees or a cell say, None for any other text.
+
+    Raises:
+        UsageError: degrees that are nowhere on Earth.
+    """
+    plain = text.strip()
+    parts = plain.replace(",", " ").split()
+    try:
+        degrees = [float(part) for part in parts]
+    except ValueError:
+        degrees = []
+    if len(degrees) == 2:
+        cell, at = parse_place(plain), (degrees[0], degrees[1])
+    elif re.fullmatch("(?:0x)?8[0-9a-fA-F]{14}", plain):
+        cell = parse_cell(plain)
+        at = centre_of(cell)
+    else:
+        return None
+    near = nearest_place(at)
+    return TypedPlace(near.name if near else plain, at, cell_text(cell))
+
+
+def _typed(place: Place) -> TypedPlace:
+    return TypedPlace(place.name, place.at, cell_text(cell_at(*place.at)), place.note)

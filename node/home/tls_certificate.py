@@ -1,0 +1,198 @@
+"""The certificate of the pages, in files that a tool such as certbot renews.
+
+They are looked at with every connection, so a renewed one counts at once. While a new one does not
+fit, as when only one of the two files is written yet, the one before goes on.
+"""
+
+from __future__ import annotations
+
+import logging
+import ssl
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.protocol.errors import ConfigError
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.home.config import Config
+
+log = logging.getLogger(__name__)
+_RENEWED_BEFORE: Final = timedelta(days=10)
+"""Tools renew a certificate of 90 days a month before its end, and one of 45 days two weeks."""
+
+
+class FittingCertificate(NamedTuple):
+    """A certificate with its key.
+
+    Attributes:
+        names: what it is for: host names, also such as "*.example.org", and IP addresses.
+        ends: until when it is good.
+        tls: serves it.
+    """
+
+    names: tuple[str, ...]
+    ends: datetime
+    tls: ssl.SSLContext
+
+
+class PageCertificate:
+    """The certificate that the settings name.
+
+    Args:
+        chain: the certificate and those that lead from it to a known authority, PEM.
+        key: its private key, PEM, without a passphrase.
+    """
+
+    def __init__(self, chain: Path, key: Path) -> None:
+        self._files = (chain, key)
+        self._looked: Sequence[object] = ()
+        self._found: FittingCertificate | None = None
+        self._wrong: ConfigError | None = None
+
+    @classmethod
+    def of(cls, config: Config) -> PageCertificate | None:
+        """Return the certificate of a node; None if its settings name none."""
+        if config.certificate is None:
+            return None
+        chain = Path(config.certificate).expanduser()
+        key = Path(config.certificate_key).expanduser() if config.certificate_key else chain
+        return cls(chain, key)
+
+    def now(self) -> FittingCertificate:
+        """Return the newest certificate that fits its key.
+
+        Raises:
+            ConfigError: there was none yet; with the reason.
+        """
+        looked = [_changed(file) for file in self._files]
+        if looked != self._looked:
+            self._looked = looked
+            try:
+                self._found, self._wrong = _read(*self._files), None
+            except ConfigError as error:
+                log.warning("%s %s", error.message, error.hint)
+                self._wrong = error
+        if self._found is None:
+            assert self._wrong is not None
+            raise self._wrong
+        return self._found
+
+    def wrong(self) -> ConfigError | None:
+        """Return what is wrong with the files as they are now, also while an older one serves."""
+        try:
+            self.now()
+        except ConfigError as error:
+            return error
+        return self._wrong
+
+    def hosts(self, port: int) -> frozenset[str]:
+        """Return how a browser may name this machine at a port; a "*" stands for one word."""
+        try:
+            names = self.now().names
+        except ConfigError:
+            return frozenset()
+        return frozenset(at_port(name, port) for name in names)
+
+    def address(self, port: int) -> str | None:
+        """Return the host by which phones call a port; None if the certificate names none."""
+        try:
+            names = self.now().names
+        except ConfigError:
+            return None
+        return next((at_port(name, port) for name in names if "*" not in name), None)
+
+    def tls(self) -> ssl.SSLContext:
+        """Return what serves the pages: each connection gets the certificate of that moment."""
+        served = _empty_context()
+
+        def choose(connection: ssl.SSLObject, _name: str | None, _: ssl.SSLContext) -> int | None:
+            try:
+                connection.context = self.now().tls
+            except ConfigError:
+                return ssl.ALERT_DESCRIPTION_INTERNAL_ERROR
+            return None
+
+        served.sni_callback = choose
+        return served
+
+
+def guests_origin(config: Config) -> str | None:
+    """Return how the addresses of guests' pages begin; None if there is no way by HTTPS."""
+    certificate = PageCertificate.of(config)
+    if config.guests_link is not None or certificate is None or config.guests == "off":
+        return config.guests_link
+    host = certificate.address(int(config.guests.rpartition(":")[2]))
+    return None if host is None else f"https://{host}"
+
+
+def check_certificate(certificate: PageCertificate, now: datetime) -> tuple[bool, str, str]:
+    """Return whether a certificate is in order, what it is, and what would mend it."""
+    wrong = certificate.wrong()
+    if wrong is not None:
+        return False, wrong.message, wrong.hint
+    found = certificate.now()
+    named, day = ", ".join(found.names), f"{found.ends:%Y-%m-%d}"
+    if all("*" in name for name in found.names):
+        why = _("{names}: phones need one name to call", names=named)
+        return False, why, _("Get a certificate that names your machine.")
+    if found.ends <= now:
+        why = _("for {names}, and ended on {day}: browsers refuse it", names=named, day=day)
+    elif found.ends - now < _RENEWED_BEFORE:
+        why = _("for {names}, and ends on {day}", names=named, day=day)
+    else:
+        return True, _("for {names}, until {day}", names=named, day=day), ""
+    return False, why, _("Renew it; see why the tool that does so has not: `certbot renew`")
+
+
+def at_port(name: str, port: int) -> str:
+    """Return a host as a browser names it: it leaves the port of HTTPS out."""
+    host = f"[{name}]" if ":" in name else name
+    return host if port == 443 else f"{host}:{port}"
+
+
+def _changed(file: Path) -> object:
+    try:
+        found = file.stat()
+    except OSError:
+        return None
+    return found.st_ino, found.st_mtime_ns, found.st_size
+
+
+def _empty_context() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["http/1.1"])
+    return context
+
+
+def _read(chain: Path, key: Path) -> FittingCertificate:
+    # Most nodes have no certificate.
+    from cryptography import x509
+
+    for file in (chain, key):
+        try:
+            file.read_bytes()
+        except OSError as error:
+            raise ConfigError(
+                _("{path} cannot be read: {error}.", path=file, error=error.strerror),
+                _("The node needs the right to read it, also after it is renewed."),
+            ) from None
+    context = _empty_context()
+    try:
+        leaf = x509.load_pem_x509_certificates(chain.read_bytes())[0]
+        # Without a password it would ask for one at the terminal.
+        context.load_cert_chain(chain, key, password="")
+        named = leaf.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (ValueError, OSError, x509.ExtensionNotFound) as error:
+        raise ConfigError(
+            _("{path} and its key do not fit: {error}.", path=chain, error=error),
+            _("Name the whole chain in `certificate`, and its key in `certificate_key`."),
+        ) from None
+    names = (
+        *named.get_values_for_type(x509.DNSName),
+        *map(str, named.get_values_for_type(x509.IPAddress)),
+    )
+    return FittingCertificate(names, leaf.not_valid_after_utc.astimezone(UTC), context)

@@ -1,0 +1,105 @@
+"""A node whose event loop is watched.
+
+`python -m passby.node.lab.bench.event_loop_monitor FILE COMMAND ...` runs a command of passby. Whatever
+keeps the loop from everybody else for HELD_MIN_S is a line in FILE: a `Hold` as JSON.
+"""
+
+from __future__ import annotations
+
+import gc
+import runpy
+import signal
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from types import FrameType
+from typing import Final
+
+import msgspec
+import trio
+
+HELD_MIN_S: Final = 0.01
+_LOOK_EVERY_S: Final = 0.005
+_SHOWN_FRAMES: Final = 3
+
+
+class Hold(msgspec.Struct, frozen=True):
+    """One step of a task that held the loop.
+
+    Attributes:
+        began_s: by `time.monotonic`, which all processes of a machine share.
+        took_s: until others had their turn.
+        cpu_s: processor time that this thread used meanwhile; others used the rest.
+        by: the functions that it was found in most often, the innermost last.
+    """
+
+    began_s: float
+    took_s: float
+    cpu_s: float
+    by: str
+
+
+class _LoopWatch(trio.abc.Instrument):
+    """Notes what holds the loop; an alarm of the system has it look where a long step is."""
+
+    def __init__(self, path: Path) -> None:
+        self._notes = path.open("ab", buffering=0)
+        self._began_s = self._cpu_s = self._collecting_s = 0.0
+        self._seen: Counter[str] = Counter()
+        signal.signal(signal.SIGALRM, self._look)
+        gc.callbacks.append(self._collect)
+
+    def before_task_step(self, _task: trio.lowlevel.Task) -> None:
+        """Begin to count."""
+        self._cpu_s, self._began_s = time.thread_time(), time.monotonic()
+        signal.setitimer(signal.ITIMER_REAL, _LOOK_EVERY_S, _LOOK_EVERY_S)
+
+    def after_task_step(self, task: trio.lowlevel.Task) -> None:
+        """Write down a step that was long."""
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        took_s = time.monotonic() - self._began_s
+        if took_s >= HELD_MIN_S:
+            seen = self._seen.most_common(1)
+            by = seen[0][0] if seen else task.name
+            hold = Hold(self._began_s, took_s, time.thread_time() - self._cpu_s, by)
+            self._notes.write(msgspec.json.encode(hold) + b"\n")
+        self._seen.clear()
+
+    def _look(self, _signal: int, frame: FrameType | None) -> None:
+        self._seen[" > ".join([*_own(frame)][:_SHOWN_FRAMES][::-1])] += 1
+
+    def _collect(self, phase: str, _what: dict[str, int]) -> None:
+        """Note what Python itself does now and then, which holds up every thread."""
+        if phase == "start":
+            self._collecting_s = time.monotonic()
+        elif (took_s := time.monotonic() - self._collecting_s) >= _LOOK_EVERY_S:
+            self._seen["garbage collection"] += round(took_s / _LOOK_EVERY_S)
+
+
+def _own(frame: FrameType | None) -> Iterator[str]:
+    """Yield the functions of passby that are running, from the innermost."""
+    while frame is not None:
+        module = frame.f_globals.get("__name__", "")
+        if module.startswith("passby.") and not module.startswith(__name__):
+            yield f"{module.removeprefix('passby.')}.{frame.f_code.co_name}"
+        frame = frame.f_back
+
+
+def holds(path: Path, since_s: float) -> list[Hold]:
+    """Return what has held the loop since then."""
+    found = [msgspec.json.decode(line, type=Hold) for line in path.read_bytes().splitlines()]
+    return [hold for hold in found if hold.began_s >= since_s]
+
+
+def main() -> None:
+    """Run a command of passby, and watch the loops that it starts."""
+    path = Path(sys.argv.pop(1))
+    trio.run = partial(trio.run, instruments=[_LoopWatch(path)])  # type: ignore[assignment]
+    runpy.run_module("passby.node.cli", run_name="__main__", alter_sys=True)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,125 @@
+"""What a node asks of a small machine: the time to start, and memory at rest and on a busy day.
+
+`start_s` is from the start of the process to its first answer, `help_s` all of `passby --help`,
+both medians; beside them stands `python_s`, an interpreter that does nothing. `rest` is the node
+and its helpers after it has met a neighbour, offered something and shown every page once. `day` is
+the same after the neighbour has brought a day of a busy street and the node has
+learnt from it; `peak_mib` the most that they held together meanwhile.
+
+`private_mib` is what these processes have written and hold alone, and so is `peak_mib`.
+`resident_mib` adds the files of Python and its libraries, which the system can drop and read again.
+"""
+
+from __future__ import annotations
+
+import statistics
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+from passby.geo.cells import cell_at, cell_text
+from passby.node.clock import machine_clock
+from passby.node.daemon.memory_tuning import GIVE_BACK_EVERY_S
+from passby.node.lab.bench.harness import LOT, Progress, children, follow, rollup_mib
+from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
+from passby.node.lab.bench.web_latency import UP_WITHIN_S, Browser, everyday_names
+from passby.node.lab.demo.local_cluster import POLL_S, Household, free_ports, wait_for
+from passby.node.web.pages import PATHS
+
+STARTS: Final = 5
+LOTS: Final = 3_000
+"""A busy street says a million things a year."""
+LISTED: Final = 10
+REST_S: Final = GIVE_BACK_EVERY_S + 2
+"""Until what follows a start is done."""
+
+
+def run(progress: Progress) -> dict[str, Any]:
+    """Return the figures."""
+    with TemporaryDirectory(prefix="passby-bench-") as folder:
+        place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
+        ada, ben = (
+            Household(Path(folder) / name, name, place, port, now_ms)
+            for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
+        )
+        try:
+            progress("starts")
+            figures: dict[str, Any] = {
+                "python_s": _takes_s("-c", ""),
+                "help_s": _takes_s("-m", "passby.node.cli", "--help"),
+                "start_s": round(statistics.median(_start_s(ada) for _ in range(STARTS)), 2),
+            }
+            progress("a node at rest")
+            _start_s(ben)
+            ada.post("/v1/join", {"address": ben.get("/v1/invite")["link"]})
+            ben.wait_for_offer(ada.post("/v1/lots", {"lots": [LOT]})["results"][0]["id"])
+            _show_pages(ada)
+            figures["rest"] = _at_rest(ada, ben)
+            progress(f"a busy day: {LOTS:,} offers")
+            named = [(None, name) for name in everyday_names()]
+            records = list(listed_records(LOTS, now_ms, named, LISTED))
+            put_in(ben.home.database_path, iter(records))
+            ada.stop()
+            for node in (ada, ben):
+                follow(node, {one.entry.body.author for one in records}, now_ms)
+                _start_s(node)
+            with ThreadPoolExecutor(1) as pool:
+                day, peak = pool.submit(_busy_day, ada, ben), 0.0
+                while not day.done():
+                    peak = max(peak, _held_mib(ada, "Private_Dirty"))
+                    time.sleep(POLL_S)
+                day.result()
+            return figures | {"day": _at_rest(ada, ben), "peak_mib": peak}
+        finally:
+            for node in (ada, ben):
+                node.stop()
+
+
+def _takes_s(*arguments: str) -> float:
+    times = []
+    for _ in range(STARTS):
+        started = time.perf_counter()
+        subprocess.run([sys.executable, *arguments], check=True, capture_output=True)  # noqa: S603 - ours
+        times.append(time.perf_counter() - started)
+    return round(statistics.median(times), 2)
+
+
+def _start_s(node: Household) -> float:
+    node.stop()
+    started = time.perf_counter()
+    node.start()
+    node.wait_until_up()
+    return time.perf_counter() - started
+
+
+def _show_pages(node: Household) -> None:
+    browser = Browser(node)
+    for method, path, _ in PATHS:
+        if method == "GET" and "{" not in path:
+            browser.get(path)
+    browser.get("/near?q=ladder")
+
+
+def _busy_day(node: Household, neighbour: Household) -> None:
+    node.post("/v1/join", {"address": neighbour.address})
+    wait_for("all offers", lambda: node.get("/v1/status")["lots_open"] >= LOTS, UP_WITHIN_S)
+    _show_pages(node)
+    node.post("/v1/learned")
+
+
+def _at_rest(node: Household, neighbour: Household) -> dict[str, float]:
+    neighbour.stop()
+    time.sleep(REST_S)
+    return {
+        "private_mib": _held_mib(node, "Private_Dirty"),
+        "resident_mib": _held_mib(node, "Rss"),
+    }
+
+
+def _held_mib(node: Household, kind: str) -> float:
+    pid = node.pid
+    return round(sum(rollup_mib(one, kind) for one in (pid, *children(pid))) if pid else 0, 1)

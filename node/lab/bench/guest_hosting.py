@@ -1,0 +1,125 @@
+"""A host with many guests: what each takes, and how soon all see what one of them offers.
+
+`memory_mib` is each guest's share of the machine's memory (PSS): what several processes have in
+common is divided among them. `seen_s` is from before one guest offers something until the last of
+the others has it among what is near. `idle_cpu` is the share of a core that one guest's node takes
+while nobody says anything, and `operator_idle_cpu` that of the node with which they all speak.
+"""
+
+from __future__ import annotations
+
+import secrets
+import statistics
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+from passby.node.api.client import Client
+from passby.node.clock import machine_clock
+from passby.node.features.guest_hosting.guest_store import Guests, guest_config
+from passby.node.features.guest_hosting.limits import memory_of
+from passby.node.home.config import Config, with_value
+from passby.node.lab.bench.harness import CELL, LOT, as_ms, cpu_s
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+from passby.protocol.errors import LocalError
+from passby.protocol.keys import Certificate, SigningKey
+
+UP_WITHIN_S: Final = 600.0
+IDLE_S: Final = 30.0
+REST_S: Final = 20.0
+"""Until what came with the start is said: new neighbours are asked who they are."""
+OFFERS: Final = 5
+
+
+def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
+    """Return the figures."""
+    with TemporaryDirectory(prefix="passby-bench-") as folder:
+        port, browsers = free_ports(2)
+        operator = Household(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
+        text = operator.home.config_path.read_text("utf-8")
+        operator.home.write_config(with_value(text, "guests", f"127.0.0.1:{browsers}"))
+        guests = Guests(operator.home.path)
+        names = [f"Guest {number}" for number in range(1, count + 1)]
+        for name in names:
+            _move_in(guests, name)
+        progress(f"{count} guests come")
+        started = time.monotonic()
+        operator.start()
+        try:
+            operator.wait_until_up()
+            nodes = [Client(guests.home(name), "") for name in names]
+            for node in nodes:
+                wait_for("a guest", partial(_is_settled, node), UP_WITHIN_S)
+            up_s = time.monotonic() - started
+            progress("what they take at rest")
+            time.sleep(REST_S)
+            pids = [guests.home(name).daemon_pid() or 0 for name in names]
+            idle = _idle_cpu([operator.pid or 0, *pids])
+            memory = sorted(memory_of(pid) / 2**20 for pid in pids)
+            progress("an offer of one")
+            seen = [_seen_s(nodes, number) for number in range(OFFERS)]
+            status = sorted(_status_s(node) for node in nodes)
+            return {
+                "guests": count,
+                "up_s": round(up_s, 1),
+                "memory_mib": {"p50": statistics.median(memory), "worst": memory[-1]},
+                "operator_memory_mib": memory_of(operator.pid or 0) / 2**20,
+                "idle_cpu": {"p50": statistics.median(idle[1:]), "worst": max(idle[1:])},
+                "operator_idle_cpu": idle[0],
+                "seen_s": {"p50": statistics.median(seen), "worst": max(seen)},
+                "status_ms": {"p50": as_ms(statistics.median(status)), "worst": as_ms(status[-1])},
+            }
+        finally:
+            operator.stop()
+
+
+def _move_in(guests: Guests, name: str) -> None:
+    now_ms = machine_clock()
+    guest = guests.invited_by(guests.invite(name, now_ms), now_ms)
+    assert guest is not None
+    root = SigningKey(secrets.token_bytes(32))
+    config = guest_config(Config(name=name, cell=CELL), "")
+    guests.move_in(guest, Certificate.issue(root, guest.device(), now_ms), config, now_ms)
+
+
+def _is_settled(node: Client) -> bool:
+    try:
+        return node.call("GET", "/v1/mailbox")["uses"] is not None
+    except LocalError:
+        return False
+
+
+def _idle_cpu(pids: Sequence[int]) -> list[float]:
+    """Return the share of a core that each process takes."""
+    before, started = [cpu_s(pid) for pid in pids], time.monotonic()
+    time.sleep(IDLE_S)
+    span = time.monotonic() - started
+    return [(cpu_s(pid) - was) / span for pid, was in zip(pids, before, strict=True)]
+
+
+def _seen_s(nodes: list[Client], number: int) -> float:
+    """Return how long after one guest's offer the last of the others has it."""
+    lister, *others = nodes[number:] + nodes[:number]
+    started = time.monotonic()
+    lot = {**LOT, "name": f"Lantern {number}"}
+    offered = lister.call("POST", "/v1/lots", body={"lots": [lot]})["results"][0]["id"]
+    for node in others:
+        wait_for("the offer", partial(_has, node, offered))
+    return time.monotonic() - started
+
+
+def _has(node: Client, lot: str) -> bool:
+    try:
+        node.call("GET", f"/v1/lots/{lot}")
+    except LocalError:
+        return False
+    return True
+
+
+def _status_s(node: Client) -> float:
+    started = time.perf_counter()
+    node.call("GET", "/v1/status")
+    return time.perf_counter() - started

@@ -1,0 +1,124 @@
+"""How soon a thing's history is checked, and how soon many serial numbers are made.
+
+A bottle has had OWNERS owners, whose hand-overs are all signed, and EVENTS events. `check_ms` is
+all that `ledger.thing_history.check` does with the bytes that a neighbour gives; beside it stands
+libsodium's bare check of the same signatures. `mint_s` is the tree over SERIALS serial numbers with
+a proof for each; beside it stand as many SHA-256 of a leaf.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import time
+from collections.abc import Callable
+from typing import Any, Final
+
+from passby.ledger.item_provenance import (
+    SerialTree,
+    ThingHistory,
+    check,
+    encode_history,
+    read_history,
+    serial_leaf,
+)
+from passby.node.lab.bench.harness import as_ms
+from passby.protocol.entry import Body, Entry, sign
+from passby.protocol.entry_types import EntryType
+from passby.protocol.handover_secret import secret_hash
+from passby.protocol.item_events import Happened, next_step
+from passby.protocol.keys import SigningKey, verify
+from passby.protocol.product_description import Detail, Product
+
+OWNERS: Final = 50
+EVENTS: Final = 1_000
+SERIALS: Final = 100_000
+TRIES: Final = 9
+
+
+def run(progress: Callable[[str], None]) -> dict[str, Any]:
+    """Return the figures, times as medians of TRIES."""
+    progress(f"a history of {EVENTS:,} events")
+    data = encode_history(_history())
+    history = read_history(data)
+    entries = (history.thing, *history.entries)
+    checked = [_timed(lambda: check(read_history(data))) for _ in range(TRIES)]
+    bare = [_timed(lambda: [verify(one.author, one.raw) for one in entries]) for _ in range(TRIES)]
+    progress(f"{SERIALS:,} serial numbers")
+    minted = _timed(_mint)
+    leaves = _timed(lambda: [serial_leaf(None, None, f"A{at}") for at in range(SERIALS)])
+    return {
+        "events": len(history.steps),
+        "owners": OWNERS,
+        "signatures": len(entries),
+        "bytes": len(data),
+        "check_ms": as_ms(sorted(checked)[TRIES // 2]),
+        "reference_check_ms": as_ms(sorted(bare)[TRIES // 2]),
+        "serials": SERIALS,
+        "mint_s": round(minted, 2),
+        "reference_mint_s": round(leaves, 2),
+    }
+
+
+def _timed(work: Callable[[], object]) -> float:
+    begun_s = time.perf_counter()
+    work()
+    return time.perf_counter() - begun_s
+
+
+def _mint() -> None:
+    tree = SerialTree([serial_leaf(None, None, f"A{at}") for at in range(SERIALS)])
+    for index in range(SERIALS):
+        tree.path(index)
+
+
+class _HistoryOwner:
+    """Signs what a hand-over needs, and no more; nobody follows the rest of the chain."""
+
+    def __init__(self) -> None:
+        self.key = SigningKey(os.urandom(32))
+        self._seq = 1
+
+    def say(self, kind: EntryType, refs: tuple[bytes, ...], **more: Any) -> Entry:
+        self._seq += 1
+        if kind == EntryType.OFFER:
+            more["stock"] = (self._seq, 0, 0, 1, 1, 0)
+        return sign(self.key, Body(self.key.public, self._seq, bytes(32), 1, kind, refs, **more))
+
+
+def _history() -> ThingHistory:
+    """Return a thing that went from owner to owner, with as many events between."""
+    product = Product(name="A bicycle")
+    steps = [next_step(None, 1, Happened.REGISTERED, product, os.urandom(16), amount=1)]
+    shown: list[Entry] = []
+    owner, came_by = _HistoryOwner(), b""
+
+    def happened(kind: Happened, said: Detail, **more: Any) -> None:
+        steps.append(next_step(steps[-1].id, 2, kind, said, os.urandom(16), **more))
+
+    for number in range(OWNERS):
+        for _ in range(EVENTS // OWNERS - 1):
+            happened(Happened.REPAIRED, Detail(text="A new chain, and the brakes set right."))
+        refs = (came_by,) if came_by else ()
+        thing = owner.say(EntryType.THING, refs, facts=(steps[0].id, steps[-1].id, 1))
+        shown.append(thing)
+        if number < OWNERS - 1:
+            taker = _HistoryOwner()
+            handover = _hand_over(owner, taker, thing, shown)
+            happened(Happened.RECEIVED, Detail(), amount=1, refs=(handover.id,))
+            owner, came_by = taker, handover.id
+    return ThingHistory(steps, shown.pop(), shown)
+
+
+def _hand_over(
+    giver: _HistoryOwner, taker: _HistoryOwner, thing: Entry, shown: list[Entry]
+) -> Entry:
+    offer = giver.say(EntryType.OFFER, (thing.id,), facts=(1, 1))
+    propose, secret = hashlib.sha256(offer.id).digest(), os.urandom(16)
+    promised = secret_hash(propose, giver.key.public, taker.key.public, secret)
+    confirm = taker.say(EntryType.CONFIRM, (propose, offer.id), facts=(1, promised))
+    refs = (propose, bytes(32), confirm.id)
+    stock = (offer.seq, offer.seq, offer.seq, 1, 0, 0)
+    handover = giver.say(EntryType.HANDOVER, refs, stock=stock, facts=(secret, 1))
+    shown += [offer, confirm, handover]
+    return handover

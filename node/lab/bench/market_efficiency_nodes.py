@@ -1,0 +1,496 @@
+"""The nodes of a town, trading: what they come to among themselves, on virtual time.
+
+What is real: the signed entries, composed under the stock rule (`ledger.draft`); each trade's
+fold and turns (`protocol.trade`, `protocol.turns`), by which every step is taken and every outcome
+counted; matching (`geo.match.fit`, `geo.corridor.meeting`); queues and bids, which a node that is
+told to bid or to collect has from the same `geo.queue` and `geo.queue`.
+What is not: messages are delayed and lost, but by no libp2p; bids travel unsealed; there are no
+argon2 codes, and a handover is the event that both parties come. Whole participants with
+their sync are tried elsewhere; two hundred of them would take an hour here.
+
+Nobody sees more than a node does: of a lot what its offer says, its cell included, when gossip or
+the next sync has brought it; of its queue what it was told in answer to an own bid; of a way to
+it what the own track and that cell say.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from hashlib import sha256
+from typing import Final, NamedTuple, assert_never
+
+import msgspec
+
+from passby.geo.allocation import Bidder
+from passby.geo.auction import Invited, Lapsed, QueueAnswer, QueueKeeper, Seeker, Told
+from passby.geo.book_lots import BookLot, in_book
+from passby.geo.cells import topic_cell
+from passby.geo.match import Match, fit
+from passby.ledger.entry_drafts import Draft, OpenStock, compose
+from passby.ledger.ingest import ingest
+from passby.ledger.store_sqlite import MemoryStore
+from passby.ledger.verdicts import Append
+from passby.ledger.write_batch import Overlay
+from passby.node.lab.bench.market_efficiency_town import (
+    OVERSTATED,
+    STARTS_MS,
+    Behaviour,
+    EventQueue,
+    Lot,
+    Memory,
+    TakerWish,
+    Town,
+    Trip,
+    draft_of,
+    guessed_trip,
+    let_down,
+    welfare_minor,
+    with_bid,
+)
+from passby.node.trade.limits import NODE_ANSWERS_WITHIN_S
+from passby.protocol.entry import Entry, Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.keys import SigningKey
+from passby.protocol.payloads import Propose, Terms, encode_payload, terms_hash, terms_of
+from passby.protocol.trade import TAKER, Trade, TradeState, fold
+from passby.protocol.trade_parties import uint_fact
+from passby.protocol.trade_turns import Step, turns
+
+COLLECTS_MS: Final = 40 * 60_000
+"""How long a lister collects bids for a lot before it answers."""
+REOPENS_MS: Final = 2 * 60_000
+"""How long it collects for what has come free, or was left."""
+ASKS_AGAIN_MS: Final = 10_000
+"""After which silence a bid is sent again."""
+ASKS_MAX: Final = 4
+REFRESH_MS: Final = 3 * 60_000
+"""How often a standing bid is sent again, in case the message that it is beaten was lost."""
+COMES_LATE_MS: Final = 30 * 60_000
+"""How long after the time agreed a party is waited for."""
+PLACES_MAX: Final = 64
+TAKERS_MAX: Final = 512
+
+
+@dataclass(eq=False)
+class _Selling:
+    """An own lot and whoever bids for it."""
+
+    lot: Lot
+    entry: Entry
+    counter: QueueKeeper
+    bidders: dict[bytes, Node] = field(default_factory=dict)
+    """By wish: its node."""
+    looks_ms: int | None = None
+    """When the counter is looked at next."""
+
+
+@dataclass(eq=False)
+class _SoughtWish:
+    """An own wish and the lots that would serve it."""
+
+    wish: TakerWish
+    id: bytes
+    request: BookLot
+    seeker: Seeker
+    trips: dict[bytes, Trip] = field(default_factory=dict)
+    answered: dict[bytes, int] = field(default_factory=dict)
+    """For each lot a number that changes when its lister answers."""
+
+
+class _HeardLot(NamedTuple):
+    """A lot as others hear of it."""
+
+    lister: Node
+    lot: Lot
+    entry: Entry
+    book: BookLot
+
+
+@dataclass(eq=False)
+class Deal:
+    """A trade as one of its parties holds it."""
+
+    id: bytes
+    propose: Entry
+    terms: Terms
+    salt: bytes
+    other: Node
+    selling: _Selling | None
+    seeking: _SoughtWish | None
+    entries: dict[bytes, Entry]
+    agreed: Trip
+    is_over: bool = False
+
+
+class Node:
+    """One person's node."""
+
+    def __init__(
+        self,
+        number: int,
+        town: Town,
+        post: EventQueue,
+        kind: Behaviour,
+        memory: Memory,
+        *,
+        first_come: bool,
+    ) -> None:
+        self.number = number
+        self.kind = kind
+        self.key = SigningKey(sha256(b"town %d" % number).digest())
+        self.neighbours: list[Node] = []
+        self.sellings: dict[bytes, _Selling] = {}
+        self.deals: dict[bytes, Deal] = {}
+        self.asked = 0
+        self.said = 0
+        self._town = town
+        self._post = post
+        self._first_come = first_come
+        self._memory = memory
+        self._view = Overlay(MemoryStore())
+        self._seekings: list[_SoughtWish] = []
+        self._seen: dict[bytes, _HeardLot] = {}
+        self._salts = 0
+        commitment = sha256(b"root of town %d" % number).digest()
+        self._say(Draft(EntryType.GENESIS, facts=(commitment,)))
+
+    def _say(self, draft: Draft) -> Record:
+        (record,) = compose(self.key, self._view, [draft], self._post.now_ms, self._salt)
+        verdict = ingest(self._view, record.entry)
+        assert isinstance(verdict, Append)
+        self._view.append(record, verdict)
+        self.said += 1
+        return record
+
+    def _salt(self, size: int) -> bytes:
+        self._salts += 1
+        return sha256(b"%d %d" % (self.number, self._salts)).digest()[:size]
+
+    # --- listing -----------------------------------------------------------------------
+
+    def list_lot(self, lot: Lot) -> None:
+        """Publish an offer."""
+        record = self._say(
+            Draft(
+                EntryType.OFFER,
+                facts=(topic_cell(lot.offer.cell), lot.until_ms),
+                payload=encode_payload(lot.offer),
+                move=OpenStock(lot.pieces),
+            )
+        )
+        entry, now_ms = record.entry, self._post.now_ms
+        selling = self.sellings[entry.id] = _Selling(
+            lot,
+            entry,
+            QueueKeeper(
+                lot.pieces,
+                now_ms if self._first_come else now_ms + COLLECTS_MS,
+                lot.until_ms,
+                reopens_ms=0 if self._first_come else REOPENS_MS,
+                answer_ms=NODE_ANSWERS_WITHIN_S * 1000,
+                places_max=PLACES_MAX,
+                takers_max=TAKERS_MAX,
+                first_come=self._first_come,
+            ),
+        )
+        self._look_when_due(selling)
+        book = in_book(entry.id, self.key.public, entry.at_ms, lot.until_ms, lot.pieces, lot.offer)
+        seen = _HeardLot(self, lot, entry, book)
+        for node in self.neighbours:
+            self._post.gossip(lambda node=node: node.hear(seen))  # type: ignore[misc]  # mypy: default
+
+    def asked_for(
+        self, lot: bytes, who: bytes, taker: Node, bid: Bidder, answer: Callable[..., None]
+    ) -> None:
+        """Take in a bid, and answer it."""
+        if self.kind is Behaviour.VANISHES:
+            return
+        selling = self.sellings[lot]
+        selling.bidders[who] = taker
+        if self._doubts(taker):
+            self._post.send(lambda: answer(lot, held=False, floors={}))
+            return
+        said = selling.counter.bid(who, bid.needs[0], bid.worth, self._post.now_ms)
+        match said[0]:
+            case Told(_, held, floors):
+                self._post.send(lambda: answer(lot, held=held, floors=floors))
+                self._speak(selling, said[1:])
+            case _:
+                self._speak(selling, said)
+
+    def left(self, lot: bytes, who: bytes) -> None:
+        """Take in that a taker has found something better; tell who may have its place."""
+        selling = self.sellings[lot]
+        if self.kind is not Behaviour.VANISHES:
+            self._speak(selling, selling.counter.left(who, self._post.now_ms))
+
+    def _speak(self, selling: _Selling, said: Iterable[QueueAnswer]) -> None:
+        """Tell takers what the queue of a lot answers, and look at it again when it is due."""
+        for word in said:
+            who, node = word.who, selling.bidders[word.who]
+            match word:
+                case Told(held=held, floors=floors):
+                    if not held and not self._doubts(node):
+                        self._tell_beaten(selling, who, node, floors)
+                case Invited():
+                    for tries in range(ASKS_MAX):
+                        again_ms = self._post.now_ms + tries * ASKS_AGAIN_MS
+                        self._post.at(again_ms, lambda w=who, n=node: self._invite(selling, w, n))  # type: ignore[misc]  # as above
+                case Lapsed():
+                    self._memory.did_not_answer(node.number, self.number)
+                case _:
+                    assert_never(word)
+        self._look_when_due(selling)
+
+    def _tell_beaten(
+        self, selling: _Selling, who: bytes, node: Node, floors: dict[int, int]
+    ) -> None:
+        self._post.send(lambda: node.beaten(selling.entry.id, who, floors))
+
+    def _look_when_due(self, selling: _Selling) -> None:
+        due_ms = selling.counter.due_ms
+        if due_ms is not None and due_ms != selling.looks_ms:
+            selling.looks_ms = due_ms
+            self._post.at(due_ms, lambda: self._look(selling))
+
+    def _look(self, selling: _Selling) -> None:
+        self._speak(selling, selling.counter.work(self._post.now_ms))
+
+    def _invite(self, selling: _Selling, who: bytes, node: Node) -> None:
+        if who in selling.counter.promised:
+            self._post.send(lambda: node.invited(selling.entry.id, who))
+
+    # --- wanting -----------------------------------------------------------------------
+
+    def hear(self, seen: _HeardLot) -> None:
+        """Take in that a lot was listed."""
+        self._seen[seen.entry.id] = seen
+        for seeking in self._seekings:
+            self._weigh(seeking, seen)
+            self._seek(seeking)
+
+    def want(self, wish: TakerWish) -> None:
+        """Begin to look for what a wish asks for."""
+        self._salts += 1
+        at_ms = self._post.now_ms
+        wish_id = sha256(b"wish %d %d" % (self.number, self._salts)).digest()
+        request = in_book(
+            wish_id, self.key.public, at_ms, wish.until_ms, wish.request.amount, wish.request
+        )
+        seeking = _SoughtWish(wish, wish_id, request, Seeker(wish.request.amount))
+        self._seekings.append(seeking)
+        for seen in self._seen.values():
+            self._weigh(seeking, seen)
+        self._seek(seeking)
+
+    def _weigh(self, seeking: _SoughtWish, seen: _HeardLot) -> None:
+        """Note what each amount of a lot would gain now, as far as this node can know."""
+        lot, wish, now_ms = seen.entry.id, seeking.wish, self._post.now_ms
+        trip = None
+        if self._may_match(seeking, seen) and not self._doubts(seen.lister):
+            trip = guessed_trip(self._town, wish, seen.lot, now_ms)
+        gains: dict[int, int] = {}
+        if trip is not None:
+            seeking.trips[lot] = trip
+            believed = wish if self.kind is Behaviour.HONEST else _overstated(wish)
+            asked = seen.lot.offer.price.minor_at(now_ms)
+            for amount in range(1, min(seeking.seeker.wanted, seen.lot.pieces) + 1):
+                gains[amount] = welfare_minor(believed, asked, trip, amount)
+        seeking.seeker.knows(lot, gains)
+
+    def _doubts(self, other: Node) -> bool:
+        return self._memory.is_doubted(other.number, self.number)
+
+    def _may_match(self, seeking: _SoughtWish, seen: _HeardLot) -> bool:
+        """Ask every hard rule; for who passes by the place is one of `meeting`'s."""
+        request = seeking.request
+        if self._town.people[self.number].way is not None:
+            request = msgspec.structs.replace(request, cell=seen.book.cell)
+        if self.kind is not Behaviour.HONEST:
+            price = msgspec.structs.replace(request.price, minor=request.price.minor * OVERSTATED)
+            request = msgspec.structs.replace(request, price=price)
+        return isinstance(fit(seen.book, request, self._post.now_ms), Match)
+
+    def _seek(self, seeking: _SoughtWish) -> None:
+        moves = seeking.seeker.moves(seeking.id)
+        for lot in moves.leave:
+            lister = self._seen[lot].lister
+            self._post.send(lambda lister=lister, lot=lot: lister.left(lot, seeking.id))  # type: ignore[misc]  # as above
+        for lot, bid in moves.bids.items():
+            self._ask(seeking, lot, bid, 1)
+
+    def _ask(self, seeking: _SoughtWish, lot: bytes, bid: Bidder, tries: int) -> None:
+        if seeking.seeker.held.get(lot) != bid or self._is_agreed(seeking, lot):
+            return
+        self.asked += 1
+        lister, before = self._seen[lot].lister, seeking.answered.get(lot, 0)
+
+        def answer(lot: bytes, *, held: bool, floors: dict[int, int]) -> None:
+            seeking.answered[lot] = seeking.answered.get(lot, 0) + 1
+            if seeking.seeker.held.get(lot) != bid:
+                return
+            if not held:
+                self.beaten(lot, seeking.id, floors)
+
+        def look() -> None:
+            if seeking.seeker.held.get(lot) != bid or self._is_agreed(seeking, lot):
+                return
+            if seeking.answered.get(lot, 0) != before:
+                again_ms = self._post.now_ms + REFRESH_MS
+                self._post.at(again_ms, lambda: self._ask(seeking, lot, bid, 1))
+            elif tries < ASKS_MAX:
+                self._ask(seeking, lot, bid, tries + 1)
+            else:
+                self._give_up(seeking, lot)
+
+        self._post.send(lambda: lister.asked_for(lot, seeking.id, self, bid, answer))
+        self._post.at(self._post.now_ms + ASKS_AGAIN_MS, look)
+
+    def _is_agreed(self, seeking: _SoughtWish, lot: bytes) -> bool:
+        return any(
+            deal.seeking is seeking and deal.propose.body.refs[0] == lot and not deal.is_over
+            for deal in self.deals.values()
+        )
+
+    def _give_up(self, seeking: _SoughtWish, lot: bytes) -> None:
+        seeking.seeker.beaten(lot, {})
+        seeking.seeker.knows(lot, {})
+        self._seek(seeking)
+
+    def beaten(self, lot: bytes, wish_id: bytes, floors: dict[int, int]) -> None:
+        """Take in that a bid does not stand, or what another would take now."""
+        for seeking in self._seekings:
+            if seeking.id == wish_id and not self._is_agreed(seeking, lot):
+                if self._post.now_ms > STARTS_MS:
+                    self._weigh(seeking, self._seen[lot])
+                seeking.seeker.beaten(lot, floors)
+                self._seek(seeking)
+
+    def invited(self, lot: bytes, wish_id: bytes) -> None:
+        """Propose for a lot in which this node holds a place, if it still wants that."""
+        for seeking in self._seekings:
+            bid = seeking.seeker.held.get(lot)
+            if seeking.id == wish_id and bid is not None and not self._is_agreed(seeking, lot):
+                self._propose(seeking, lot, bid)
+
+    def _propose(self, seeking: _SoughtWish, lot: bytes, bid: Bidder) -> None:
+        seen, now_ms, amount = self._seen[lot], self._post.now_ms, bid.needs[0]
+        trip = seeking.trips[lot]
+        terms = with_bid(terms_of([(lot, seen.lot.offer, amount)], now_ms, None), self._pays(bid))
+        salt = self._salt(16)
+        record = self._say(
+            Draft(
+                EntryType.PROPOSE,
+                (lot,),
+                (
+                    terms_hash(salt, terms),
+                    now_ms + NODE_ANSWERS_WITHIN_S * 1000,
+                    amount,
+                    TAKER,
+                    max(trip.at_ms, now_ms) + COMES_LATE_MS,
+                ),
+                encode_payload(Propose(terms, salt)),
+            )
+        )
+        entry = record.entry
+        known = {entry.id: entry, seen.entry.id: seen.entry}
+        deal = Deal(entry.id, entry, terms, salt, seen.lister, None, seeking, known, trip)
+        self.deals[deal.id] = deal
+        seeking.seeker.bind(lot)
+        self._advance(deal)
+
+    # --- a trade's steps ---------------------------------------------------------------
+
+    def receive(self, sender: Node, wish_id: bytes, said: Deal, entries: list[Entry]) -> None:
+        """Take in entries of a trade, and take the steps that follow."""
+        propose, terms = entries[0], said.terms
+        deal = self.deals.get(propose.id)
+        if deal is None:
+            selling = self.sellings[propose.body.refs[0]]
+            invited = selling.counter.promised.get(wish_id)
+            if invited is None or propose.body.facts[2] != invited.bid.needs[0]:
+                return
+            bid = invited.bid
+            named = [(selling.entry.id, selling.lot.offer, bid.needs[0])]
+            due = with_bid(terms_of(named, propose.at_ms, None), self._pays(bid))
+            if terms != due or terms_hash(said.salt, terms) != propose.body.facts[0]:
+                return
+            selling.counter.taken(wish_id)
+            known = {selling.entry.id: selling.entry}
+            deal = Deal(
+                propose.id, propose, terms, said.salt, sender, selling, None, known, said.agreed
+            )
+            self.deals[deal.id] = deal
+        if any(entry.id not in deal.entries for entry in entries):
+            deal.entries.update({entry.id: entry for entry in entries})
+            self._advance(deal)
+
+    def trade(self, deal: Deal) -> Trade:
+        """Return the fold of a trade, now."""
+        return fold(deal.propose, deal.entries.values(), self._post.now_ms)
+
+    def _advance(self, deal: Deal) -> None:
+        """Take own steps while there are any, tell the other party, and look again later."""
+        if deal.is_over:
+            return
+        trade = self.trade(deal)
+        while (step := self._next_step(deal, trade)) is not None:
+            entry = self._say(draft_of(trade, step, self._post.now_ms)).entry
+            deal.entries[entry.id] = entry
+            trade = self.trade(deal)
+        self._tell(deal)
+        match trade.state:
+            case TradeState.PROPOSED | TradeState.RESERVED:
+                self._post.at(self._post.now_ms + ASKS_AGAIN_MS, lambda: self._advance(deal))
+            case TradeState.CONFIRMED:
+                late_ms = trade.legs[0].handover_until_ms + 1
+                if self._post.now_ms < late_ms:
+                    self._post.at(deal.agreed.at_ms, lambda: self._meet(deal))
+                    self._post.at(late_ms, lambda: self._advance(deal))
+            case _:
+                self._end(deal)
+
+    def _next_step(self, deal: Deal, trade: Trade) -> Step | None:
+        for step in turns(trade, self._post.now_ms):
+            mine = step.party == self.key.public
+            if not mine or (self.kind is Behaviour.VANISHES and step.type == EntryType.CONFIRM):
+                continue
+            if step.automatic or (step.type == EntryType.RESERVE and deal.selling is not None):
+                return step
+        return None
+
+    def _pays(self, bid: Bidder) -> int:
+        """Return what a place is paid with: a bid is no mere word."""
+        return 0 if self._first_come else bid.worth
+
+    def _tell(self, deal: Deal) -> None:
+        entries = [deal.propose, *(e for e in deal.entries.values() if e.author == self.key.public)]
+        wish_id = deal.seeking.id if deal.seeking is not None else b""
+        self._post.send(lambda: deal.other.receive(self, wish_id, deal, entries))
+
+    def _meet(self, deal: Deal) -> None:
+        """Hand over, where both come."""
+        if self.kind is not Behaviour.STAYS_AWAY and deal.other.kind is not Behaviour.STAYS_AWAY:
+            deal.is_over = True
+            self._memory.kept(self.number, deal.other.number)
+
+    def _end(self, deal: Deal) -> None:
+        """Look for another, when a trade has come to nothing."""
+        if deal.is_over:
+            return
+        deal.is_over = True
+        if let_down(self.trade(deal), self.key.public):
+            self._memory.broke(deal.other.number, self.number)
+        lot = deal.propose.body.refs[0]
+        if deal.selling is not None:
+            if self.trade(deal).legs[0].reserves:
+                amount = uint_fact(deal.propose, 2)
+                self._speak(deal.selling, deal.selling.counter.free(amount, self._post.now_ms))
+        elif deal.seeking is not None:
+            self._give_up(deal.seeking, lot)
+
+
+def _overstated(wish: TakerWish) -> TakerWish:
+    price = msgspec.structs.replace(wish.request.price, minor=wish.request.price.minor * OVERSTATED)
+    return wish._replace(request=msgspec.structs.replace(wish.request, price=price))

@@ -1,0 +1,114 @@
+"""Some hosts with the gossip of py-libp2p as it comes, in one process: what ours is held against.
+
+Nothing of passby's network is imported here, since that changes the library for the whole process.
+What is carried are bytes of an entry's size, neither judged nor stored. What they are told to do
+comes as `mesh_load` has it.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import math
+import random
+import struct
+import sys
+import time
+from contextlib import AsyncExitStack
+from hashlib import sha256
+
+import trio
+
+from passby.node.lazy_imports import stand_ins
+
+# Nothing here calls them, and passby's packages may leave them out.
+with stand_ins(
+    "coincurve", "miniupnpc", "fastecdsa", "fastecdsa.encoding", "fastecdsa.encoding.sec1"
+):
+    from libp2p import create_yamux_muxer_option, new_host
+
+from libp2p.crypto.ed25519 import create_new_key_pair
+from libp2p.crypto.x25519 import create_new_key_pair as new_x25519
+from libp2p.peer.peerinfo import info_from_p2p_addr
+from libp2p.pubsub.gossipsub import PROTOCOL_ID_V11, PROTOCOL_ID_V12, GossipSub
+from libp2p.pubsub.pubsub import Pubsub
+from libp2p.security.noise.transport import PROTOCOL_ID as NOISE
+from libp2p.security.noise.transport import Transport as Noise
+from libp2p.tools.anyio_service import background_trio_service
+from multiaddr import Multiaddr
+
+from passby.node.lab.bench.mesh_load import SaidEntry, SeenHead, serve
+
+_TOPIC = "cell"
+_HEAD = struct.Struct(">HI")
+_SIZE = 400
+"""Bytes of a record, as the nodes of ours carry them."""
+
+
+class StockNode:
+    """One host, its pubsub, and what arrived."""
+
+    def __init__(self, number: int) -> None:
+        self.number = number
+        self.made: list[SaidEntry] = []
+        self.arrived: list[SeenHead] = []
+        self._seq = 0
+        keys = create_new_key_pair(sha256(f"stock {number}".encode()).digest())
+        self.host = new_host(
+            key_pair=keys,
+            muxer_opt=create_yamux_muxer_option(),
+            sec_opt={NOISE: Noise(keys, noise_privkey=new_x25519().private_key)},
+            listen_addrs=[Multiaddr("/ip4/127.0.0.1/tcp/0")],
+        )
+        self._router = GossipSub(
+            protocols=[PROTOCOL_ID_V12, PROTOCOL_ID_V11],
+            degree=6,
+            degree_low=4,
+            degree_high=12,
+            heartbeat_interval=1,
+            adaptive_gossip_enabled=False,
+            spam_protection_enabled=False,
+            eclipse_protection_enabled=False,
+        )
+        self._pubsub = Pubsub(
+            self.host, self._router, strict_signing=True, max_subscriptions_per_peer=2000
+        )
+
+    async def live(self, *, task_status: trio.TaskStatus[None]) -> None:
+        """Take part until cancelled."""
+        async with AsyncExitStack() as stack:
+            await stack.enter_async_context(self.host.run([Multiaddr("/ip4/127.0.0.1/tcp/0")]))
+            await stack.enter_async_context(background_trio_service(self._router))
+            await stack.enter_async_context(background_trio_service(self._pubsub))
+            await self._pubsub.wait_until_ready()
+            subscription = await self._pubsub.subscribe(_TOPIC)
+            task_status.started()
+            while True:
+                message = await subscription.get()
+                author, seq = _HEAD.unpack_from(message.data)
+                if author != self.number:
+                    self.arrived.append((author, seq, seq, time.time() * 1000))
+
+    @property
+    def address(self) -> str:
+        return str(self.host.get_addrs()[0])
+
+    async def join(self, address: str) -> None:
+        await self.host.connect(info_from_p2p_addr(Multiaddr(address)))
+
+    async def load(self, start_s: float, per_s: float, seconds: float) -> None:
+        """Publish so much, spread over the time by chance."""
+        dice = random.Random(self.number)  # noqa: S311  # the same times each run
+        self.made, self.arrived = [], []
+        count = math.floor(per_s * seconds + dice.random())
+        for due_s in sorted(dice.random() * seconds for _ in range(count)):
+            await trio.sleep(max(0.0, start_s + due_s - time.time()))
+            self._seq += 1
+            self.made.append((self.number, self._seq, time.time() * 1000))
+            head = _HEAD.pack(self.number, self._seq)
+            await self._pubsub.publish(_TOPIC, head + dice.randbytes(_SIZE - len(head)))
+
+
+if __name__ == "__main__":
+    logging.disable(logging.CRITICAL)
+    trio.run(serve, [StockNode(number) for number in json.loads(sys.stdin.readline())["numbers"]])

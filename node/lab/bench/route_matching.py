@@ -1,0 +1,155 @@
+"""Passing by: of the stops that are worth it, how many a passer-by's own node finds.
+
+Real trips, each with LISTERS lots placed by seed around it. Whoever knew every lot's exact point
+would find the stops within LIMIT_S of detour and within the lot's hours; that is the reference. The
+passer-by's node knows its own track and the cell that each lot publishes. `recall` is the share of
+the reference that it finds, `false` the share of what it finds that is none.
+
+`asked` is what is found where the listers of all lots that are WORTH_ASKING are asked, and tell by
+a sealed quote where they are; nothing of that is false.
+
+`published` is the other choice, a wish told to everybody: what an observer learns of each trip.
+Of where it leads, cells of `resolution` and no points: how many (`cells_p50`, `cells_max`), how
+much land they are (`km2_p50`), how far from the true ends the middle of the first and of the last
+one lies (`ends_off`), and how many of the trips say the same cells (`alike_p50`). Of when, whole
+hours.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+import statistics
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from passby.geo.cells import area_km2, cell_at, distance_m, resolution_of
+from passby.geo.route_corridor import (
+    LIKELY,
+    Fix,
+    Stretch,
+    Way,
+    detours_m,
+    meeting,
+    place_on_sphere,
+    recorded,
+    wishes,
+)
+from passby.node.features.rides.tracks import read_trips
+from passby.protocol.errors import UsageError
+from passby.protocol.limits import CELL_RESOLUTION_MAX
+from passby.protocol.payloads import Window
+
+LISTERS: Final = 6
+AROUND_M: Final = 2_000
+"""Lots lie in the trip's bounding box, so much wider on each side."""
+SPEED_KM_H: Final = 30.0
+LIMIT_S: Final = 300
+HOURS_MS: Final = 2 * 3_600_000
+"""How long each lot can be had; when that begins is drawn around the trip."""
+RESOLUTIONS: Final = (7, 8, 9)
+PUBLISHED: Final = 8
+WORTH_ASKING: Final = 0.2
+"""How likely a lot must be a meeting for its lister to be asked where exactly it is."""
+SEED: Final = 1
+_DEGREE_M: Final = 111_195
+
+
+def trips(data: Path) -> Iterator[list[Fix]]:
+    """Yield the fixes of each trip of `tracks.csv.gz`."""
+    path = data / "tracks.csv.gz"
+    if not path.exists():
+        raise UsageError(f"{path} is not there.", "Name its folder with --data.")
+    yield from read_trips(path).values()
+
+
+def figures(data: Path) -> dict[str, Any]:
+    """Return `recall` and `false` at the resolution that lots publish, and the curve around it."""
+    dice = random.Random(SEED)  # noqa: S311  # a workload, not a secret
+    true = 0
+    found = dict.fromkeys(RESOLUTIONS, 0)
+    wrong = dict.fromkeys(RESOLUTIONS, 0)
+    asked = dict.fromkeys(RESOLUTIONS, 0)
+    told_so = dict.fromkeys(RESOLUTIONS, 0)
+    told: list[int] = []
+    published: list[list[Stretch]] = []
+    count = 0
+    for fixes in trips(data):
+        count += 1
+        way = recorded(fixes)
+        for latitude, longitude, window in _lots(fixes, dice):
+            is_meeting = _is_meeting(way, latitude, longitude, window)
+            true += is_meeting
+            for resolution in RESOLUTIONS:
+                cell = cell_at(latitude, longitude, resolution)
+                seen = meeting(way, cell, window, LIMIT_S, SPEED_KM_H)
+                likelihood = 0.0 if seen is None else seen.likelihood
+                if likelihood >= LIKELY:
+                    found[resolution] += is_meeting
+                    wrong[resolution] += not is_meeting
+                if likelihood >= WORTH_ASKING:
+                    asked[resolution] += 1
+                    told_so[resolution] += is_meeting
+        said = wishes(way)
+        published.append(said)
+        for one, (latitude, longitude, _) in ((said[0], fixes[0]), (said[-1], fixes[-1])):
+            told.append(distance_m(one.cell, cell_at(latitude, longitude, CELL_RESOLUTION_MAX)))
+    curve = {
+        str(resolution): {
+            "recall": round(found[resolution] / true, 3),
+            "false": round(wrong[resolution] / max(found[resolution] + wrong[resolution], 1), 3),
+        }
+        for resolution in RESOLUTIONS
+    }
+    return {
+        **curve[str(PUBLISHED)],
+        "trips": count,
+        "meetings": true,
+        "curve": curve,
+        "asked": {
+            str(resolution): {
+                "recall": round(told_so[resolution] / true, 3),
+                "asks_per_meeting": round(asked[resolution] / max(told_so[resolution], 1), 2),
+            }
+            for resolution in RESOLUTIONS
+        },
+        "published": {
+            **_observed(published),
+            "ends_off_p50_m": round(statistics.median(told)),
+            "ends_off_p10_m": round(statistics.quantiles(told, n=10)[0]),
+        },
+    }
+
+
+def _observed(published: Sequence[Sequence[Stretch]]) -> dict[str, Any]:
+    """Return what is to be read in the wishes of all trips."""
+    ways = [frozenset(one.cell for one in said) for said in published]
+    alike = Counter(ways)
+    hours = [(said[-1].until_ms - said[0].from_ms) / 3_600_000 for said in published]
+    return {
+        "resolution": max(resolution_of(cell) for way in ways for cell in way),
+        "cells_p50": statistics.median(len(way) for way in ways),
+        "cells_max": max(len(way) for way in ways),
+        "km2_p50": round(statistics.median(sum(area_km2(cell) for cell in way) for way in ways)),
+        "hours_p50": statistics.median(hours),
+        "alike_p50": statistics.median(alike[way] for way in ways),
+    }
+
+
+def _lots(fixes: list[Fix], dice: random.Random) -> Iterator[tuple[float, float, Window]]:
+    latitudes = [fix[0] for fix in fixes]
+    longitudes = [fix[1] for fix in fixes]
+    aside = AROUND_M / _DEGREE_M
+    for _ in range(LISTERS):
+        latitude = dice.uniform(min(latitudes) - aside, max(latitudes) + aside)
+        across = aside / math.cos(math.radians(latitude))
+        longitude = dice.uniform(min(longitudes) - across, max(longitudes) + across)
+        from_ms = dice.randrange(fixes[0][2] - HOURS_MS, fixes[-1][2] + 1)
+        yield latitude, longitude, Window(from_ms, from_ms + HOURS_MS)
+
+
+def _is_meeting(way: Way, latitude: float, longitude: float, window: Window) -> bool:
+    extra_m, _ = detours_m(way, place_on_sphere(latitude, longitude), window, SPEED_KM_H)
+    return bool(extra_m[0] / (SPEED_KM_H / 3.6) <= LIMIT_S)

@@ -1,0 +1,237 @@
+"""What readings cost a node, and what a household's year of them weighs.
+
+A Mosquitto on this machine sends PER_S messages a second for SECONDS, a quarter of them signed by
+their devices. Each is checked, stored, rolled up and only then acknowledged. `core` is the share of
+one processor core that this takes, `stored_within_s` how long after the last was sent all were on
+disk. Beside it, in the same run, stands the bare work: the MQTT library, which acknowledges the
+same messages, and libsodium, which checks the same signatures.
+
+`year_mib` is the file of SENSORS_AT_HOME sensors with a reading a minute, after a year: a reading
+an hour, and one a minute in the last week, leave the same rows as one a minute all the time.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+import time
+from collections.abc import Callable, Sequence
+from datetime import UTC
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import trio
+
+from passby.ledger.sensor_series_sqlite import DAY_S, HOUR_S, MINUTE_S, KeptReading, SeriesStore
+from passby.node.clock import machine_clock
+from passby.node.features.sensors.mqtt import Broker, BrokerAddress, BrokerMessage
+from passby.node.features.sensors.mqtt_topics import Topics
+from passby.node.features.sensors.registry import Sensors, SensorSaid
+from passby.node.features.sensors.value_parsing import (
+    HOURS_KEPT_S,
+    MINUTES_KEPT_S,
+    RAW_KEPT_S,
+    SensorReading,
+    sign_reading,
+)
+from passby.node.lab.demo.inventory_scenes import Mosquitto
+from passby.protocol.keys import SigningKey, verify
+
+PER_S: Final = 2_000
+SECONDS: Final = 10
+SENSORS: Final = 400
+SIGNING: Final = 4
+"""Each of so many sensors signs."""
+SENSORS_AT_HOME: Final = 50
+_STEP_S: Final = 0.05
+_WITHIN_S: Final = 120
+"""So long all may take on a machine that has other work to do."""
+_READY: Final = "ready"
+_Sent = Sequence[tuple[str, bytes]]
+
+
+def run(progress: Callable[[str], None]) -> dict[str, Any]:
+    """Return the figures."""
+    messages = spoken(PER_S * SECONDS)
+    with TemporaryDirectory(prefix="passby-bench-") as folder:
+        broker = Mosquitto(Path(folder))
+        broker.start()
+        try:
+            progress(f"{PER_S:,} readings a second, only acknowledged")
+            bare_s, _ = trio.run(_hear_bare, broker.port, messages)
+            progress(f"{PER_S:,} readings a second, stored and checked")
+            found = trio.run(_hear, broker.port, messages, Path(folder) / "series.db")
+        finally:
+            broker.stop()
+    signed = [payload for _, payload in messages[::SIGNING]]
+    devices = [_device(at).public for at in range(0, SENSORS, SIGNING)]
+    begun_s = time.process_time()
+    assert all(verify(devices[at % len(devices)], one) for at, one in enumerate(signed))
+    bare_s += time.process_time() - begun_s
+    progress(f"a year of {SENSORS_AT_HOME} sensors")
+    return {
+        **found,
+        "reference_core": round(bare_s / SECONDS, 3),
+        **_year(),
+    }
+
+
+def _device(number: int) -> SigningKey:
+    return SigningKey(number.to_bytes(32, "big"))
+
+
+def spoken(count: int) -> _Sent:
+    """Return so many messages of sensors, in the order of sending; every SIGNINGth sensor signs."""
+    at_ms, keys = machine_clock(), {at: _device(at) for at in range(0, SENSORS, SIGNING)}
+    found = []
+    for number in range(count):
+        sensor, turn = number % SENSORS, number // SENSORS
+        value = 500 + (number * 7919) % 400
+        if sensor in keys:
+            at = at_ms + number * 1000 // PER_S
+            said = sign_reading(keys[sensor], turn + 1, at, "level", value, "%", decimals=1)
+        else:
+            said = b'{"level": %d.%d, "battery": 80}' % divmod(value, 10)
+        found.append((f"bench/{sensor}", said))
+    return found
+
+
+def _name(sensor: int) -> str:
+    return f"bench/{sensor}" + ("" if sensor % SIGNING == 0 else "#level")
+
+
+async def _hear(port: int, messages: _Sent, path: Path) -> dict[str, Any]:
+    """Take messages as a node does; return what that costs."""
+    sensors, topics = Sensors(path, machine_clock), Topics(UTC)
+    for at in range(SENSORS):
+        key = _device(at).public if at % SIGNING == 0 else None
+        said = SensorSaid(title=f"Shelf {at}", quantity="level", key=key)
+        await sensors.listen(_name(at), said)
+    stored = 0
+
+    async def take(came: Sequence[BrokerMessage]) -> None:
+        nonlocal stored
+        now_ms = machine_clock()
+        readings = [
+            one
+            for topic, payload, retained in came
+            for one in topics.read(topic, payload, now_ms, retained=retained)
+            if isinstance(one, SensorReading)
+        ]
+        await sensors.take(readings)
+        stored += len(came)
+
+    cpu_s, late_s = await _sent(port, messages, take, lambda: stored)
+    doubted = sum(one.doubt is not None for one in sensors.every())
+    sensors.close()
+    return {
+        "readings": len(messages),
+        "per_s": PER_S,
+        "lost": len(messages) - stored,
+        "doubted": doubted,
+        "core": round(cpu_s / SECONDS, 3),
+        "stored_within_s": round(late_s, 2),
+    }
+
+
+async def _hear_bare(port: int, messages: _Sent) -> tuple[float, float]:
+    """Take messages, and acknowledge them."""
+    heard = 0
+
+    async def take(came: Sequence[BrokerMessage]) -> None:
+        nonlocal heard
+        heard += len(came)
+
+    return await _sent(port, messages, take, lambda: heard)
+
+
+async def _sent(
+    port: int,
+    messages: _Sent,
+    take: Callable[[Sequence[BrokerMessage]], Any],
+    taken: Callable[[], int],
+) -> tuple[float, float]:
+    """Have messages sent by another process.
+
+    Returns:
+        The processor time that it took to take them, and how long after the last one was sent that
+        was done, in seconds.
+    """
+    context = multiprocessing.get_context("spawn")
+    near, far = context.Pipe()
+    sender = context.Process(target=_send, args=(far, port, messages), daemon=True)
+    sender.start()
+    broker = Broker(BrokerAddress(host="127.0.0.1", port=port), "bench", ["bench/#"], take)
+    try:
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(broker.run)
+            await trio.to_thread.run_sync(near.recv)
+            while broker.fault is not None:  # noqa: ASYNC110  # the library tells nobody
+                await trio.sleep(_STEP_S)
+            begun_s = time.process_time()
+            near.send(_READY)
+            ended_s = await trio.to_thread.run_sync(near.recv)
+            with trio.move_on_after(_WITHIN_S):
+                while taken() < len(messages):  # noqa: ASYNC110  # another process counts
+                    await trio.sleep(_STEP_S / 5)
+            used_s, late_s = time.process_time() - begun_s, time.time() - ended_s
+            nursery.cancel_scope.cancel()
+    finally:
+        near.close()
+        sender.join()
+    return used_s, max(late_s, 0)
+
+
+def _send(pipe: Any, port: int, messages: _Sent) -> None:
+    """Send messages at PER_S, each acknowledged by the broker; tell when the last one went."""
+    from paho.mqtt.client import Client
+    from paho.mqtt.enums import CallbackAPIVersion
+
+    client = Client(CallbackAPIVersion.VERSION2)
+    client.max_inflight_messages_set(1000)
+    client.connect("127.0.0.1", port)
+    client.loop_start()
+    pipe.send(_READY)
+    pipe.recv()
+    begun_s = time.monotonic()
+    sent = [
+        client.publish(topic, payload, qos=1)
+        for number, (topic, payload) in enumerate(messages)
+        if _waited(begun_s + number / PER_S)
+    ]
+    for one in sent:
+        one.wait_for_publish(_WITHIN_S)
+    pipe.send(time.time())
+    client.disconnect()
+    client.loop_stop()
+
+
+def _waited(until_s: float) -> bool:
+    """Wait until a time, if it is to come; return True."""
+    ahead_s = until_s - time.monotonic()
+    if ahead_s > _STEP_S / 10:
+        time.sleep(ahead_s)
+    return True
+
+
+def _year() -> dict[str, Any]:
+    """Return what is on disk after a year."""
+    with TemporaryDirectory(prefix="passby-bench-") as folder:
+        path = Path(folder) / "series.db"
+        store = SeriesStore(path)
+        numbers = [store.say(f"sensor {at}", b"") for at in range(SENSORS_AT_HOME)]
+        end_s = machine_clock() // 1000 // DAY_S * DAY_S
+        for day_s in range(end_s - 365 * DAY_S, end_s, DAY_S):
+            step_s = MINUTE_S if end_s - day_s <= RAW_KEPT_S else HOUR_S
+            store.add(
+                [
+                    KeptReading(number, at_s * 1000, 20 + (at_s * 7919 + number) % 100 / 10)
+                    for at_s in range(day_s, day_s + DAY_S, step_s)
+                    for number in numbers
+                ]
+            )
+            now_s = day_s + DAY_S
+            kept = {0: RAW_KEPT_S, MINUTE_S: MINUTES_KEPT_S, HOUR_S: HOURS_KEPT_S}
+            store.let_go({span: (now_s - kept_s) * 1000 for span, kept_s in kept.items()})
+        store.close()
+        return {"year_mib": round(path.stat().st_size / 2**20, 1)}

@@ -1,0 +1,145 @@
+"""How soon a node answers a browser, how much it sends, and how soon a neighbour's offer shows.
+
+A daemon has LOTS open offers of LISTERS neighbours. `first_byte_ms` is from the request to the
+first byte of a screen; beside it stands a drawing from the same port, which asks nothing of the
+node. `elements` are those of the screen, `first_visit_bytes` all that a browser fetches for the
+first one, but for pictures of things. `shows_ms` is from when a neighbour offers something
+until the event that has an open page look again; the page's own time comes on top.
+"""
+
+from __future__ import annotations
+
+import http.client
+import re
+import statistics
+import time
+from collections.abc import Callable
+from importlib.resources import files
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+from passby.geo.cells import cell_at, cell_text
+from passby.geo.lexicon.name_index import read_lines
+from passby.node.clock import machine_clock
+from passby.node.lab.bench.harness import as_ms
+from passby.node.lab.bench.restart import CENTRE, listed_records, put_in
+from passby.node.lab.demo.local_cluster import Household, free_ports, wait_for
+
+LOTS: Final = 10_000
+LISTERS: Final = 300
+VISITS: Final = 20
+OFFERS: Final = 100
+UP_WITHIN_S: Final = 300.0
+_SCREENS: Final = ("/", "/near", "/near?q=ladder", "/things", "/messages")
+_REFERENCE: Final = "/static/art/mark.svg"
+_FETCHED: Final = re.compile(r'(?:src|href)="(/static/[^"#]+)')
+_FONTS: Final = re.compile(r"url\((vendor/[^)]*latin\.woff2)\)")
+
+
+def run(progress: Callable[[str], None]) -> dict[str, Any]:
+    """Return the figures."""
+    with TemporaryDirectory(prefix="passby-bench-") as folder:
+        place, now_ms = cell_text(cell_at(*CENTRE)), machine_clock()
+        ada, ben = (
+            Household(Path(folder) / name, name, place, port, now_ms)
+            for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
+        )
+        progress(f"{LOTS:,} offers of {LISTERS} neighbours")
+        named = [(None, name) for name in everyday_names()]
+        put_in(ada.home.database_path, listed_records(LOTS, now_ms, named, LOTS // LISTERS))
+        for node in (ada, ben):
+            node.start()
+        try:
+            for node in (ada, ben):
+                node.wait_until_up()
+            wait_for("all offers", lambda: ada.get("/v1/status")["lots_open"] >= LOTS, UP_WITHIN_S)
+            ben.post("/v1/join", {"address": ada.get("/v1/invite")["link"]})
+            browser = Browser(ada)
+            progress("screens")
+            figures = _screens(browser)
+            progress("offers of a neighbour")
+            return figures | {"shows_ms": _shows(browser, ben)}
+        finally:
+            for node in (ada, ben):
+                node.stop()
+
+
+def everyday_names() -> list[str]:
+    """Return everyday things, as the list has them in English."""
+    lists = files("passby.geo.lexicon").joinpath("things").iterdir()
+    lines = (line for one in lists for line in read_lines(one.read_text(encoding="utf-8"), "any"))
+    return [line.ways[0][0] for line in lines if line.ways[0]]
+
+
+class Browser:
+    """Asks for pages over one connection, with a pass."""
+
+    def __init__(self, node: Household) -> None:
+        link = node.post("/v1/page")["link"]
+        self.host, _, path = link.removeprefix("http://").partition("/")
+        entered = self._ask(http.client.HTTPConnection(self.host), f"/{path}", {})
+        self._headers = {"Cookie": (entered.getheader("set-cookie") or "").partition(";")[0]}
+        self._link = http.client.HTTPConnection(self.host)
+
+    def _ask(
+        self, link: http.client.HTTPConnection, path: str, headers: dict[str, str]
+    ) -> http.client.HTTPResponse:
+        link.request("GET", path, headers=headers)
+        return link.getresponse()
+
+    def get(self, path: str) -> tuple[float, bytes]:
+        """Return the seconds until the first byte, and the whole answer."""
+        started = time.perf_counter()
+        answer = self._ask(self._link, path, self._headers)
+        waited_s = time.perf_counter() - started
+        return waited_s, answer.read()
+
+    def live(self) -> http.client.HTTPResponse:
+        """Open the stream that tells what has changed."""
+        return self._ask(http.client.HTTPConnection(self.host), "/live", self._headers)
+
+
+def _screens(browser: Browser) -> dict[str, Any]:
+    figures: dict[str, Any] = {"first_byte_ms": {}, "elements": {}}
+    for path in (*_SCREENS, _REFERENCE):
+        times, page = [], b""
+        for _ in range(VISITS):
+            waited_s, page = browser.get(path)
+            times.append(waited_s)
+        shown = {"p50": as_ms(statistics.median(times)), "worst": as_ms(max(times))}
+        if path == _REFERENCE:
+            figures["reference_ms"] = shown
+        else:
+            figures["first_byte_ms"][path] = shown
+            figures["elements"][path] = len(re.findall(rb"<[a-z]", page))
+    first = browser.get("/")[1]
+    files = {path for path in _FETCHED.findall(first.decode()) if "/art/" not in path}
+    style = browser.get("/static/style.css")[1].decode()
+    files |= {f"/static/{name}" for name in _FONTS.findall(style)}
+    figures["first_visit_bytes"] = len(first) + sum(len(browser.get(one)[1]) for one in files)
+    return figures
+
+
+def _shows(browser: Browser, neighbour: Household) -> dict[str, float]:
+    """Return how long after a neighbour begins to offer something an open page hears of it."""
+    stream = browser.live()
+    times = []
+    for number in range(OFFERS):
+        lot = {
+            "side": "offer",
+            "name": f"Lantern {number}",
+            "unit": "H87",
+            "amount": 1,
+            "price": {"minor": 100, "per_amount": 1, "currency": "EUR"},
+        }
+        started = time.perf_counter()
+        neighbour.post("/v1/lots", {"lots": [lot]})
+        while stream.readline().strip() != b"data: offers":
+            pass
+        times.append(time.perf_counter() - started)
+        time.sleep(1)  # two of a kind within half a second are told as one
+    return {
+        "p50": as_ms(statistics.median(times)),
+        "p95": as_ms(statistics.quantiles(times, n=20)[18]),
+    }

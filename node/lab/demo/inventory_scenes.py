@@ -1,0 +1,297 @@
+"""The things of the demo: a bottle with one history, and a shelf that says what is left.
+
+The bottle is made, sold, opened, shared, recalled and recycled.
+"""
+
+from __future__ import annotations
+
+import json
+import shutil
+import socket
+import subprocess
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+from passby.node.lab.demo.local_cluster import Household, ListStep, Tell, free_ports, wait_for
+from passby.protocol.errors import Exit, LocalError
+from passby.protocol.i18n import gettext as _
+
+BOTTLE_ML: Final = 500
+SHARED_ML: Final = 200
+BATCH: Final = "S26"
+
+
+def follow_bottle(
+    maker: Household,
+    buyer: Household,
+    neighbour: Household,
+    others: Sequence[Household],
+    offer: ListStep,
+    tell: Tell,
+) -> dict[str, Any]:
+    """Follow a bottle from its maker to the recycling; return the result."""
+    product = {"name": "Maple chain oil", "unit": "MLT", "batch": BATCH, "opened_for_s": 31_536_000}
+    mint = maker.post("/v1/mints", {"product": product, "first": "F001", "last": "F100"})
+    made = {"serials": ["F007"], "amount": BOTTLE_ML}
+    (bottle,) = maker.post(f"/v1/mints/{mint['id']}/make", made)["things"]
+    tell(
+        f"{maker.name} makes a hundred bottles of chain oil: one entry, and each can prove itself."
+    )
+    bought = hand_on(maker, buyer, bottle["id"], BOTTLE_ML, 700, offer)
+    buyer.post(f"/v1/things/{bought}/happened", {"kind": "opened"})
+    tell(f"{buyer.name} buys bottle F007 and opens it; its history has come along.")
+    shared = hand_on(buyer, neighbour, bought, SHARED_ML, 0, offer)
+    seen = neighbour.get(f"/v1/things/{shared}")
+    tell(
+        f"{neighbour.name} gets {SHARED_ML} ml of it, and knows what has happened before:"
+        f" {', '.join(event['kind'].replace('_', ' ') for event in seen['events'])}."
+    )
+    recall = {"kind": "recall", "text": "The cap may leak. Keep it upright.", "batch": BATCH}
+    maker.post("/v1/own-notices", recall)
+    for owner in (buyer, neighbour):
+        wait_for(f"the recall at {owner.name}'s node", partial(_notices, owner))
+    if any(_notices(other) for other in others):
+        raise LocalError("Somebody hears of a recall who never had the thing.")
+    tell(
+        f"{maker.name} recalls the batch. {buyer.name} and {neighbour.name} hear of it,"
+        f" nobody else; {maker.name} does not learn who has any."
+    )
+    neighbour.post(f"/v1/things/{shared}/happened", {"kind": "recycled", "what": "Glass"})
+    left = buyer.get(f"/v1/things/{bought}")["amount"]
+    tell(f"{neighbour.name} recycles the rest; {left} ml are still in the bottle.")
+    return {"owners": seen["owners"], "left_ml": left}
+
+
+def hand_on(
+    giver: Household,
+    taker: Household,
+    thing: str,
+    amount: int,
+    minor: int,
+    offer: ListStep,
+    request: str | None = None,
+) -> str:
+    """Have an amount of a thing change hands; return the id of what the taker has then."""
+    whole = giver.get(f"/v1/things/{thing}")
+    price = {"minor": minor, "per_amount": amount, "currency": "EUR"}
+    lot = offer(
+        giver,
+        {
+            "side": "offer",
+            "name": whole["product"]["name"],
+            "unit": "MLT",
+            "amount": amount,
+            "price": price,
+            "thing": giver.post(f"/v1/things/{thing}/publish")["entry"],
+        },
+    )
+    wait_for(f"the oil at {taker.name}'s node", lambda: lot in taker.heard)
+    asked = {"lot": lot, **({"request": request} if request else {})}
+    trade = str(taker.post("/v1/trades", asked)["id"])
+    giver.wait_for_trade(trade)
+    giver.post(f"/v1/trades/{trade}/accept")
+    for node in (giver, taker):
+        node.wait_for_state(trade, "CONFIRMED")
+    code = taker.get(f"/v1/trades/{trade}")["code"]
+    giver.post(f"/v1/trades/{trade}/handover", {"code": code})
+    taker.wait_for_state(trade, "IN_CUSTODY")
+    taker.post(f"/v1/trades/{trade}/receive")
+    if minor:
+        giver.wait_for_state(trade, "DELIVERED")
+        giver.post(f"/v1/trades/{trade}/paid")
+    (came,) = wait_for(
+        f"the oil among {taker.name}'s things",
+        lambda: [one for one in taker.get("/v1/things")["things"] if one["amount"] == amount],
+    )
+    return str(came["id"])
+
+
+def _notices(home: Household) -> list[Any]:
+    found: list[Any] = home.get("/v1/maker-notices")["notices"]
+    return found
+
+
+# The demo's shelf: a sensor reports it, its node drafts a request, and a neighbour fills it.
+
+SHELF_ML: Final = 1000
+LOW: Final = 18
+"""Per cent that are left when somebody has cooked."""
+_HEARD_WITHIN_S: Final = 2.5
+"""So soon a node looks at a file again."""
+
+
+def fill_shelf(
+    owner: Household,
+    neighbour: Household,
+    folder: Path,
+    watch: Callable[[list[int]], None],
+    offer: ListStep,
+    tell: Tell,
+) -> dict[str, Any]:
+    """Follow a shelf from full over low to full; return the result."""
+    with shelf_sensor(folder, watch) as sensor:
+        owner.post("/v1/sources", {"address": sensor.address})
+        found = _said(sensor, 90, "the sensor", lambda: owner.get("/v1/sensors")["found"])
+        oil = _thing(owner, SHELF_ML)
+        owner.post("/v1/sensors", {"sensor": found[0]["sensor"], "thing": oil})
+        owner.post("/v1/rules", {"words": "low"})
+        tell(f"{owner.name}'s node listens to the kitchen shelf, through {sensor.way}.")
+        (draft,) = _said(sensor, LOW, "a draft", lambda: owner.get("/v1/drafts")["drafts"])
+        much = draft["lot"]["amount"]
+        tell(f"The shelf says {LOW} %: the node proposes to ask neighbours for {much} ml of oil.")
+        request = owner.post(f"/v1/drafts/{draft['id']}/agree")["entry"]
+        wait_for(f"the request at {neighbour.name}'s node", lambda: request in neighbour.heard)
+        tell(f"{owner.name} says yes, and {neighbour.name}'s node hears of it.")
+        hand_on(neighbour, owner, _thing(neighbour, much), much, 0, offer, request)
+        wait_for(
+            "the end of the request",
+            lambda: request not in str(owner.get("/v1/book", own=1, side="request")["lots"]),
+        )
+        _said(sensor, 100, "a full shelf", lambda: _level(owner) == 100)  # per cent
+    tell(f"{neighbour.name} brings the oil. The shelf is full, and nobody is asked any more.")
+    drafts = len(owner.get("/v1/drafts")["drafts"])
+    return {"by": sensor.way, "low_percent": LOW, "asked_ml": much, "drafts": drafts}
+
+
+def _said(sensor: ShelfSensor, level: int, what: str, look: Callable[[], Any]) -> Any:
+    """Report a level, as a sensor does again and again, until it has done something."""
+
+    def said() -> Any:
+        sensor.say(level)
+        until_s = time.monotonic() + _HEARD_WITHIN_S
+        while not (found := look()) and time.monotonic() < until_s:
+            time.sleep(0.1)
+        return found
+
+    return wait_for(what, said)
+
+
+def _thing(home: Household, amount: int) -> str:
+    thing = {"product": {"name": "Olive oil", "unit": "MLT"}, "amount": amount}
+    (made,) = home.post("/v1/things", {"things": [thing]})["things"]
+    return str(made["id"])
+
+
+def _level(home: Household) -> float | None:
+    (sensor,) = home.get("/v1/sensors")["sensors"]
+    value: float | None = sensor["value"]
+    return value
+
+
+# --- The demo's sensor: through a real Mosquitto where one is installed, else through a file -----
+
+_HERE: Final = "127.0.0.1"
+_TOPIC: Final = "kitchen/shelf"
+
+
+class ShelfSensor(NamedTuple):
+    """What measures a shelf.
+
+    Attributes:
+        address: where a node hears it.
+        way: how what it says gets there, for people.
+        say: reports how full the shelf is, per cent.
+    """
+
+    address: str
+    way: str
+    say: Callable[[int], None]
+
+
+@contextmanager
+def shelf_sensor(folder: Path, watch: Callable[[list[int]], None]) -> Iterator[ShelfSensor]:
+    """Have a sensor until the end, and the broker that it needs."""
+    if mosquitto_program() is None:
+        yield _in_file(folder / "shelf.json")
+        return
+    kept = folder / "mosquitto"
+    kept.mkdir()
+    broker = Mosquitto(kept)
+    try:
+        broker.start(lambda pid: watch([pid]))
+        yield ShelfSensor(f"mqtt://{_HERE}:{broker.port}", "Mosquitto", _by_mqtt(broker.port))
+    finally:
+        broker.stop()
+        watch([])
+
+
+def _in_file(path: Path) -> ShelfSensor:
+    path.touch()
+
+    def say(level: int) -> None:
+        with path.open("a") as file:
+            file.write(json.dumps({"level": level}) + "\n")
+
+    return ShelfSensor(f"file:{path}", "a file", say)
+
+
+def _by_mqtt(port: int) -> Callable[[int], None]:
+    from paho.mqtt.publish import single
+
+    def say(level: int) -> None:
+        single(_TOPIC, json.dumps({"level": level}), qos=1, hostname=_HERE, port=port)
+
+    return say
+
+
+# --- A Mosquitto of one's own: an MQTT broker on this machine alone, started and stopped ---------
+
+_UP_WITHIN_S: Final = 30.0
+_LOOK_S: Final = 0.05
+
+
+def mosquitto_program() -> str | None:
+    """Return where Mosquitto is installed; None if it is not."""
+    return shutil.which("mosquitto") or shutil.which("mosquitto", path="/usr/sbin:/usr/local/sbin")
+
+
+class Mosquitto:
+    """A broker with a folder in which it keeps what clients have not acknowledged.
+
+    Args:
+        folder: is there, and belongs to the broker alone.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        (self.port,) = free_ports(1)
+        self._folder = folder
+        self._process: subprocess.Popen[bytes] | None = None
+        self._config = folder / "mosquitto.conf"
+        self._config.write_text(
+            # As root it would give its rights up, and then not reach the folder.
+            f"user root\nlistener {self.port} 127.0.0.1\nallow_anonymous true\npersistence true\n"
+            f"persistence_location {folder}/\nautosave_interval 1\nmax_queued_messages 0\n"
+        )
+
+    def start(self, watch: Callable[[int], None] = lambda _pid: None) -> None:
+        """Start it; it takes connections when this returns."""
+        program = mosquitto_program()
+        if program is None:
+            raise LocalError(
+                _("Mosquitto is not installed."), "sudo apt-get install mosquitto", Exit.IO
+            )
+        with (self._folder / "log").open("ab") as log:
+            self._process = subprocess.Popen(  # noqa: S603  # the broker that is installed here
+                [program, "-c", str(self._config)], stdout=log, stderr=log
+            )
+        watch(self._process.pid)
+        until_s = time.monotonic() + _UP_WITHIN_S
+        while time.monotonic() < until_s:
+            with socket.socket() as tried:
+                if tried.connect_ex(("127.0.0.1", self.port)) == 0:
+                    return
+            time.sleep(_LOOK_S)
+        self.stop()
+        why = (self._folder / "log").read_text(errors="replace")
+        raise LocalError(_("Mosquitto does not start: {why}", why=why), "", Exit.IO)
+
+    def stop(self) -> None:
+        """Stop it, if it runs; it keeps what it holds."""
+        if self._process is not None:
+            self._process.terminate()
+            self._process.wait()
+            self._process = None

@@ -1,0 +1,349 @@
+"""The deals of the demo, each a scene of its story, and what its visitors find.
+
+The first is a delivery: a giver, somebody on the way, and a taker who stays at home.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from importlib.resources import as_file, files
+from itertools import cycle
+from pathlib import Path
+from typing import Any, Final
+
+from passby.geo.cells import centre_of, parse_cell
+from passby.node.clock import machine_clock
+from passby.node.features.rides.track_times import TrackPoint
+from passby.node.features.rides.tracks import laid, read_trips
+from passby.node.lab.demo.local_cluster import Household, ListStep, Tell, wait_for
+
+PAINT_ML: Final = 750
+
+
+def deliver(
+    giver: Household,
+    carrier: Household,
+    taker: Household,
+    post: ListStep,
+    tell: Tell,
+) -> dict[str, Any]:
+    """Bring paint by way of a carrier, from the offer to both receipts; return the result."""
+    here = (giver, carrier, taker)
+    paint = post(
+        giver,
+        {
+            "side": "offer",
+            "name": "Wall paint, white, one tin",
+            "category": "home/paint",
+            "unit": "MLT",
+            "amount": PAINT_ML,
+            "price": {"minor": 600, "per_amount": PAINT_ML, "currency": "EUR"},
+            "cell": giver.cell,
+        },
+    )
+    room = post(
+        carrier,
+        {
+            "side": "offer",
+            "name": "A crate on the cargo bike",
+            "category": "carriage",
+            "unit": "H87",
+            "amount": 2,
+            "price": {"minor": 150, "per_amount": 1, "currency": "EUR"},
+            "cell": carrier.cell,
+            "carry_to": taker.cell,
+        },
+    )
+    wait_for(
+        "the paint and the room at all three nodes",
+        lambda: all({paint, room} <= node.heard.keys() for node in here),
+    )
+    asked = {"lot": paint, "carriers": [{"lot": room}]}
+    trade = str(taker.post("/v1/trades", asked)["id"])
+    path = f"/v1/trades/{trade}"
+    tell(
+        f"{taker.name} proposes one trade: {giver.name}'s paint, "
+        f"brought on {carrier.name}'s cargo bike."
+    )
+    for node in (giver, carrier):
+        node.wait_for_trade(trade)
+        node.post(f"{path}/accept")
+    for node in here:
+        node.wait_for_state(trade, "CONFIRMED")
+    custody: list[str] = []
+    for hand, to in ((giver, carrier), (carrier, taker)):
+        code = to.get(path)["code"]
+        hand.post(f"{path}/handover", {"code": code})
+        for node in here:
+            wait_for(
+                f"the hand-over to {to.name} at {node.name}'s node",
+                partial(_sees_with, node, path, to),
+            )
+        custody.append(to.name)
+        tell(f"{hand.name} hands the paint to {to.name}, who signs for it with four words: {code}")
+    taker.post(f"{path}/receive")
+    for node in (giver, carrier):
+        node.wait_for_state(trade, "DELIVERED")
+        node.post(f"{path}/paid")
+    for node in here:
+        node.wait_for_state(trade, "SETTLED")
+    tell("The paint is there, and both are paid: settled on all three nodes.")
+    shown = taker.get(path)
+    return {
+        "id": trade,
+        "state": shown["state"],
+        "parties": len(here),
+        "custody": custody,
+        "paid_minor": [leg["total_minor"] for leg in shown["legs"]],
+        "faults": len(shown["faults"]),
+    }
+
+
+def _sees_with(node: Household, path: str, holder: Household) -> bool:
+    return bool(node.get(path)["custody"][0]["holder_name"] == holder.name)
+
+
+# --- The demo's no-show: whoever was first does not come, and the next in the queue gets it ------
+
+WITHIN_S: Final = 6
+"""How long the first has to come. Long enough to agree on a slow machine, and to wait out."""
+WAITS_S: Final = 3600
+
+
+class NoShow:
+    """Bread for two who want it, one of whom forgets to come."""
+
+    def __init__(
+        self,
+        giver: Household,
+        first: Household,
+        second: Household,
+        post: ListStep,
+        tell: Tell,
+    ) -> None:
+        self._giver, self._first, self._second = giver, first, second
+        self._post = post
+        self._tell = tell
+        self._late = ""
+        self._next = ""
+
+    def begin(self) -> None:
+        """Agree with the first, and queue the second; the deadline runs from here."""
+        bread = self._post(
+            self._giver,
+            {
+                "side": "offer",
+                "name": "Sourdough, baked this morning",
+                "category": "food/bread",
+                "unit": "H87",
+                "amount": 1,
+                "price": {"minor": 0, "per_amount": 1, "currency": "EUR"},
+                "cell": self._giver.cell,
+            },
+        )
+        for taker in (self._first, self._second):
+            wait_for(f"the bread at {taker.name}'s node", partial(_has_heard, taker, bread))
+        until_ms = machine_clock() + WITHIN_S * 1000
+        self._late = self._propose(self._first, {"lot": bread, "handover_until_ms": until_ms})
+        self._giver.post(f"/v1/trades/{self._late}/accept")
+        asked = {"lot": bread, "backup": True, "respond_within_s": WAITS_S}
+        self._next = self._propose(self._second, asked)
+        self._giver.post(f"/v1/trades/{self._next}/queue")
+        self._tell(
+            f"{self._giver.name} gives bread away. {self._first.name} is to fetch it within "
+            f"{WITHIN_S} s, and {self._second.name} is next in the queue."
+        )
+
+    def finish(self) -> dict[str, Any]:
+        """Wait the deadline out, and hand the bread to the second; return the result."""
+        giver, second, path = self._giver, self._second, f"/v1/trades/{self._next}"
+        for node in (giver, second):
+            node.wait_for_state(self._next, "CONFIRMED")
+        gone = giver.get(f"/v1/trades/{self._late}")
+        self._tell(
+            f"{self._first.name} has not come ({gone['state']}): {giver.name}'s node sets the "
+            f"bread aside for {second.name} by itself."
+        )
+        giver.post(f"{path}/handover", {"code": second.get(path)["code"]})
+        second.wait_for_state(self._next, "IN_CUSTODY")
+        second.post(f"{path}/receive")
+        for node in (giver, second):
+            node.wait_for_state(self._next, "SETTLED")
+        self._tell(f"{second.name} has the bread: settled, and nobody is at fault.")
+        return {
+            "first": gone["state"],
+            "backup": second.get(path)["state"],
+            "faults": len(gone["faults"]) + len(second.get(path)["faults"]),
+        }
+
+    def _propose(self, taker: Household, asked: dict[str, Any]) -> str:
+        trade = str(taker.post("/v1/trades", asked)["id"])
+        self._giver.wait_for_trade(trade)
+        return trade
+
+
+def _has_heard(node: Household, lot: str) -> bool:
+    return lot in node.heard
+
+
+# The demo's passer-by: a real trip, an offer beside it, and nothing told before the proposal.
+
+CATEGORY: Final = "garden/pumpkins"
+LEAVES_IN_MS: Final = 10 * 60_000
+DETOUR_S: Final = 300
+
+
+def real_trip(path: Path | None) -> list[TrackPoint]:
+    """Return the fixes of the first trip in a file, or of the one that comes with passby."""
+    if path is None:
+        with as_file(files("passby.node.lab.data") / "ride.csv") as shipped:
+            return real_trip(shipped)
+    return next(iter(read_trips(path).values()))
+
+
+def pass_by(
+    passer: Household,
+    giver: Household,
+    trip: Sequence[TrackPoint],
+    post: ListStep,
+    tell: Tell,
+) -> dict[str, Any]:
+    """Let a passer-by hear of a gift beside its way and fetch it; return the result.
+
+    Args:
+        passer: makes the trip, laid so that it begins at home, ten minutes from now.
+        giver: lists something once the ride is known; it hears of nobody until the proposal.
+        trip: recorded fixes.
+        post: lists a lot and returns its id.
+        tell: is told each step in words.
+    """
+    home = centre_of(parse_cell(passer.cell))
+    track = laid(trip, home, machine_clock() + LEAVES_IN_MS)
+    before = _own_entries(passer)
+    asked = {"track": track, "limit_s": DETOUR_S, "category": CATEGORY}
+    ride = passer.post("/v1/rides", asked)
+    minutes = (track[-1][2] - track[0][2]) / 60_000
+    tell(
+        f"{passer.name} will drive for {minutes:.0f} min, as somebody really did once. "
+        f"Only {passer.name}'s own node knows the way."
+    )
+    lot = post(
+        giver,
+        {
+            "side": "offer",
+            "name": "Pumpkins from the allotment",
+            "category": CATEGORY,
+            "unit": "H87",
+            "amount": 3,
+            "price": {"minor": 0, "per_amount": 1, "currency": "EUR"},
+            "cell": giver.cell,
+        },
+    )
+    stop = wait_for(f"the stop at {passer.name}'s node", partial(_stop, passer, ride["id"], lot))
+    entries = _own_entries(passer) - before
+    tell(
+        f"{passer.name}'s node finds {giver.name}'s pumpkins near the way, a detour of "
+        f"{-(-stop['detour_s'] // 60)} min."
+    )
+    tell(
+        f"For that it has published {entries or 'no'} entries, "
+        f"and listened to {len(ride['listens']) or 'no'} more areas than at home."
+    )
+    trade = str(passer.post("/v1/trades", {"lot": lot, "amount": 1})["id"])
+    path = f"/v1/trades/{trade}"
+    giver.wait_for_trade(trade)
+    giver.post(f"{path}/accept")
+    for node in (passer, giver):
+        node.wait_for_state(trade, "CONFIRMED")
+    giver.post(f"{path}/handover", {"code": passer.get(path)["code"]})
+    passer.wait_for_state(trade, "IN_CUSTODY")
+    passer.post(f"{path}/receive")
+    for node in (passer, giver):
+        node.wait_for_state(trade, "SETTLED")
+    passer.post(f"/v1/rides/{ride['id']}/stop")
+    tell(
+        f"{passer.name} proposes, stops there and drives on with a pumpkin: settled on both nodes."
+    )
+    return {
+        "id": trade,
+        "state": passer.get(path)["state"],
+        "fixes": len(track),
+        "detour_s": stop["detour_s"],
+        "likelihood": stop["likelihood"],
+        "told_before_propose": {"entries": entries, "topics": len(ride["listens"])},
+        "faults": len(passer.get(path)["faults"]),
+    }
+
+
+def _own_entries(node: Household) -> int:
+    return len(node.get("/v1/ledger/log", limit=1000)["entries"])
+
+
+def _stop(node: Household, ride_id: str, lot: str) -> dict[str, Any] | None:
+    for ride in node.get("/v1/rides", limit=20)["rides"]:
+        for stop in ride["stops"] if ride["id"] == ride_id else ():
+            if stop["lot"]["id"] == lot:
+                found: dict[str, Any] = stop
+                return found
+    return None
+
+
+# What a visitor of the demo's pages finds: a request to answer, a trade agreed, a question.
+
+_DAY_S: Final = 24 * 3600
+
+
+def leave_half_done(first: Household, second: Household, offer: ListStep) -> None:
+    """Have `second` want things of `first`, for whoever looks at its pages to answer."""
+    ladder = offer(first, _free("Wooden ladder, four metres", lent_s=2 * _DAY_S))
+    canes = offer(first, _free("Raspberry canes"))
+    jam = offer(first, _free("Plum jam", amount=3))
+    for lot in (ladder, canes, jam):
+        second.wait_for_offer(lot)
+    agreed = second.post("/v1/trades", {"lot": jam, "amount": 1})["id"]
+    first.wait_for_trade(agreed)
+    first.post(f"/v1/trades/{agreed}/accept")
+    text = "I’ll bring it back with a bag of pears."
+    second.post("/v1/trades", {"lot": ladder, "text": text})
+    second.post("/v1/questions", {"lot": canes, "text": "Do they like shade?"})
+
+
+def _free(name: str, amount: int = 1, **more: object) -> dict[str, Any]:
+    price = {"minor": 0, "per_amount": 1, "currency": "EUR"}
+    return {"side": "offer", "name": name, "unit": "H87", "amount": amount, "price": price, **more}
+
+
+# --- What the demo's neighbours offer with a photo, listed as anybody lists it -------------------
+
+_WEEK_S: Final = 7 * 24 * 3600
+_OFFERS: Final[tuple[tuple[str, str, int, dict[str, Any]], ...]] = (
+    ("frying-pan", "Cast-iron frying pan", 1200, {}),
+    ("football", "Football, hardly used", 500, {}),
+    ("coloured-pencils", "Coloured pencils", 250, {}),
+    ("paintbrushes", "Paintbrushes for a week", 0, {"lent_s": _WEEK_S}),
+    ("books", "Two novels", 300, {}),
+    ("citrus-fruit", "A bag of oranges and lemons", 0, {}),
+    ("sunflower", "Sunflowers from the garden", 100, {"amount": 6}),
+    ("pancakes", "Pancakes, still warm", 200, {"amount": 3}),
+)
+"""A photo in `photos/`, what its owner calls the thing, the price of one in cents, and the rest."""
+
+
+def offer_with_photos(households: Sequence[Household], offer: ListStep) -> list[str]:
+    """Have these households offer the things in turn; return the ids, the newest last."""
+    photos = files("passby.node.lab.demo") / "photos"
+    listed = []
+    for home, (file, name, minor, more) in zip(cycle(households), _OFFERS, strict=False):
+        photo = (photos / f"{file}.jpg").read_bytes()
+        lot = {
+            "side": "offer",
+            "name": name,
+            "unit": "H87",
+            "amount": 1,
+            "price": {"minor": minor, "per_amount": 1, "currency": "EUR"},
+            "pictures": [home.client.call("POST", "/v1/pictures", body=photo)["picture"]],
+            **more,
+        }
+        listed.append(offer(home, lot))
+    return listed

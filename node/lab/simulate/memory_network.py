@@ -1,0 +1,445 @@
+"""The Network contract inside one process, on trio's clock, with faults from one seed.
+
+For simulations: many nodes on a `MockClock`, where messages are lost, late, doubled and out
+of order, the net is partitioned and nodes crash. All chance comes from the world's dice and
+all time from trio, so that one seed gives one run (with `village.deterministic`).
+
+The faults: gossip is lost, doubled and delayed message by message, so that a later one may come
+first. Streams are delayed and stay in order, as TCP makes them; instead of losing bytes a stream
+breaks (GONE at both ends), by chance, at a partition or at a crash.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Iterable
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from typing import Final
+
+import trio
+
+from passby.node.lab.simulate.memory_stream import (
+    FaultyAir,
+    MemoryStream,
+    MessageId,
+    NetworkFaults,
+    NetworkTrace,
+    SeenMessages,
+)
+from passby.node.network import limits
+from passby.node.network.connection_gate import Gate
+from passby.node.network.interface import (
+    GossipVerdict,
+    Judge,
+    NetEvent,
+    PeerConnected,
+    PeerConnection,
+    PeerDisconnected,
+    PeerId,
+    RelayUse,
+    StreamHandler,
+    judge_safely,
+    serve_stream,
+)
+from passby.node.network.reconnect import Redialler
+from passby.protocol.discovery_messages import peer_in
+from passby.protocol.errors import Code, LocalError, RemoteError, UsageError
+from passby.protocol.limits import GOSSIP_BUNDLE_MAX
+
+_PORT: Final = 4411
+
+
+class MemoryWorld:
+    """Everybody there is, and who reaches whom."""
+
+    def __init__(
+        self, seed: int, weather: NetworkFaults | None = None, trace: NetworkTrace | None = None
+    ) -> None:
+        self.air = FaultyAir(seed, weather or NetworkFaults(), trace)
+        self._up: dict[PeerId, MemoryNetwork] = {}
+        self._group: dict[PeerId, int] = {}
+
+    def node(
+        self, peer_id: PeerId, gate: Gate | None = None, ip: str | None = None
+    ) -> MemoryNetwork:
+        """Make a node; a new one may take the id of one that left or crashed.
+
+        With an IPv4 address it is found there, until it moves; else wherever it is.
+        """
+        return MemoryNetwork(self, peer_id, gate, ip)
+
+    def partition(self, groups: Iterable[Iterable[PeerId]]) -> None:
+        """Cut the links between the groups; whoever is in none is in one more group."""
+        self._group = {peer: n for n, group in enumerate(groups, 1) for peer in group}
+        for node in list(self._up.values()):
+            for peer in list(node.links):
+                if not self.reaches(node.peer_id, peer):
+                    node.links[peer].cut()
+
+    def heal(self) -> None:
+        """Let everybody reach everybody; kept peers find each other by redialling."""
+        self._group = {}
+
+    def crash(self, peer: PeerId) -> None:
+        """Take a node off the net without a goodbye. Its tasks are for its owner to cancel."""
+        node = self._up.pop(peer, None)
+        if node is not None:
+            node.fall_silent()
+
+    def reaches(self, one: PeerId, other: PeerId) -> bool:
+        """Whether no partition lies between the two."""
+        return self._group.get(one, 0) == self._group.get(other, 0)
+
+    def find(self, peer: PeerId) -> MemoryNetwork | None:
+        return self._up.get(peer)
+
+    def enter(self, node: MemoryNetwork) -> None:
+        if node.peer_id in self._up:
+            raise LocalError(f"{node.peer_id} is up already.", "stop the other node first")
+        self._up[node.peer_id] = node
+
+    def leave(self, node: MemoryNetwork) -> None:
+        """Take a node down, if it is up."""
+        if self._up.get(node.peer_id) is node:
+            del self._up[node.peer_id]
+
+
+class _MemoryConnection:
+    """A connection between two nodes, and the streams on it."""
+
+    def __init__(self, dialler: MemoryNetwork, dialled: MemoryNetwork) -> None:
+        self.dialler = dialler
+        self.dialled = dialled
+        self.since_s = trio.current_time()
+        # A dict, since the order of a set would differ from run to run.
+        self.streams: dict[MemoryStream, None] = {}
+        self.is_up = True
+
+    def other(self, node: MemoryNetwork) -> MemoryNetwork:
+        return self.dialled if node is self.dialler else self.dialler
+
+    def cut(self) -> None:
+        if not self.is_up:
+            return
+        self.is_up = False
+        for stream in list(self.streams):
+            stream.snap()
+        for node in (self.dialler, self.dialled):
+            node.link_down(self, self.other(node).peer_id)
+
+
+class MemoryNetwork:
+    """A node of a `MemoryWorld`; `passby.node.network.interface.Network` has what it promises."""
+
+    def __init__(
+        self, world: MemoryWorld, peer_id: PeerId, gate: Gate | None = None, ip: str | None = None
+    ) -> None:
+        self.gate = gate or Gate()
+        self.gate.on_shut(self._shut)
+        self.world = world
+        self._air = world.air
+        self.peer_id = peer_id
+        self._at = f"/memory/{peer_id}" if ip is None else f"/ip4/{ip}/tcp/{_PORT}"
+        self.links: dict[PeerId, _MemoryConnection] = {}
+        self.topics: set[str] = set()
+        self._handlers: dict[str, StreamHandler] = {}
+        self._judge: Judge | None = None
+        self._standing = self.gate.standing
+        self._seen = SeenMessages()
+        self._published = 0
+        self._serving: Counter[PeerId] = Counter()
+        self._events_in, self.events = trio.open_memory_channel[NetEvent](limits.NET_EVENTS_MAX)
+        self._keeper = Redialler(self._dial, self.links.__contains__, world.air.dice)
+        self.gate.on_opened(self._keeper.hurry)
+        self._nursery: trio.Nursery | None = None
+        self._has_run = False
+
+    # --- running -----------------------------------------------------------------------
+
+    @asynccontextmanager
+    async def run(self) -> AsyncIterator[None]:
+        """See `passby.node.network.interface.Network`."""
+        if self._has_run:
+            raise RuntimeError("a network runs once")
+        self._has_run = True
+        self.world.enter(self)
+        failure: Exception | None = None
+        try:
+            async with trio.open_nursery() as nursery:
+                self._nursery = nursery
+                self._keeper.start(nursery)
+                try:
+                    yield
+                except Exception as error:  # noqa: BLE001  # raised again, outside a group
+                    failure = error
+                finally:
+                    self.world.leave(self)
+                    # Before the nursery closes: a cut link would start a redial in it.
+                    self.fall_silent()
+                    nursery.cancel_scope.cancel()
+        finally:
+            self._events_in.close()
+        if failure is not None:
+            raise failure
+
+    def fall_silent(self) -> None:
+        """Cut every link and do nothing more."""
+        self._nursery = None
+        self._keeper.stop()
+        for link in list(self.links.values()):
+            link.cut()
+
+    def addresses(self) -> list[str]:
+        """See `passby.node.network.interface.Network`."""
+        return [f"{self._at}/p2p/{self.peer_id}"] if self._nursery else []
+
+    def move(self, ip: str) -> None:
+        """Take another IPv4 address, as a home does overnight: every connection breaks."""
+        self._at = f"/ip4/{ip}/tcp/{_PORT}"
+        for link in list(self.links.values()):
+            link.cut()
+
+    # --- relays: everybody is reached without ------------------------------------------
+
+    def relay_for(self, serves: Callable[[PeerId], bool]) -> None:
+        """See `passby.node.network.interface.RelayingNetwork`."""
+
+    def relay_use(self) -> RelayUse:
+        """See `passby.node.network.interface.RelayingNetwork`."""
+        return RelayUse((), 0, 0)
+
+    async def turn_away(self) -> None:
+        """See `passby.node.network.interface.RelayingNetwork`."""
+
+    # --- peers -------------------------------------------------------------------------
+
+    async def connect(self, address: str, *, keep: bool = True) -> PeerId:
+        """See `passby.node.network.interface.Network`."""
+        self._running()
+        peer = _peer_in(address)
+        if peer == self.peer_id:
+            raise UsageError("That is this node's own address.", "give a neighbour's")
+        self._ask_gate(peer)
+        if peer not in self.links:
+            await self._dial(address)
+        if keep:
+            self._keeper.keep(peer, address)
+        return peer
+
+    async def probe(self, address: str) -> None:
+        """See `passby.node.network.interface.Network`."""
+        peer = _peer_in(address)
+        await trio.sleep(2 * self._air.delay_s())
+        if self._find_at(address, peer) is None:
+            raise LocalError(f"Nobody answers at {address}.", "check that it is up")
+
+    async def _dial(self, address: str) -> None:
+        peer = _peer_in(address)
+        self._ask_gate(peer)
+        await trio.sleep(2 * self._air.delay_s())
+        target = self._find_at(address, peer)
+        if target is None or target.refuses(self):
+            raise LocalError(
+                f"Nobody who speaks passby answers at {address}.",
+                "check that the neighbour is up and reachable from here",
+            )
+        # Both may have dialled at once: one link is enough.
+        if peer not in self.links:
+            link = _MemoryConnection(self, target)
+            self._air.note("up", self.peer_id, peer)
+            self.link_up(link, peer, address)
+            target.link_up(link, self.peer_id, None)
+
+    def _find_at(self, address: str, peer: PeerId) -> MemoryNetwork | None:
+        """Return the peer if it answers at an address that was dialled from here."""
+        target = self.world.find(peer)
+        if target is None or not self.world.reaches(self.peer_id, peer):
+            return None
+        return target if address in target.addresses() else None
+
+    def refuses(self, other: MemoryNetwork) -> bool:
+        return self.gate.refuses(other.peer_id, None) is not None
+
+    def _ask_gate(self, peer: PeerId) -> None:
+        refusal = self.gate.refuses(peer, None)
+        if refusal is not None:
+            raise LocalError(f"{peer} {refusal.said}")
+
+    def _shut(self) -> None:
+        if self._nursery is None:
+            return
+        for peer in list(self.links):
+            if self.gate.refuses(peer, None) is not None:
+                self._nursery.start_soon(self._keep_out, peer)
+
+    async def _keep_out(self, peer: PeerId) -> None:
+        """Hang up on a peer that the gate refuses; the gate refuses its redials until it opens."""
+        await self.disconnect(peer, forget=False)
+
+    def link_up(self, link: _MemoryConnection, peer: PeerId, address: str | None) -> None:
+        """Learn that a link stands."""
+        self.links[peer] = link
+        self._tell(PeerConnected(peer, address, outbound=link.dialler is self))
+
+    def link_down(self, link: _MemoryConnection, peer: PeerId) -> None:
+        """Learn that a link is gone."""
+        if self.links.get(peer) is link:
+            del self.links[peer]
+            self._air.note("down", self.peer_id, peer)
+            self._tell(PeerDisconnected(peer))
+            self._keeper.lost(peer)
+
+    def _tell(self, event: NetEvent) -> None:
+        with suppress(trio.WouldBlock, trio.ClosedResourceError, trio.BrokenResourceError):
+            self._events_in.send_nowait(event)
+
+    async def disconnect(self, peer: PeerId, *, forget: bool = True) -> None:
+        """See `passby.node.network.interface.Network`."""
+        if forget:
+            self._keeper.forget(peer)
+        link = self.links.get(peer)
+        if link is not None:
+            link.cut()
+        await trio.lowlevel.checkpoint()
+
+    def peers(self) -> dict[PeerId, PeerConnection]:
+        """See `passby.node.network.interface.Network`."""
+        now_s = trio.current_time()
+        return {
+            peer: PeerConnection(
+                addresses=tuple(link.other(self).addresses()),
+                outbound=link.dialler is self,
+                since_s=link.since_s,
+                rtt_ms=sum(self._air.weather.delay_s) * 1000,
+                score=self._standing.score(peer, now_s),
+            )
+            for peer, link in self.links.items()
+        }
+
+    def connected_since(self) -> dict[PeerId, float]:
+        """See `passby.node.network.interface.Network`."""
+        return {peer: link.since_s for peer, link in self.links.items()}
+
+    def penalise(self, peer: PeerId, amount: float) -> None:
+        """See `passby.node.network.interface.Network`."""
+        if self.gate.blame(peer, amount, None) and self._nursery is not None:
+            self._nursery.start_soon(self._keep_out, peer)
+
+    # --- streams -----------------------------------------------------------------------
+
+    async def open_stream(self, peer: PeerId, protocol: str) -> MemoryStream:
+        """See `passby.node.network.interface.Network`."""
+        if self._has_run and self._nursery is None:
+            raise RemoteError(Code.GONE, "this node leaves the network", penalty=0)
+        self._running()
+        link = self.links.get(peer)
+        if link is not None:
+            await trio.sleep(2 * self._air.delay_s())
+        if link is None or not link.is_up:
+            raise RemoteError(Code.GONE, f"{peer} is not connected", penalty=0)
+        far = link.other(self)
+        if not far.speaks(protocol):
+            raise RemoteError(Code.VERSION, f"{peer} does not speak {protocol}", penalty=0)
+        near_end = MemoryStream(self._air, self.peer_id, peer, protocol, link.streams)
+        far_end = MemoryStream(self._air, peer, self.peer_id, protocol, link.streams)
+        near_end.partner, far_end.partner = far_end, near_end
+        if not far.serve(far_end):
+            near_end.snap()
+            far_end.snap()
+            raise RemoteError(Code.GONE, f"{peer} has no room for a stream", penalty=0)
+        return near_end
+
+    def speaks(self, protocol: str) -> bool:
+        return protocol in self._handlers
+
+    def serve(self, stream: MemoryStream) -> bool:
+        """Start the handler of a stream that a peer opened, if there is room."""
+        if self._nursery is None or self._serving[stream.peer] >= limits.STREAMS_PER_PEER_MAX:
+            return False
+        self._serving[stream.peer] += 1
+        self._nursery.start_soon(self._serve, stream)
+        return True
+
+    async def _serve(self, stream: MemoryStream) -> None:
+        try:
+            await serve_stream(stream, self._handlers[stream.protocol], self.penalise)
+        finally:
+            self._serving[stream.peer] -= 1
+
+    def handle(self, protocol: str, handler: StreamHandler) -> None:
+        """See `passby.node.network.interface.Network`."""
+        self._handlers[protocol] = handler
+
+    # --- gossip ------------------------------------------------------------------------
+
+    async def subscribe(self, topic: str) -> None:
+        """See `passby.node.network.interface.Network`."""
+        self._running()
+        self.topics.add(topic)
+        await trio.lowlevel.checkpoint()
+
+    async def unsubscribe(self, topic: str) -> None:
+        """See `passby.node.network.interface.Network`."""
+        self._running()
+        self.topics.discard(topic)
+        await trio.lowlevel.checkpoint()
+
+    async def publish(self, topic: str, data: bytes) -> None:
+        """See `passby.node.network.interface.Network`."""
+        if not self._has_run:
+            self._running()
+        # Of a node that has crashed the tasks run on until their owner's cancel reaches them;
+        # it has no links by then, and nobody hears.
+        if len(data) > GOSSIP_BUNDLE_MAX:
+            raise ValueError("a gossip message is at most GOSSIP_BUNDLE_MAX")
+        self._published += 1
+        # With the time, or a node that returns would begin again with ids that were seen.
+        message = (self.peer_id, self._published + int(trio.current_time() * 1_000_000))
+        self._seen.is_new(message, trio.current_time())
+        self._spread(message, topic, data, came_from=self.peer_id)
+        await trio.lowlevel.checkpoint()
+
+    def _spread(self, message: MessageId, topic: str, data: bytes, came_from: PeerId) -> None:
+        air = self._air
+        for peer, link in self.links.items():
+            if peer in (came_from, message[0]) or topic not in link.other(self).topics:
+                continue
+            copies = 1 + air.happens(air.weather.duplication)
+            if air.happens(air.weather.loss):
+                copies -= 1
+            for _ in range(copies):
+                air.note("sent", self.peer_id, peer, len(data))
+                at_s = trio.current_time() + air.delay_s()
+                hear = partial(link.other(self).hear, link, message, topic, data, self.peer_id)
+                air.post.put(at_s, hear)
+
+    def hear(
+        self, link: _MemoryConnection, message: MessageId, topic: str, data: bytes, sender: PeerId
+    ) -> None:
+        """Let a gossip message arrive."""
+        if not link.is_up or topic not in self.topics or self.gate.is_muted(sender):
+            return
+        if not self._seen.is_new(message, trio.current_time()):
+            return
+        self._air.note("gossip", sender, self.peer_id, len(data))
+        verdict = judge_safely(self._judge, topic, data, sender)
+        if verdict is GossipVerdict.ACCEPT:
+            self._spread(message, topic, data, came_from=sender)
+        elif verdict is GossipVerdict.REJECT:
+            self.penalise(sender, limits.SCORE_REJECT)
+
+    def on_gossip(self, judge: Judge) -> None:
+        """See `passby.node.network.interface.Network`."""
+        self._judge = judge
+
+    def _running(self) -> None:
+        if self._nursery is None:
+            raise RuntimeError("the network is not running")
+
+
+def _peer_in(address: str) -> PeerId:
+    head, found, peer = address.rpartition("/p2p/")
+    if not found or not peer or (head != f"/memory/{peer}" and peer_in(address) is None):
+        raise UsageError(f"{address!r} is no address of a peer.", "/memory/NAME/p2p/NAME")
+    return peer

@@ -1,0 +1,497 @@
+"""A few people who trade at random on virtual time, each with all that a node runs.
+
+A play that finds something is played again with fewer moves, until each that is left is needed.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+import tempfile
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import closing
+from hashlib import sha256
+from pathlib import Path
+from typing import Any, Final, NamedTuple, Protocol
+
+import trio
+from trio.testing import MockClock
+
+from passby.geo.cells import cell_at, cell_text
+from passby.ledger.store_sqlite import MemoryStore, SqliteStore
+from passby.ledger.witness_policy import NO_POLICY
+from passby.node.api.app import make_app
+from passby.node.api.device_forwarding import LocalApi
+from passby.node.api.service import Service
+from passby.node.clock import virtual_clock
+from passby.node.daemon.wiring import (
+    keep_backups,
+    make_news,
+    make_participant,
+    make_service,
+    serve_others,
+)
+from passby.node.home.config import Config
+from passby.node.home.crash_log import DaemonRuns
+from passby.node.home.data_directory import Home
+from passby.node.home.initialize import create_home
+from passby.node.lab.simulate.invariants import SeenMarket, disagreements, lost
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.node_cluster import EPOCH_MS, at_once, simulate
+from passby.node.lab.simulate.random_user import (
+    DAY_MS,
+    HOUR_MS,
+    NAMES,
+    THINGS,
+    PossibleStep,
+    RandomPerson,
+)
+from passby.node.parsing.json_value import Json
+from passby.node.storage.writer_thread import InlineStorage
+from passby.node.trust.witness_key import WitnessGuard
+from passby.protocol.errors import Exit, LocalError
+
+PEOPLE: Final = 3
+MOVES: Final = 25
+TRIES_MAX: Final = 120
+"""How often a play is tried with fewer moves."""
+_SETTLE_S: Final = (2, 5, 10, 30, 60, 120)
+
+
+class VirtualTown:
+    """People on virtual time, who all know each other."""
+
+    def __init__(self, homes: Sequence[VirtualHome]) -> None:
+        self._homes = {home.name: home for home in homes}
+        share = len(THINGS) // len(homes)
+        self.people = {
+            home.name: RandomPerson(home.name, home.ask, THINGS[at * share : (at + 1) * share])
+            for at, home in enumerate(homes)
+        }
+        self.now_ms = virtual_clock(EPOCH_MS)
+
+    async def move_in(self) -> None:
+        """Start everybody, and let them meet."""
+        for name, home in self._homes.items():
+            await home.start()
+            await self.people[name].look()
+        first, *others = self._homes.values()
+        for number, home in enumerate(others, 1):
+            # The last one knows where somebody lives, and nobody vouches for them.
+            is_stranger = number > 1 and home is others[-1]
+            for other in (first, *others[: number - 1]):
+                path, key = ("/v1/id", "addresses") if is_stranger else ("/v1/invite", "link")
+                found = (await other.ask("GET", path, {}))[key]
+                address = found[0] if is_stranger else found
+                await home.ask("POST", "/v1/join", {"address": address})
+        await trio.sleep(5)
+
+    def is_up(self, name: str) -> bool:
+        """See `PeopleTown`."""
+        return self._homes[name].is_up
+
+    async def go(self, name: str, *, killed: bool) -> None:
+        """See `PeopleTown`."""
+        del killed
+        await self._homes[name].stop()
+
+    async def come(self, name: str) -> None:
+        """See `PeopleTown`."""
+        await self._homes[name].start()
+
+    async def pass_time(self, ms: int) -> None:
+        """See `PeopleTown`. It passes at once, as for a machine that sleeps."""
+        clock = trio.lowlevel.current_clock()
+        assert isinstance(clock, MockClock)
+        clock.jump(ms / 1000)
+        await trio.sleep(1)
+
+    async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
+        """See `PeopleTown`."""
+        found: list[str] = []
+        for pause_s in _SETTLE_S:
+            await trio.sleep(pause_s)
+            found = await look()
+            if not found:
+                break
+        return found
+
+
+def live(
+    seed: int,
+    again: Disagreement | None = None,
+    *,
+    people: int = PEOPLE,
+    count: int = MOVES,
+    note: Callable[[str], None] = lambda _text: None,
+) -> Play:
+    """Return the play of a seed; or of the moves of `again`, until the same kind is found."""
+
+    async def story(dice: random.Random) -> Play:
+        with at_once(dice), tempfile.TemporaryDirectory(prefix="passby-") as folder:
+            async with trio.open_nursery() as nursery:
+                world = MemoryWorld(seed, NetworkFaults((0.005, 0.05)))
+                homes = [
+                    VirtualHome(name, Path(folder), world, dice, nursery) for name in NAMES[:people]
+                ]
+                town = VirtualTown(homes)
+                await town.move_in()
+                play = Play(town, note)
+                if again is None:
+                    choices = random.Random(seed)  # noqa: S311  # one seed, one play
+                    await play.at_random(choices, lambda: len(play.moves) < count)
+                else:
+                    await play.again(again.moves, again.kind)
+                for home in homes:
+                    await home.stop()
+                nursery.cancel_scope.cancel()
+            return play
+
+    return simulate(seed, story)
+
+
+def shortened(
+    seed: int, found: Disagreement, *, people: int = PEOPLE, tries: int = TRIES_MAX
+) -> Disagreement:
+    """Return the same kind of finding with as few moves as it takes, as far as `tries` reach."""
+    best, size = found, max(1, len(found.moves) // 2)
+    while size:
+        at, before = 0, len(best.moves)
+        while at < len(best.moves) and tries:
+            tries -= 1
+            fewer = best._replace(moves=(*best.moves[:at], *best.moves[at + size :]))
+            again = live(seed, fewer, people=people).found
+            same = next((one for one in again if one.kind == found.kind), None)
+            if same is None:
+                at += size
+            else:
+                best = same
+        if size > 1 or len(best.moves) == before:
+            size //= 2
+    return best
+
+
+# A home on virtual time, with all that the daemon runs but sockets, asked by its local API.
+
+_CELL: Final = cell_text(cell_at(52.375, 4.884))
+
+
+class VirtualHome:
+    """A home folder and a ledger, which outlive the node that runs on them now.
+
+    Args:
+        name: of its person, and on the network.
+        folder: where the home is made.
+        world: the network.
+        dice: all chance of its node.
+        nursery: runs the node.
+        since_ms: what time it is when trio's clock reads 0.
+        on_disk: the ledger is a file of the home.
+        tasks: gives what else runs beside the node.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        folder: Path,
+        world: MemoryWorld,
+        dice: random.Random,
+        nursery: trio.Nursery,
+        since_ms: int = EPOCH_MS,
+        *,
+        on_disk: bool = False,
+        tasks: Callable[[Service], Iterable[Callable[[], Awaitable[None]]]] = lambda _: (),
+    ) -> None:
+        self.name = name
+        self._world, self._dice, self._nursery = world, dice, nursery
+        self._clock = virtual_clock(since_ms)
+        config = Config(
+            name=name,
+            cell=_CELL,
+            mdns=False,
+            notify="off",
+            page="off",
+            language="en",
+            ports="leave",
+        )
+        self._home, _ = create_home(
+            folder / name, config, now_ms=self._clock(), entropy=sha256(name.encode()).digest()
+        )
+        self._tasks = tasks
+        self.store = SqliteStore(self._home.database_path) if on_disk else MemoryStore()
+        self._api: LocalApi | None = None
+        self._scope = trio.CancelScope()
+        self._gone = trio.Event()
+
+    @property
+    def is_up(self) -> bool:
+        return self._api is not None
+
+    async def start(self) -> None:
+        self._scope, self._gone = trio.CancelScope(), trio.Event()
+        await self._nursery.start(self._live)
+
+    async def stop(self) -> None:
+        """End the node; what it has not written is lost."""
+        self._api = None
+        self._world.crash(self.name)
+        self._scope.cancel()
+        await self._gone.wait()
+
+    async def ask(self, method: str, path: str, said: Mapping[str, Any]) -> Json:
+        """Return what the local API answers; `said` is the query of a GET, or the body."""
+        assert self._api is not None, f"{self.name} is off"
+        if method == "GET":
+            return await self._api.get(path, **said)
+        return await self._api.post(path, said)
+
+    async def _live(self, *, task_status: trio.TaskStatus[None]) -> None:
+        home = Home.open(self._home.path)
+        config, network = home.config(), self._world.node(self.name)
+        storage = InlineStorage(self.store, home.ledger_key().public)
+        with self._scope, closing(WitnessGuard(home, ())) as guard:
+            node = make_participant(
+                home,
+                config,
+                storage,
+                network,
+                lambda: NO_POLICY,
+                guard,
+                self._clock,
+                self._dice.randbytes,
+            )
+            serve_others(node, network, config)
+            service = make_service(
+                home,
+                config,
+                node,
+                storage,
+                DaemonRuns(home.runs_path, self._clock),
+                self._scope.cancel,
+                self._scope.cancel,
+                network,
+                keep_backups(home, node).store,
+            )
+            news = make_news(config, service)
+            try:
+                async with trio.open_nursery() as nursery:
+                    await nursery.start(node.run)
+                    for task in (
+                        service.tasks["the rides that are over"],
+                        news.run,
+                        service.tasks["the wishes that buy by themselves"],
+                        node.peer_identities.run,
+                        node.reconnector.run,
+                        *self._tasks(service),
+                    ):
+                        nursery.start_soon(task)
+                    self._api = LocalApi(make_app(service))
+                    task_status.started()
+            finally:
+                for close in service.at_end:
+                    close()
+        self._gone.set()
+
+
+# People live in a town at random, and after each pause the judge looks whether they agree.
+#
+# The town may be on virtual time or of real nodes. A play is a list of moves that can be told, and
+# played again with fewer of them.
+
+BROKEN: Final = "Something is wrong in passby itself."
+BURST_MAX: Final = 3
+"""Moves between two pauses: those of several people cross on their way."""
+_TIMES: Final = {"an hour passes": HOUR_MS, "a day passes": DAY_MS, "nine days pass": 9 * DAY_MS}
+
+
+class Move(NamedTuple):
+    """What somebody does; `draw` decides its details, and after a `pause` all have heard of it."""
+
+    who: str
+    name: str
+    draw: int
+    pause: bool = False
+
+
+class Disagreement(NamedTuple):
+    """What did not fit, in words, and the moves that led there."""
+
+    what: str
+    moves: tuple[Move, ...]
+
+    @property
+    def kind(self) -> str:
+        return kind_of(self.what)
+
+
+def kind_of(what: str) -> str:
+    """Return what somebody found without names of people and things, ids and numbers."""
+    names = "|".join(map(re.escape, sorted((*NAMES, *THINGS), key=len, reverse=True)))
+    return re.sub(rf"\b({names}|[\da-f]{{8,}}|\d+)\b", "_", what)
+
+
+class PeopleTown(Protocol):
+    """Where people live."""
+
+    @property
+    def people(self) -> Mapping[str, RandomPerson]:
+        """Who lives there, by name."""
+
+    def is_up(self, name: str) -> bool:
+        """Tell whether somebody's node runs."""
+
+    async def go(self, name: str, *, killed: bool) -> None:
+        """End somebody's node, as its owner or as a power cut does."""
+
+    async def come(self, name: str) -> None:
+        """Start somebody's node again."""
+
+    async def pass_time(self, ms: int) -> None:
+        """Let time pass for everybody."""
+
+    def now_ms(self) -> int:
+        """Return the time of the town."""
+
+    async def settle(self, look: Callable[[], Awaitable[list[str]]]) -> list[str]:
+        """Let news arrive until `look` finds nothing; return what it finds in the end."""
+
+
+class Play:
+    """One play in a town. It goes on after what does not fit, and tells each kind once."""
+
+    def __init__(self, town: PeopleTown, note: Callable[[str], None] = lambda _text: None) -> None:
+        self.town = town
+        self.moves: list[Move] = []
+        self.found: list[Disagreement] = []
+        self.trades = 0
+        """How many trades there were in the end."""
+        self.refused: dict[str, int] = {}
+        """How often something was refused that nobody had offered, by the answer."""
+        self._note = note
+        self._left: dict[str, SeenMarket] = {}
+        """What each who is off has seen last."""
+
+    async def at_random(self, dice: random.Random, goes_on: Callable[[], bool]) -> None:
+        """Make moves by chance while `goes_on`, then have all come to its end."""
+        names = list(self.town.people)
+        while goes_on():
+            for _ in range(dice.randint(1, BURST_MAX)):
+                who, draw = dice.choice(names), dice.getrandbits(32)
+                chosen = await self._choose(who, dice, draw)
+                if isinstance(chosen, PossibleStep):
+                    await self._make(Move(who, chosen.name, draw), chosen)
+                elif chosen is not None:
+                    await self._make(Move(who, chosen, draw))
+            await self._look()
+        await self._end()
+
+    async def again(self, moves: Sequence[Move], kind: str = "") -> None:
+        """Make these moves, but for those that are not possible, until this kind is found."""
+        for move in moves:
+            await self._make(move)
+            if move.pause:
+                await self._look()
+            if any(one.kind == kind for one in self.found):
+                return
+        await self._end()
+
+    async def _choose(self, who: str, dice: random.Random, draw: int) -> PossibleStep | str | None:
+        if not self.town.is_up(who):
+            return "comes back" if dice.random() < 0.5 else None
+        chance = dice.random()
+        if chance < 0.04:
+            return dice.choice(("goes off", "is killed"))
+        if chance < 0.12:
+            return dice.choices(tuple(_TIMES), (5, 3, 1))[0]
+        deeds = await self.town.people[who].could(draw, self.town.now_ms())
+        return dice.choices(deeds, [deed.weight for deed in deeds])[0] if deeds else None
+
+    async def _make(self, move: Move, deed: PossibleStep | None = None) -> None:
+        who, name, draw = move[:3]
+        person, town = self.town.people[who], self.town
+        if town.is_up(who) == (name == "comes back"):
+            return
+        if name not in (*_TIMES, "comes back", "goes off", "is killed"):
+            if deed is None:
+                deed = next(
+                    (one for one in await person.could(draw, town.now_ms()) if one.name == name),
+                    None,
+                )
+            if deed is None or (deed.words and self._by_key(deed.words.author) is None):
+                return
+        self.moves.append(move)
+        self._note(f"{who}: {name}")
+        if deed is not None:
+            await self._do(person, deed)
+        elif name in _TIMES:
+            await town.pass_time(_TIMES[name])
+        elif name == "comes back":
+            await town.come(who)
+            self._tell(*lost(who, self._left[who], await person.sees(town.now_ms())))
+        else:
+            self._left[who] = await person.sees(town.now_ms())
+            await town.go(who, killed=name == "is killed")
+
+    def _by_key(self, author: str) -> RandomPerson | None:
+        """Return who has this key, if they are there."""
+        there = (one for one in self.town.people.values() if self.town.is_up(one.name))
+        return next((one for one in there if one.author == author), None)
+
+    async def _do(self, person: RandomPerson, deed: PossibleStep) -> None:
+        body = dict(deed.body)
+        if deed.words is not None:
+            other = self._by_key(deed.words.author)
+            code = await other.says(deed.words, person.author) if other else None
+            if code is None:
+                return  # they have not heard of it yet, and meet later
+            body["code"] = code
+        try:
+            answer = await person.ask("POST", deed.path, body)
+        except LocalError as error:
+            if error.exit_code is Exit.DONE:
+                return  # done here; another's node has yet to do its part
+            if deed.is_offered or error.message == BROKEN:
+                told = "is told to" if deed.is_offered else "wants to"
+                self._tell(f"{person.name} {told} {deed.name}, and refused: {error.message}")
+            self.refused[error.message] = self.refused.get(error.message, 0) + 1
+            return
+        for one in answer.get("results", ()):
+            if "error" in one:
+                self._tell(f"{person.name} cannot {deed.name}: {one['error']['message']}")
+
+    def _tell(self, *found: str) -> None:
+        for what in self._new(found):
+            self._note(f"  FOUND {what}")
+            self.found.append(Disagreement(what, tuple(self.moves)))
+
+    def _new(self, found: Iterable[str]) -> list[str]:
+        """Return the first of each kind that was not told yet."""
+        told = {one.kind for one in self.found}
+        kinds: dict[str, str] = {}
+        for what in found:
+            kinds.setdefault(kind_of(what), what)
+        return [what for kind, what in kinds.items() if kind not in told]
+
+    async def _look(self) -> None:
+        """Wait until all is quiet, and tell what does not fit then."""
+        if self.moves:
+            self.moves[-1] = self.moves[-1]._replace(pause=True)
+        self._tell(*await self.town.settle(self._judge))
+
+    async def _judge(self) -> list[str]:
+        seen: dict[str, SeenMarket] = {}
+        for name, person in self.town.people.items():
+            if self.town.is_up(name):
+                seen[name] = await person.sees(self.town.now_ms())
+        self.trades = len({trade["id"] for one in seen.values() for trade in one.trades})
+        return self._new(disagreements(seen))
+
+    async def _end(self) -> None:
+        """Have everybody back, and all that nobody goes on with come to its end."""
+        for name in self.town.people:
+            if not self.town.is_up(name):
+                await self.town.come(name)
+        await self._look()
+        await self.town.pass_time(40 * DAY_MS)
+        await self._look()

@@ -1,0 +1,357 @@
+"""A person who does at random one of the things that the local API says are possible now.
+
+It knows nothing but what the API answers, so it plays the same on virtual time and on a real node.
+What it could do are `PossibleStep`s. Each has a name that holds from run to run, since it names
+things and people and no ids: so a play can be told as a list of names, and played again with fewer
+of them.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from typing import Any, Final, NamedTuple
+
+from passby.geo.cells import cell_at, cell_text
+from passby.node.lab.simulate.invariants import OPEN, SeenMarket
+from passby.node.parsing.json_value import Json
+from passby.protocol.limits import AMOUNT_MAX
+
+Ask = Callable[[str, str, Mapping[str, Any]], Awaitable[Json]]
+"""Asks a node: method, path, and what stands in the query or the body. Raises LocalError."""
+
+HOUR_MS: Final = 3_600_000
+DAY_MS: Final = 24 * HOUR_MS
+OWN_MAX: Final = 4
+"""Things that one person has on offer at a time: few, so that people want the same ones."""
+OPEN_MAX: Final = 4
+"""Trades that one person has open before it asks for something more."""
+ACROSS: Final = cell_text(cell_at(52.35, 4.95))
+"""Where whoever has it goes: the other side of the town."""
+NAMES: Final = ("Ann", "Ben", "Cyd", "Dan", "Eve")
+THINGS: Final = (
+    *("ladder", "jam", "drill", "tent", "lamp", "saw", "bike pump", "sofa", "hammer", "eggs"),
+    *("wheelbarrow", "honey", "blender", "globe", "guitar", "kettle", "mirror", "pan", "rake"),
+    *("scooter", "suitcase", "toaster", "vase", "wok", "candles", "apples", "carpet", "desk"),
+    *("easel", "flute", "hammock", "iron", "jigsaw", "kite", "lawn mower", "microscope", "piano"),
+    *("sewing machine", "telescope", "tripod"),
+)
+
+
+class Words(NamedTuple):
+    """Four words that somebody else says at the door: who, and in which trade."""
+
+    author: str
+    trade: str
+    is_back: bool
+
+
+class PossibleStep(NamedTuple):
+    """One thing that a person could do.
+
+    Attributes:
+        name: what it is, without ids.
+        path: where the API takes it.
+        body: what is sent.
+        is_offered: the API says by itself that it can be done now, so it may not be refused.
+        words: that it takes from another person.
+        weight: how often it is done, beside others.
+    """
+
+    name: str
+    path: str
+    body: dict[str, Any]
+    is_offered: bool = False
+    words: Words | None = None
+    weight: float = 1
+
+
+class RandomPerson:
+    """Somebody with a node.
+
+    Args:
+        name: as others know them.
+        ask: their node.
+        things: what they have, by name, and nobody else has.
+    """
+
+    def __init__(self, name: str, ask: Ask, things: tuple[str, ...]) -> None:
+        self.name = name
+        self.ask = ask
+        self.author = ""
+        """The key of their device, once they have looked."""
+        self._things = things
+
+    async def look(self) -> None:
+        self.author = (await self.ask("GET", "/v1/id", {}))["author"]
+
+    async def sees(self, now_ms: int) -> SeenMarket:
+        """Return what the judge compares."""
+        own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 500})
+        return SeenMarket(
+            self.author,
+            now_ms,
+            (await self.ask("GET", "/v1/trades", {}))["trades"],
+            own["lots"],
+            own.get("paused", ()),
+            (await self.ask("GET", "/v1/book", {"own": 0, "limit": 500}))["lots"],
+        )
+
+    async def says(self, words: Words, giver: str) -> str | None:
+        """Return the four words that this person has for who comes to the door; None for none."""
+        trade = await self.ask("GET", f"/v1/trades/{words.trade}", {})
+        if words.is_back:
+            code: str | None = trade["return_code"] or trade["back_code"]
+            return code
+        codes = (leg["code"] for leg in trade["legs"] if leg["lister"] == giver)
+        return next((code for code in codes if code), None)
+
+    async def could(self, draw: int, now_ms: int) -> list[PossibleStep]:
+        """Return all that can be done now; `draw` decides amounts, prices and days."""
+        trades = (await self.ask("GET", "/v1/trades", {}))["trades"]
+        own = await self.ask("GET", "/v1/book", {"own": 1, "limit": 200})
+        near = (await self.ask("GET", "/v1/book", {"own": 0, "limit": 200}))["lots"]
+        said = await self.ask("GET", "/v1/quotes", {})
+        deeds = [
+            *self._offers(own, draw, now_ms),
+            *_changes(own, draw),
+            *_answers(said, draw),
+        ]
+        for trade in trades:
+            deeds += _steps(trade, draw, now_ms)
+        asked = sum(one["role"] == "taker" and one["state"] in OPEN for one in trades)
+        if asked < OPEN_MAX:
+            for lot in near:
+                deeds += _wants(lot, near, own["lots"], draw, now_ms)
+            deeds += await self._requests(near, draw)
+        return deeds
+
+    async def _requests(self, near: list[Json], draw: int) -> list[PossibleStep]:
+        """Return what can be done about what this person looks for, and what others do."""
+        mine = (await self.ask("GET", "/v1/book", {"side": "request", "own": 1}))["lots"]
+        deeds = [
+            PossibleStep(f"look no more for {lot['name']}", f"/v1/lots/{lot['id']}/close", {})
+            for lot in mine
+        ]
+        if not mine:
+            dice = _dice(draw, "a request")
+            names = dice.choice((THINGS, [lot["name"] for lot in near] or THINGS))
+            lot = _lot(dice.choice(names), dice.choice((1, 2)), 2000, side="request")
+            name = f"look for {lot['amount']} {lot['name']}"
+            deeds.append(PossibleStep(name, "/v1/lots", {"lots": [lot]}, is_offered=True))
+        for match in (await self.ask("GET", "/v1/matches", {}))["matches"]:
+            offer, request = match["offer"], match["request"]
+            if offer["own"]:
+                price = {"about": request["id"], "lot": offer["id"], "total_minor": draw % 300}
+                name = f"quote {offer['name']} to {request['author_name']}"
+                deeds.append(PossibleStep(name, "/v1/quotes", price, is_offered=True))
+            else:
+                ask = {"lot": offer["id"], "request": request["id"]}
+                name = f"propose {offer['name']} --for {request['name']}"
+                deeds.append(PossibleStep(name, "/v1/trades", ask, is_offered=True, weight=3))
+        return deeds
+
+    def _offers(self, own: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
+        taken = {lot["name"] for lot in (*own["lots"], *own.get("paused", ()))}
+        room_name = f"room with {self.name}"
+        if room_name not in taken and len(taken) < OWN_MAX:
+            room = {"lots": [_lot(room_name, 3, 100, category="carriage", carry_to=ACROSS)]}
+            name = f"offer {room_name}"
+            yield PossibleStep(name, "/v1/lots", room, is_offered=True, weight=0.3)
+        free = [name for name in self._things if name not in taken]
+        for name in free if len(taken) < OWN_MAX else ():
+            dice = _dice(draw, name)
+            how, terms = dice.choice(_terms(now_ms))
+            lot = _lot(name, dice.choice((1, 1, 2, 5)), dice.choice((0, 200, 1500)), **terms)
+            if dice.random() < 0.2:
+                lot["swap"] = [{"category": "other", "unit": "H87", "amount": 1}]
+                how += ", or to swap"
+            yield PossibleStep(
+                f"offer {lot['amount']} {name} for {lot['price']['minor'] / 100:.2f}{how}",
+                "/v1/lots",
+                {"lots": [lot]},
+                is_offered=True,
+                weight=2 / len(free),
+            )
+
+
+def _terms(now_ms: int) -> tuple[tuple[str, dict[str, Any]], ...]:
+    """Return the terms on which things are offered, and what the API takes for them."""
+    hours = {"from_ms": now_ms + 2 * HOUR_MS, "until_ms": now_ms + 9 * HOUR_MS}
+    falls = _price(1500) | {"knots": [[now_ms, 1500], [now_ms + 3 * DAY_MS, 100]]}
+    return (
+        *(("", {}), ("", {})),
+        (", to lend for an hour", {"lent_s": 3600}),
+        (", to lend for two days", {"lent_s": 2 * 86_400}),
+        (", one for each", {"per_person": 1}),
+        (", one a day", {"per_day": 1}),
+        (", for two days", {"until_ms": now_ms + 2 * DAY_MS}),
+        (", today from two hours on", {"window": hours}),
+        (", for less each day", {"price": falls}),
+    )
+
+
+def _changes(own: Json, draw: int) -> Iterator[PossibleStep]:
+    """Yield what can be done about own offers."""
+    paused = {one["id"] for one in own.get("paused", ())}
+    for lot in own["lots"]:
+        path, name, dice = f"/v1/lots/{lot['id']}", lot["name"], _dice(draw, lot["name"])
+        if lot["id"] in paused:
+            continue
+        minor, much = dice.choice((0, 100, 900)), dice.choice((1, 3))
+        for how, changes in (
+            ("--text new", {"text": f"{draw}"}),
+            (f"--price {minor / 100:.2f}", {"price": _price(minor)}),
+            (f"--amount {much}", {"amount": much}),
+        ):
+            yield PossibleStep(
+                f"edit {name} {how}", f"{path}/edit", {"changes": changes}, weight=0.5
+            )
+        yield PossibleStep(f"pause {name}", f"{path}/pause", {}, weight=0.4)
+        yield PossibleStep(f"close {name}", f"{path}/close", {}, weight=0.3)
+        yield PossibleStep(
+            f"repeat {name} 3 days", f"{path}/repeat", {"every_s": 259_200}, weight=0.1
+        )
+    for one in own.get("paused", ()):
+        path = f"/v1/lots/{one['id']}/resume"
+        yield PossibleStep(f"resume {one['name']}", path, {}, is_offered=True, weight=2)
+
+
+def _wants(
+    lot: Json, near: list[Json], own: list[Json], draw: int, now_ms: int
+) -> Iterator[PossibleStep]:
+    """Yield how another's offer can be asked for."""
+    name, dice = lot["name"], _dice(draw, lot["name"])
+    if lot["carry_to"] is not None:
+        return
+    share = min(lot["per_person"] or AMOUNT_MAX, lot["per_day"] or AMOUNT_MAX, lot["remaining"])
+    amount = dice.choice((lot["minimum"], share))
+    ask = {"lot": lot["id"], "amount": amount}
+    bid = ask | {"total_minor": 50, "currency": "EUR"}
+    yield PossibleStep(f"bid {name} 0.50", "/v1/bids", bid, weight=0.3)
+    if own:
+        given = dice.choice(own)
+        swap = ask | {"given": [{"lot": given["id"], "amount": 1}], "even": dice.random() < 0.7}
+        yield PossibleStep(f"propose {name} --give {given['name']}", "/v1/trades", swap, weight=0.4)
+    if lot["swap"] and not lot["price"]["minor"]:
+        return  # no gift: its owner wants something for it
+    yield PossibleStep(f"propose {name} --amount {amount}", "/v1/trades", ask, weight=3)
+    soon = ask | {"respond_within_s": 1800, "handover_until_ms": now_ms + 3 * HOUR_MS}
+    yield PossibleStep(f"propose {name} --amount {amount} --by soon", "/v1/trades", soon)
+    others = [one for one in near if one["id"] != lot["id"] and one["author"] != lot["author"]]
+    for other in others:
+        if other["carry_to"] is not None:
+            brought = ask | {"carriers": [{"lot": other["id"]}]}
+            carrier = f"propose {name} --amount {amount} --by {other['author_name']}"
+            yield PossibleStep(carrier, "/v1/trades", brought, weight=1)
+    also = [one for one in others if one["carry_to"] is None and not one["swap"]]
+    if also:
+        more = dice.choice(also)
+        both = ask | {"more": [{"lot": more["id"], "amount": more["minimum"]}]}
+        yield PossibleStep(f"propose {name} --with {more['name']}", "/v1/trades", both, weight=0.4)
+
+
+def _answers(said: Json, draw: int) -> Iterator[PossibleStep]:
+    """Yield what can be done about prices that were named in messages."""
+    for quote in said["quotes"]:
+        body = {"quote": quote["id"]}
+        name = f"take the price for {quote['name']}"
+        yield PossibleStep(name, "/v1/trades", body, is_offered=True, weight=2)
+    for bid in said["bids"]:
+        if bid["answered"] or bid["refused"]:
+            continue
+        who, minor = bid["author_name"], _dice(draw, bid["id"]).choice((50, 80))
+        body = {"about": bid["about"], "lot": bid["about"], "total_minor": minor, "to": who}
+        yield PossibleStep(
+            f"quote {bid['name']} {minor / 100:.2f} for {who}", "/v1/quotes", body, weight=2
+        )
+        yield PossibleStep(
+            f"refuse the bid of {who} for {bid['name']}", f"/v1/bids/{bid['id']}/refuse", {}
+        )
+
+
+def _steps(trade: Json, draw: int, now_ms: int) -> Iterator[PossibleStep]:
+    """Yield the steps of a trade: those that the API tells the person, and what is said beside."""
+    path = f"/v1/trades/{trade['id']}"
+    what = " and ".join(leg["name"] or "something" for leg in trade["legs"])
+    what += f" of {trade['taker_name']}"
+    for step in trade["your_turn"]:
+        deed = _told(trade, step, path, what)
+        yield deed
+        if deed.path.endswith("/receive") and (handed := _handed(trade, step)) > 1:
+            less = {"amount": handed - 1}
+            yield deed._replace(name=f"{deed.name}: one less came", body=less, weight=0.7)
+    if trade["fulfilled"]:
+        yield PossibleStep(f"rate {what}", f"{path}/rate", {"stars": 1 + draw % 5}, weight=0.2)
+    if trade["can_ask_later"]:
+        days = _dice(draw, trade["id"]).choice((1, 3, 9))
+        last_ms = max(now_ms, trade["legs"][0]["handover_until_ms"])
+        until = {"until_ms": last_ms + days * DAY_MS}
+        later = f"later {what}: {days} days"
+        yield PossibleStep(later, f"{path}/later", until, is_offered=True, weight=0.3)
+    if trade["day_asked"] and not trade["day_asked"]["said"]:
+        yield PossibleStep(f"later {what}: yes", f"{path}/later", {}, is_offered=True)
+    if trade["state"] not in OPEN or trade["role"] == "observer":
+        return
+    yield PossibleStep(
+        f"say hello about {what}", f"{path}/say", {"text": f"Hello {draw}"}, weight=0.2
+    )
+    if trade["may_leave"]:
+        name = f"call off {what}"
+        yield PossibleStep(name, f"{path}/cancel", {}, is_offered=True, weight=0.5)
+
+
+def _handed(trade: Json, step: Json) -> int:
+    """Return how much was handed over of what a step is about."""
+    return (trade["legs"][step["number"] - 1]["handed_amount"] or 0) if step["number"] else 0
+
+
+def _told(trade: Json, step: Json, path: str, what: str) -> PossibleStep:
+    """Return what the command does that the API names for a step."""
+    verb, *how = step["command"].split()[1:]
+    leg = trade["legs"][step["number"] - 1] if step["number"] else trade["legs"][0]
+    name = " ".join((verb, what, *how[1:]))
+    match verb:
+        case "accept" if "--queue" in how:
+            return PossibleStep(name, f"{path}/queue", {}, is_offered=True, weight=8)
+        case "accept":
+            return PossibleStep(name, f"{path}/accept", {}, is_offered=True, weight=20)
+        case "vouch":
+            body = {"author": trade["taker"]}
+            return PossibleStep(name, "/v1/vouches", body, is_offered=True, weight=2)
+        case "cancel":
+            return PossibleStep(name, f"{path}/cancel", {}, is_offered=True, weight=0.5)
+        case "handover":
+            to = trade["legs"][leg["to"] - 1]["lister"] if leg["to"] else trade["taker"]
+            words = Words(to, trade["id"], is_back=False)
+            return PossibleStep(
+                name, f"{path}/handover", {}, is_offered=True, words=words, weight=20
+            )
+        case "return":
+            words = Words(leg["lister"], trade["id"], is_back=True)
+            return PossibleStep(name, f"{path}/return", {}, is_offered=True, words=words, weight=8)
+        case "receive" if "--money" in how:
+            return PossibleStep(name, f"{path}/paid", {}, is_offered=True, weight=12)
+        case "receive" if "AMOUNT" in how:
+            amount = {"amount": leg["goods_amount"]}
+            return PossibleStep(name, f"{path}/receive", amount, is_offered=True, weight=0.5)
+        case "receive":
+            return PossibleStep(name, f"{path}/receive", {}, is_offered=True, weight=12)
+        case "putback":
+            return PossibleStep(name, f"{path}/putback", {}, is_offered=True, weight=12)
+        case _:
+            raise AssertionError(f"nobody knows how to `{step['command']}`")
+
+
+def _lot(name: str, amount: int, minor: int, **more: Any) -> dict[str, Any]:
+    lot = {"side": "offer", "name": name, "unit": "H87", "amount": amount}
+    return lot | {"price": _price(minor)} | more
+
+
+def _price(minor: int) -> dict[str, Any]:
+    return {"minor": minor, "per_amount": 1, "currency": "EUR"}
+
+
+def _dice(draw: int, about: str) -> random.Random:
+    """Return dice that fall the same for one draw and thing, whatever else there is to do."""
+    return random.Random(f"{draw} {about}")  # noqa: S311  # one seed, one play

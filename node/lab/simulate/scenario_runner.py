@@ -1,0 +1,355 @@
+"""One run of a scenario, from the first node's start to the verdict.
+
+All nodes start and connect. Then people list things for `duration_s`, while nodes crash, the
+network splits and liars lie. At last nobody lists anything more, everybody is back, and all must
+come to agree within `settle_s`.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Final, NamedTuple
+
+import msgspec
+import trio
+
+from passby.geo.cells import cell_text, topic_cell
+from passby.node.lab.simulate.byzantine_nodes import Forker, Loud, Withholder
+from passby.node.lab.simulate.memory_network import MemoryWorld
+from passby.node.lab.simulate.memory_stream import NetworkFaults
+from passby.node.lab.simulate.metrics import (
+    IN_TIME_S,
+    Deliveries,
+    Figures,
+    Meter,
+    NodeFigures,
+    TownVerdict,
+    Traffic,
+    judged,
+    percentile_ms,
+)
+from passby.node.lab.simulate.node_cluster import (
+    EPOCH_MS,
+    Village,
+    Villager,
+    hears,
+    homes,
+    neighbours,
+    simulate,
+)
+from passby.node.lab.simulate.scenario import Scenario, drawn
+from passby.protocol.errors import LocalError
+
+LIARS_KNOW: Final = 3
+"""Honest neighbours of each liar."""
+_CONNECTED_WITHIN_S: Final = 120.0
+_LOOK_S: Final = 0.25
+_CALM_S: Final = 1.0
+
+
+class SeedRun(msgspec.Struct, frozen=True, kw_only=True):
+    """One seed's run, and what came of it.
+
+    `scenario` is as the seed drew it; `happened` counts the faults that took place.
+    """
+
+    seed: int
+    scenario: Scenario
+    verdict: TownVerdict
+    figures: Figures
+    happened: dict[str, int]
+    nodes: list[NodeFigures]
+
+
+class _Busy(NamedTuple):
+    """What the nodes have used while entries were made; bytes and messages by name."""
+
+    cpu_s: float
+    virtual_s: float
+    sent: dict[str, int]
+    messages: dict[str, int]
+
+
+def run(scenario: Scenario, seed: int, note: Callable[[str], None] = lambda _text: None) -> SeedRun:
+    """Simulate a scenario; the same seed gives the same run but for its CPU time."""
+
+    async def story(dice: random.Random) -> SeedRun:
+        return await _SimulatedTown(drawn(scenario, dice), seed, dice, note).live()
+
+    return simulate(seed, story)
+
+
+class _SimulatedTown:
+    def __init__(
+        self, scenario: Scenario, seed: int, dice: random.Random, note: Callable[[str], None]
+    ) -> None:
+        self.scenario = scenario
+        self.seed = seed
+        self.dice = dice
+        self.note = note
+        self.traffic = Traffic()
+        self.deliveries = Deliveries()
+        shortest_ms, longest_ms = scenario.delay_ms
+        weather = NetworkFaults(
+            (shortest_ms / 1000, longest_ms / 1000),
+            scenario.loss,
+            scenario.duplication,
+            scenario.stream_break,
+        )
+        self.world = MemoryWorld(seed, weather, self.traffic)
+        at = homes(scenario.nodes, scenario.cells, dice)
+        self.village = Village(self.world, dice, scenario.nodes, at)
+        self.village.starts = self.deliveries.watch
+        self.honest = self.village.villagers
+        self.known = {
+            villager.name: [self.honest[number] for number in dialled]
+            for villager, dialled in zip(
+                self.honest, neighbours(at, scenario.degree, dice), strict=True
+            )
+        }
+        if scenario.followed:
+            self._follow()
+        for villager in self.honest:
+            villager.skew_ms = round(1000 * dice.uniform(-scenario.skew_s, scenario.skew_s))
+        self.forkers = [
+            Forker(self.village, f"forker{n}", dice.choice(at)) for n in range(scenario.forkers)
+        ]
+        self.withholders = [
+            Withholder(self.village, f"withholder{n}", home=dice.choice(at))
+            for n in range(scenario.withholders)
+        ]
+        self.happened = dict.fromkeys(("crashes", "partitions", "forks", "refused", "lies_sent"), 0)
+        self.own: dict[bytes, list[bytes]] = {}
+        self._hearers: dict[int, list[str]] = {}
+
+    # --- the run -----------------------------------------------------------------------
+
+    async def live(self) -> SeedRun:
+        starting = Meter()
+        async with trio.open_nursery() as nursery:
+            await self._start_everybody(nursery)
+            start_cpu_s = starting.cpu_s
+            self.note(f"{len(self.honest)} nodes are up; entries are being made")
+            self.traffic.clear()
+            meter = Meter()
+            with trio.move_on_after(self.scenario.duration_s):
+                async with trio.open_nursery() as life:
+                    life.start_soon(self._list_lots, life)
+                    life.start_soon(self._crash, nursery)
+                    life.start_soon(self._split_network)
+                    self._start_liars(life, nursery)
+            busy = _Busy(
+                meter.cpu_s,
+                meter.virtual_s,
+                self.traffic.bytes.copy(),
+                self.traffic.messages.copy(),
+            )
+            self.note("no more entries; all come to agree")
+            self.world.heal()
+            for villager in self.honest:
+                await self._start_again(villager, nursery)
+            agreed_after_s = await self._agree()
+            verdict = judged(self.honest, self._reach, self.own, self._forked())
+            found = self._result(verdict, busy, agreed_after_s, meter, start_cpu_s)
+            nursery.cancel_scope.cancel()
+        return found
+
+    def _follow(self) -> None:
+        for villager in self.honest:
+            others = [one for one in self.honest if one is not villager]
+            for other in self.dice.sample(others, min(self.scenario.followed, len(others))):
+                villager.following.add(other.key.public, EPOCH_MS)
+
+    async def _start_everybody(self, nursery: trio.Nursery) -> None:
+        everybody = [*self.honest, *self.withholders, *(forker.one for forker in self.forkers)]
+        for villager in everybody:
+            await villager.start(nursery)
+        for villager in everybody[len(self.honest) :]:
+            self.known[villager.name] = self._near(villager.home, LIARS_KNOW)
+        for villager in everybody:
+            self._dial_known(villager, nursery)
+        with trio.move_on_after(_CONNECTED_WITHIN_S):
+            while not all(map(self._has_met, everybody)):  # noqa: ASYNC110  # time is virtual
+                await trio.sleep(_LOOK_S)
+        await trio.sleep(_CALM_S)
+
+    def _has_met(self, villager: Villager) -> bool:
+        return villager.network.links.keys() >= {one.name for one in self.known[villager.name]}
+
+    def _dial_known(self, villager: Villager, nursery: trio.Nursery) -> None:
+        for other in self.known[villager.name]:
+            nursery.start_soon(villager.seek, other)
+
+    def _near(self, home: int, count: int) -> list[Villager]:
+        near = [one for one in self.honest if topic_cell(one.home) in hears(home)]
+        return self.dice.sample(near, min(count, len(near)))
+
+    async def _list_lots(self, nursery: trio.Nursery) -> None:
+        while True:
+            await trio.sleep(self.dice.expovariate(self.scenario.rate_per_s))
+            up = [villager for villager in self.honest if villager.is_up]
+            if up:
+                nursery.start_soon(self._list_one, self.dice.choice(up))
+
+    async def _list_one(self, villager: Villager) -> None:
+        began_s = trio.current_time()
+        # Cancelled in the middle, the entry could be on disk and count nowhere.
+        with trio.CancelScope(shield=True):
+            try:
+                entry_id = await villager.offer("a thing")
+            except LocalError:
+                self.happened["refused"] += 1
+                return
+        self.own.setdefault(villager.key.public, []).append(entry_id)
+        reach = [name for name in self._reach(villager) if name != villager.name]
+        self.deliveries.said(entry_id, began_s, reach)
+
+    def _reach(self, villager: Villager) -> list[str]:
+        """Return the names of those whom what this villager lists concerns, itself among them."""
+        cell = topic_cell(villager.home)
+        if cell not in self._hearers:
+            self._hearers[cell] = [one.name for one in self.honest if cell in hears(one.home)]
+        return self._hearers[cell]
+
+    async def _crash(self, nursery: trio.Nursery) -> None:
+        if not self.scenario.crashes_per_min:
+            return
+        while True:
+            await trio.sleep(self.dice.expovariate(self.scenario.crashes_per_min / 60))
+            up = [villager for villager in self.honest if villager.is_up]
+            if len(up) > 2:
+                victim = self.dice.choice(up)
+                victim.crash()
+                self.happened["crashes"] += 1
+                nursery.start_soon(self._come_back, victim, nursery)
+
+    async def _come_back(self, villager: Villager, nursery: trio.Nursery) -> None:
+        await trio.sleep(self.dice.uniform(*self.scenario.away_s))
+        await self._start_again(villager, nursery)
+
+    async def _start_again(self, villager: Villager, nursery: trio.Nursery) -> None:
+        if not villager.is_up:
+            await villager.start(nursery)
+            self._dial_known(villager, nursery)
+
+    async def _split_network(self) -> None:
+        """Split the network into two halves now and then, each time for `partition_s` at most."""
+        began_s, turn_s = (
+            trio.current_time(),
+            self.scenario.duration_s / max(1, self.scenario.partitions),
+        )
+        for number in range(self.scenario.partitions):
+            due_s = began_s + (number + self.dice.random()) * turn_s
+            await trio.sleep_until(max(due_s, trio.current_time()))
+            names = [villager.name for villager in self.honest]
+            self.dice.shuffle(names)
+            half = self.dice.randint(1, len(names) - 1)
+            self.world.partition([names[:half], names[half:]])
+            self.happened["partitions"] += 1
+            await trio.sleep(self.scenario.partition_s)
+            self.world.heal()
+
+    def _start_liars(self, life: trio.Nursery, nursery: trio.Nursery) -> None:
+        for forker in self.forkers:
+            life.start_soon(self._fork, forker, nursery)
+        kinds = [("replayer", True)] * self.scenario.replayers
+        kinds += [("spammer", False)] * self.scenario.spammers
+        for number, (kind, replay) in enumerate(kinds):
+            home = self.dice.choice(self.honest).home
+            loud = Loud(self.world, f"{kind}{number}", home, self.scenario.spam_per_s, self.dice)
+            life.start_soon(self._run_loud, loud, replay)
+
+    async def _run_loud(self, loud: Loud, replay: bool) -> None:  # noqa: FBT001  # started by name
+        try:
+            await loud.run(
+                sorted(hears(loud.home)), self._near(loud.home, LIARS_KNOW), replay=replay
+            )
+        finally:
+            self.happened["lies_sent"] += loud.sent
+
+    async def _fork(self, forker: Forker, nursery: trio.Nursery) -> None:
+        await trio.sleep(self.dice.uniform(0, 0.8) * self.scenario.duration_s)
+        for _ in range(self.dice.randrange(3)):
+            with suppress(LocalError):
+                await forker.one.offer("bait")
+        with trio.CancelScope(shield=True):
+            await forker.fork(nursery, self._near(forker.one.home, LIARS_KNOW))
+        self.happened["forks"] += forker.has_forked
+
+    def _forked(self) -> list[Villager]:
+        return [forker.one for forker in self.forkers if forker.has_forked]
+
+    # --- the end -----------------------------------------------------------------------
+
+    async def _agree(self) -> float | None:
+        """Wait until all properties hold; return how long that took, None if they never did."""
+        began_s = trio.current_time()
+        with trio.move_on_after(self.scenario.settle_s):
+            while True:
+                if not self.deliveries.missing(self.honest):
+                    verdict = judged(self.honest, self._reach, self.own, self._forked())
+                    if verdict.holds:
+                        return trio.current_time() - began_s
+                await trio.sleep(_LOOK_S)
+        return None
+
+    def _result(
+        self,
+        verdict: TownVerdict,
+        busy: _Busy,
+        agreed_after_s: float | None,
+        meter: Meter,
+        start_cpu_s: float,
+    ) -> SeedRun:
+        cpu_s, virtual_s, sent, messages = busy
+        count = len(self.honest)
+        node_s = count * virtual_s
+        delays = sorted(s for one in self.honest for s in self.deliveries.late_s[one.name])
+        concerned = sum(self.deliveries.concerned.values())
+        heard = len(delays)
+        honest_sent = [sent.get(one.name, 0) for one in self.honest]
+        figures = Figures(
+            entries=len(self.deliveries.said_at_s),
+            refused=self.happened["refused"],
+            concerned=concerned,
+            delivery=heard / concerned if concerned else 1.0,
+            in_time=sum(s <= IN_TIME_S for s in delays) / concerned if concerned else 1.0,
+            p50_ms=percentile_ms(delays, 0.5),
+            p99_ms=percentile_ms(delays, 0.99),
+            longest_ms=percentile_ms(delays, 1),
+            bytes_per_node_s=sum(honest_sent) / node_s,
+            busiest_bytes_per_s=max(honest_sent) / virtual_s,
+            messages_per_node_s=sum(messages.get(one.name, 0) for one in self.honest) / node_s,
+            cpu_ms_per_node_s=1000 * cpu_s / node_s,
+            cpu_us_per_delivery=1e6 * cpu_s / concerned if concerned else None,
+            percentiles_ms=[percentile_ms(delays, at / 100) or 0.0 for at in range(101)],
+            agreed_after_s=agreed_after_s,
+            busy_s=virtual_s,
+            virtual_s=meter.virtual_s,
+            real_s=meter.real_s,
+            start_cpu_s=start_cpu_s,
+        )
+        return SeedRun(
+            seed=self.seed,
+            scenario=self.scenario,
+            verdict=verdict,
+            figures=figures,
+            happened=self.happened,
+            nodes=[self._figures(one, sent, messages, virtual_s) for one in self.honest],
+        )
+
+    def _figures(
+        self, one: Villager, sent: dict[str, int], messages: dict[str, int], virtual_s: float
+    ) -> NodeFigures:
+        delays = sorted(self.deliveries.late_s[one.name])
+        return NodeFigures(
+            name=one.name,
+            cell=cell_text(topic_cell(one.home)),
+            heard=len(delays),
+            p50_ms=percentile_ms(delays, 0.5),
+            p99_ms=percentile_ms(delays, 0.99),
+            bytes_per_s=sent.get(one.name, 0) / virtual_s,
+            messages_per_s=messages.get(one.name, 0) / virtual_s,
+        )

@@ -1,0 +1,131 @@
+"""An offer or a request in one clear sentence, from what a reading says of it.
+
+`formats` makes a lot of it, with all that a lot needs besides: how much there is of what is shared
+out, and when a thing that is lent comes back. What stands in quotes is a name, whatever its words.
+"""
+
+from __future__ import annotations
+
+from datetime import date, datetime
+from typing import TYPE_CHECKING, Any, Final
+
+from passby.node.parsing.amount_words import CONTAINERS, ENGLISH_CONTAINERS
+from passby.node.parsing.prices import DECIMALS
+from passby.node.parsing.table_loader import words
+
+if TYPE_CHECKING:
+    from passby.node.nlu.parse_result import ReadSentence
+
+_SIGNS: Final = {"g": "g", "ml": "ml", "m": "m", "hour": "hours", "day": "days"}
+_PER: Final = {(1000, "g"): "kg", (1000, "ml"): "l", (1, "hour"): "hour", (1, "day"): "day"}
+_WEEKDAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
+_OF: Final = words("of von van de")
+_ARTICLES: Final = words("the your my der die das de het le la les el los las")
+_WITH: Final = words("with mit met avec con for für voor pour para")
+_MANY: Final = words("loads lots heaps tons")
+_DAY: Final = len("2026-12-25")
+
+
+CARRIED: Final = words("""
+    thing place amount unit price currency per per_unit at_most at from until lasts every deposit
+""")
+"""The fields that `offer_text` has words for; a price that falls has none."""
+
+
+def offer_text(found: ReadSentence) -> str:
+    """Return what is offered or asked for, in words that have one meaning."""
+    values = found.values
+    lent = " to borrow" if found.do == "borrow" else ""
+    parts = [_what(values) + lent, _price(values), _share(values), *_times(values)]
+    return ", ".join(part for part in parts if part)
+
+
+def counted(thing: str) -> tuple[str, str]:
+    """Return the jars in which a thing is counted, and its name without them."""
+    first, *rest = thing.split()
+    jars = first.casefold()
+    has_of = len(rest) > 1 and rest[0].casefold() in _OF
+    if jars not in CONTAINERS or not rest or (jars in ENGLISH_CONTAINERS and not has_of):
+        return "", thing  # a bar stool
+    name = rest[1:] if has_of else rest
+    while len(name) > 1 and name[0].casefold() in _ARTICLES:
+        name = name[1:]
+    if name[0].casefold() in _WITH:
+        return "", thing  # pots with rosemary
+    return ("" if jars in _MANY else first), " ".join(name)
+
+
+def _what(values: dict[str, Any]) -> str:
+    if place := values.get("place"):
+        is_counted = "amount" in values and values.get("unit", "seat") == "seat"
+        seats = f", {values['amount']} seats" if is_counted else ""
+        return f"ride to {place}{seats}"
+    jars, name = counted(str(values["thing"]))
+    named = f'"{name}"'
+    if sign := _SIGNS.get(values.get("unit", "")):
+        return f"{values['amount']} {sign} of {named}" if "amount" in values else named
+    much = values.get("amount", 1)
+    is_english = jars.casefold() in ENGLISH_CONTAINERS
+    if jars and not is_english:
+        return f"{much} {jars} {named}"
+    if jars and (much == 1) is not jars.endswith("s"):
+        return f"{much} {jars} of {named}"
+    return named if much == 1 else f"{much} pieces of {named}"
+
+
+def _price(values: dict[str, Any]) -> str:
+    if not values.get("price"):
+        return "free" if "price" in values else ""
+    currency = values.get("currency", "EUR")
+    digits = DECIMALS.get(currency, 2)
+    money = f"{values['price'] / 10**digits:.{digits}f} {currency}"
+    per, unit = values.get("per"), values.get("per_unit", "")
+    if per is None:
+        return money
+    if per == "all":
+        return f"{money} for all"
+    if name := _PER.get((per, unit)):
+        return f"{money} per {name}"
+    if unit in _SIGNS:
+        return f"{money} per {per} {_SIGNS[unit]}"
+    return f"{money} each" if per == 1 else f"{money} per {per} pieces"
+
+
+def _share(values: dict[str, Any]) -> str:
+    if "at_most" not in values:
+        return ""
+    sign = _SIGNS.get(values.get("unit", ""), "")
+    return " ".join(f"{values['at_most']} {sign} a person".split())
+
+
+def _times(values: dict[str, Any]) -> list[str]:
+    found = []
+    at, start, end = (values.get(key) for key in ("at", "from", "until"))
+    if values.get("every") == 7 and (first := at or start):  # a week
+        hours = "-".join(hour for hour in (_hour(first), _hour(end or "")) if hour)
+        found.append(f"every {_WEEKDAYS[_day(first).weekday()]} {hours}".strip())
+    elif every := values.get("every"):
+        found.append("every day" if every == 1 else f"every {every} days")
+    elif at:
+        found.append(f"{_day(at)} {_hour(at)}".strip())
+    elif start and end and _day(start) == _day(end) and _hour(end):
+        found.append(f"{_day(start)} {_hour(start)}-{_hour(end)}")
+    elif start and end:
+        found.append(f"from {_clock(start)} to {_clock(end)}")
+    elif start or end:
+        found.append(f"from {_clock(start)}" if start else f"until {_clock(end)}")
+    if lasts := values.get("lasts"):
+        found.append(f"for {lasts // 24} days" if lasts % 24 == 0 else f"for {lasts} hours")
+    return found
+
+
+def _day(moment: str) -> date:
+    return datetime.fromisoformat(moment).date()
+
+
+def _hour(moment: str) -> str:
+    return moment[_DAY + 1 :]
+
+
+def _clock(moment: Any) -> str:
+    return str(moment).replace("T", " ")

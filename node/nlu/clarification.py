@@ -1,0 +1,174 @@
+"""What a careful neighbour would ask back, though every word of a sentence is understood."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+from passby.node.nlu.parse_result import Question
+from passby.node.nlu.slot_values import people
+from passby.node.nlu.tokenizer import words_of
+from passby.node.parsing.epoch_ms import from_ms
+from passby.node.parsing.ids import SURE_ID
+from passby.node.parsing.table_loader import words
+from passby.protocol.i18n import gettext as _
+
+if TYPE_CHECKING:
+    from passby.node.nlu.tagger import Tagged
+    from passby.node.parsing.datetime_grammar import Now
+
+_NEEDED: Final[dict[str, str]] = {
+    "sell": "thing", "give": "thing", "lend": "thing", "swap": "thing for", "seats": "place",
+    "request": "thing", "borrow": "thing", "bid": "price", "quote": "price", "say": "text who",
+    "wish": "thing", "find": "thing", "later": "at|from|until", "rate": "stars", "block": "who",
+    "return": "who|thing", "refund": "who|price|thing", "answer": "text who|thing",
+    "decline": "who|thing|price", "accept": "who|thing|price", "buy": "thing",
+    "remind": "at|from|until|every",
+    "edit": "price|price_by|percent|amount|amount_by|until|at|from|name|lasts|deposit|at_most"
+    "|every thing",
+}  # fmt: skip
+"""What must be said for a deed; of what `|` parts, one."""
+_AHEAD: Final = words("""
+    sell give lend swap seats request borrow ride remind later quote repeat
+""")
+"""Deeds that speak of what is still to come."""
+_EITHER: Final = re.compile(
+    r"(?i)[0-9][^ ]*,? (?:or|maybe|oder|of|vielleicht|misschien|ou|o) "
+    rf"(?!{SURE_ID})[^ ]*[0-9]"
+    r"|\b(?:bi|semi)-?(?:weekly|monthly|annual\w*)"
+)
+"""Two numbers of which only one can be meant, and words that mean two things."""
+_VAGUE: Final = re.compile(
+    r"(?i)\b(?:some|several|a few|einige|ein paar|enkele|een paar) (?:of|von|van)\b"
+)
+_NOT: Final = re.compile(
+    r"(?i)\b(?:not|can'?t|cannot|won'?t|doesn'?t|don'?t|nicht|niet|kein|geen)\b"
+)
+_FOR_WHOM: Final = re.compile(
+    r"(?i)\b(?:any(?:one|body)|who|some(?:one|body)) (?:else )?(?:need|want)s?\b"
+    r"|\b(?:braucht (?:jemand|wer)|wer (?:braucht|will)|wie wil)\b"
+)
+_WHAT: Final = re.compile(r"(?i)(?:what|was|wat)\b(?!.*\b(?:it|that|es|das|dat)\b)")
+_SPEAKER: Final = re.compile(r"(?i)\b(?:i|we|ich|habe?|wir|ik|heb|wij|je|j'ai|nous|he|hemos)\b")
+_NUMBER_LAST: Final = re.compile(r"(?<!\w)[0-9]+$")
+_SALE: Final = words("sale verkaufen koop vendre vender")
+_TO: Final = words("to auf naar")
+_WHOLE: Final = 1000
+"""Grams or millilitres of what a price is for; one for less is for all of it."""
+_PRICE: Final = re.compile(r"(?i)price|pri[js]|preis|prix|precio")
+
+
+class UnclearError(Exception):
+    """Something must be said more clearly: `question` says what."""
+
+    def __init__(self, question: str, about: str = "", *, is_left: bool = False) -> None:
+        super().__init__(question)
+        self.question = Question(question, (about,) if about else (), is_left)
+
+
+def left_over(about: str) -> UnclearError:
+    """Return the question about words that belong to nothing."""
+    question = _('What does "{words}" mean here? Say it in other words.', words=about)
+    return UnclearError(question, about, is_left=True)
+
+
+def has_two_meanings(text: str) -> bool:
+    """Tell whether words hold two numbers of which one is meant, or "biweekly"."""
+    return _EITHER.search(text) is not None
+
+
+def ask_if_unclear(
+    do: str, text: str, values: dict[str, Any], said: dict[str, str], now: Now
+) -> None:
+    """Ask where something is missing, or may mean two things.
+
+    Args:
+        do: the deed.
+        text: the sentence.
+        values: the fields that were read.
+        said: for each of them the words that it was read from.
+        now: the present.
+
+    Raises:
+        UnclearError: so it is.
+    """
+    times = {said[key] for key in ("at", "from", "until", "lasts", "every") if key in said}
+    apart = text
+    for one in times:
+        apart = apart.replace(one, " ")
+    if found := _EITHER.search(apart) or _VAGUE.search(apart):
+        raise left_over(found[0])
+    is_all = do == "find" and _WHAT.match(text)  # "what are the neighbours offering?"
+    for needed in () if is_all else _NEEDED.get(do, "").split():
+        if not any(field in values for field in needed.split("|")):
+            raise UnclearError(_("Say more about it."), is_left=True)
+    if do == "request" and _FOR_WHOM.search(text):
+        raise left_over(text)  # who asks that may have one to give
+    is_first = "," not in text and text.startswith(said.get("at", "\n"))
+    if do == "later" and is_first and _NOT.search(text):
+        raise left_over(said["at"])  # "friday doesn't work" names the day that was agreed
+    if do == "paid" and "who" not in values and not _SPEAKER.search(text):
+        raise UnclearError(_("Who has paid?"), is_left=True)
+    price = said.get("price", "")
+    if do in ("sell", "edit") and "amount" not in values and _may_count(do, text, said):
+        raise UnclearError(_('Is "{words}" the price, or how many?', words=price), price)
+    counted = _NUMBER_LAST.search(values["thing"]) if do == "sell" else None
+    if counted and "price" not in values:
+        question = _('Is "{words}" the price, or how many?', words=counted[0])
+        raise UnclearError(question, values["thing"])
+    is_open = bool(values.get("price")) and "per" not in values
+    is_part = values.get("unit") in ("g", "ml") and values.get("amount", _WHOLE) < _WHOLE
+    if do in ("sell", "seats") and is_open and values.get("amount", 1) != 1 and not is_part:
+        raise UnclearError(_('Is "{price}" for each, or for all?', price=price), price)
+    per = values.get("per", 0)
+    is_counted = isinstance(per, int) and not values.keys() & {"unit", "per_unit"}
+    is_short = is_counted and values.get("amount", per) < per  # "3 euro, 2 for 5": two prices
+    is_weighed = values.get("unit") in ("g", "ml") and values.get("amount", 0) > _WHOLE
+    if do == "sell" and (is_short or (is_weighed and per == 1 and "per_unit" not in values)):
+        raise left_over(said["per"])  # "2 kg apples, 3 euro each": a kilo, or an apple
+    field = next((key for key in ("until", "at", "from") if key in values), "")
+    present = from_ms(now.ms, now.tz).isoformat()
+    if do in _AHEAD and "T" in str(values.get(field)) and values[field] <= present:
+        raise UnclearError(_('"{words}" is over already.', words=said[field]), said[field])
+
+
+def ask_of_ride(do: str, text: str, tagged: list[Tagged]) -> None:
+    """Ask where more people are spoken of than are counted, or the only place is the start.
+
+    Raises:
+        UnclearError: so it is.
+    """
+    if do != "ride":
+        return
+    counted = (people(text[one.start : one.end]) for one in tagged if one.label == "amount")
+    is_counted = any(one and one.fields["amount"] > 1 for one in counted)
+    if not is_counted and (several := SEVERAL.search(text)):
+        raise UnclearError(_('How many seats do you need? Add "for 2 people".'), several[0])
+    places = [one for one in tagged if one.label == "place"]
+    if len(places) == 1 and _FROM.search(text[: places[0].start]):
+        raise UnclearError(_("Where do you want to go?"))
+
+
+SEVERAL: Final = re.compile(
+    r"(?i)\b(?:we|us|wir|uns|wij|(?:and|und|en) (?:i|ich|ik) (?:need|want|brauchen|suchen|zoeken)"
+    r"|(?:me|mich|mij) (?:and|und|en|plus)|(?:with|mit|met) (?:my|meine\w*|mijn) "
+    r"|com(?:es|ing) (?:too|along|as well|with)|kommt (?:auch )?mit)\b"
+)
+_FROM: Final = re.compile(r"(?i)\b(?:from|vo[nm]|vanaf)(?: the| der| de| het)? $")
+_IS: Final = frozenset({"is", "ist", "est"})
+
+
+def _may_count(do: str, text: str, said: dict[str, str]) -> bool:
+    """Tell whether a price without a currency may say how many there are: "eggs 30"."""
+    price = said.get("price", "")
+    before = words_of(text[: text.index(price)]) if price.strip().isdecimal() else []
+    if not before or "per" in said:
+        return False
+    name = words_of(said.get("thing", ""))
+    is_beside = before[-1].low in _SALE or before[-1].text in [word.text for word in name[-1:]]
+    is_many = bool(name) and re.search("[^s]s$", name[-1].low) is not None
+    if do == "edit" and (before[-1].low in _IS or _PRICE.search(text)):
+        return False  # one "is" at a price, several "are" so many
+    if do == "edit" and before[-1].low in _TO:
+        return is_many or before[-1].low != "to"  # "change the cello to 700" names no number
+    return is_many or (is_beside and do == "sell")

@@ -1,0 +1,81 @@
+"""Whether a sentence means its steps, or what it would mean where nothing is open."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from passby.node.nlu.dialogue_context import STEPS_OF_LOTS
+from passby.node.nlu.dispatch import OF_THE_READER
+from passby.node.nlu.multi_action import ANSWERING, ASKING, EXCEPT, SAID_SURE, is_told_to
+from passby.node.nlu.phrase_matcher import plain
+from passby.node.parsing.table_loader import words
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from passby.node.nlu.dispatch import ResolvedAction
+    from passby.node.nlu.multi_action import Part
+
+
+def beside(found: ResolvedAction, parts: list[Part], commands: Collection[str]) -> list[Part]:
+    """Return the parts, unless the sentence means what it would where nothing is open.
+
+    Args:
+        found: what it means by itself.
+        parts: what `steps_in` has returned.
+        commands: every first word that is a command.
+    """
+    if len(parts) != 1:
+        return parts
+    (part,), command = parts, found.line[0] if found.line else ""
+    best, first = part.found[0], plain(part.words.split()[0])
+    if EXCEPT.search(part.words) and best.step in ("accept", "decline"):
+        return parts  # a command would take the name for who is meant
+    if is_told_to(part.words):
+        is_step = not part.is_sure and best.step in ANSWERING
+        # `ask` finds no trade, and `say` nobody with whom nothing was spoken, but for a bid.
+        kind = best.subject.kind if best.subject else ""
+        is_first = kind in STEPS_OF_LOTS and not re.search(r"\d", part.words)
+        is_unfound = kind == "trade" if first in ASKING else is_first
+        is_named = (
+            part.is_sure
+            and best.told.is_words
+            and best.subject
+            and ": " not in part.words
+            and (part.said.names(best.subject.name) or first in ASKING - {*commands} or is_unfound)
+        )
+        return parts if part.said.people and (is_step or is_named) else []
+    if "--code" in best.told.line:
+        return [] if first in commands else parts
+    is_lot = best.subject is not None and best.subject.kind in STEPS_OF_LOTS
+    is_noted = is_lot and "--text" in best.told.line[2:3]
+    if part.is_sure and (is_noted or best.step in ("matches", "state")):
+        return parts  # a phrase cannot know what there is of that name
+    if (first in commands and first not in _NO_ORDER) or command not in OF_THE_READER | {""}:
+        return []
+    if found.is_sure and command and best.told.is_words and command in _LOOKING:
+        return []
+    if (
+        is_lot
+        and best.step != "supply"
+        and found.is_sure
+        and found.step[:1] == tuple(best.told.line[:1]) != ()
+    ):
+        return []  # a phrase says more than the reader
+    is_weak = best.said < SAID_SURE and best.told.is_sure and not best.told.is_words
+    is_open = is_lot or best.subject is None or (is_weak and best.step != "cancel")
+    is_same = is_open and best.told.line[:1] == [command] and found.is_sure
+    if (
+        is_same
+        and not part.said.things[1:]
+        and all(one.step == best.step or one.told.is_words for one in part.found)
+    ):
+        return []  # its command asks which one, by all that tells them apart
+    has_line = any(one.told.line for one in (part.found[:1] if part.is_sure else part.found))
+    return parts if has_line else []
+
+
+_NO_ORDER: Final = words("give say")
+"""Commands with which sentences begin that mean another: "give Bo five stars"."""
+_LOOKING: Final = words("book totals owed")

@@ -1,0 +1,387 @@
+"""From the words that stand for something to the fields of a reading; times are in `times`.
+
+Each function reads the words of one label, and returns None where they do not say what the label
+promises. Then somebody is asked. What amounts and prices look like, `formats` knows.
+"""
+
+from __future__ import annotations
+
+import re
+from fractions import Fraction
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from passby.node.nlu.parse_result import SaidMeaning
+from passby.node.nlu.tokenizer import TypedWord, is_slip, words_of
+from passby.node.parsing.ambiguity import Mark, TwoReadings
+from passby.node.parsing.amount_words import (
+    AND,
+    CONTAINERS,
+    NUMBERS,
+    OF,
+    ONES,
+    OTHER_MEASURES,
+    PARTS,
+    UNITS,
+)
+from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount
+from passby.node.parsing.calendar_words import LENGTHS
+from passby.node.parsing.money_words import CURRENCIES, EACH, FOR, GIFTS, PER, WHOLE
+from passby.node.parsing.numbers import DIGITS, parse_number
+from passby.node.parsing.prices import UnclearCurrency, parse_price
+from passby.node.parsing.table_loader import words
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+ARTICLES: Final = words("""
+    a an the my your his her our their this that these those
+    der die das den dem des ein eine einen einem einer mein meine meinen dein deine unser unsere
+    de het een mijn jouw je ons onze
+    le la les un une des mon ma mes el los las una mi mis
+""")
+_OPEN: Final = words("""
+    from of for with up in at to and or the a my
+    von für mit aus und der die das ein eine van voor met en de het een
+""")
+"""Words with which no name ends."""
+_DOWN: Final = words("""
+    cheaper less off down lower discount reduced drop reduce fewer minus gone sold
+    billiger günstiger weniger rabatt runter nachlass ab weg verkauft
+    goedkoper korting minder lager eraf af verkocht
+""")
+_UP: Final = words("""
+    dearer more up higher extra another raise add plus increase increased
+    teurer mehr hoch weitere noch duurder meer erbij hoger
+""")
+_PUT_ON: Final = re.compile(r"(?i)\bput\b.+\bon\b")
+_SPARED: Final = words("no free nothing zero kein keine geen gratis")
+_ALL: Final = words("""
+    all lot set both total together bundle batch package everything alle alles zusammen samen tout
+""")
+_ROUND: Final = words("""
+    about the all last only up to for exactly my just die de alle nur noch nog ongeveer etwa
+""")
+"""Words beside an amount that change nothing."""
+_ALONE: Final = words("me i us myself ich mich mir mij ik")
+_AND: Final = re.compile(r"(?i)\s*(?:,|&|\+|\b(?:and|und|en|plus|with|mit|met|et|y)\b)\s*")
+_STARS_MAX: Final = 5
+
+
+def name(text: str) -> str:
+    """Return a name without the article before it."""
+    said = text.split()
+    while len(said) > 1 and said[0].casefold() in ARTICLES:
+        said = said[1:]
+    while len(said) > 1 and said[-1].casefold() in _OPEN:
+        said = said[:-1]
+    return " ".join(said).strip(" ,;:.\"'“”")
+
+
+class Writing(NamedTuple):
+    """How a sentence writes numbers and money.
+
+    Args:
+        currency: for money that names none, or "$".
+        mark: what stands before decimals; None if nothing shows it.
+        language: "en", "de", "nl", "fr" or "es".
+    """
+
+    currency: str = "EUR"
+    mark: Mark | None = None
+    language: str = "en"
+
+
+# --- numbers -------------------------------------------------------------------------------
+
+
+def _mark(number: str, writing: Writing) -> Mark | None:
+    """Return what stands before the decimals of a number; None if it may be 1.250 or 1250."""
+    if writing.mark or not re.fullmatch(r"[1-9][0-9]{0,2}[.,][0-9]{3}", number):
+        return writing.mark
+    parting = "," if writing.language == "en" else "."
+    return ("." if parting == "," else ",") if parting in number else None
+
+
+def _number(low: str) -> Fraction | None:
+    """Return the number that a word is; None if it is none, or an article."""
+    if re.fullmatch(DIGITS, low):
+        return parse_number(low, _mark(low, Writing()) or ("." if "." in low else ","))
+    return None if low in ("a", "an") else NUMBERS.get(low)
+
+
+def _plain(value: Fraction) -> int | float:
+    """Return a number as JSON has it."""
+    return int(value) if value.denominator == 1 else round(float(value), 4)
+
+
+# --- money ---------------------------------------------------------------------------------
+
+_NOTES: Final = {
+    "fiver": "5", "tenner": "10", "fünfer": "5", "zehner": "10", "zwanziger": "20",
+    "fuffziger": "50", "tientje": "10", "vijfje": "5", "twintigje": "20",
+}  # fmt: skip
+"""What people call a note, in whole units of the home's currency."""
+_OF_COUNTRIES: Final = {
+    "british": "GBP", "english": "GBP", "american": "USD", "us": "USD", "canadian": "CAD",
+    "australian": "AUD", "swiss": "CHF", "schweizer": "CHF", "britische": "GBP",
+}  # fmt: skip
+
+
+def price(text: str, writing: Writing) -> SaidMeaning | None:
+    """Read a sum: "2 euro", "1.20", "a tenner", "two hundred and fifty", "nothing"."""
+    plain = " ".join(_as_euro(word) for word in _in_digits(text).split())
+    plain = re.sub(r"(?i)^half an? ", "0.5 ", plain)
+    plain = re.sub(r"(?i)^an? (?=euro|pound|dollar)", "1 ", plain)
+    low = [_NOTES.get(word.low, word.low) for word in words_of(plain)]
+    if not low:
+        return None
+    if plain.casefold() in GIFTS or low[0] in _SPARED:
+        return SaidMeaning({"price": 0})
+    if low[-1] in CURRENCIES and low[-2:-1] and low[-2] in _OF_COUNTRIES:
+        low[-2:] = [_OF_COUNTRIES[low[-2]]]
+    return _money(low, writing) or _money(low[1:], writing)
+
+
+def _money(low: Sequence[str], writing: Writing) -> SaidMeaning | None:
+    """Return the sum that words name, and nothing else."""
+    said = " ".join(low)
+    number = re.search(DIGITS, said)
+    mark = _mark(number[0], writing) if number else None
+    try:
+        try:
+            found = parse_price(said, writing.currency, None, mark)
+        except UnclearCurrency as error:  # dollars in Europe are those of the USA
+            found = parse_price(said, error.code, None, mark)
+    except TwoReadings as error:
+        return SaidMeaning({"price": 0}, error.message)
+    except UsageError:
+        return None
+    if found.per is not None:
+        return None
+    return SaidMeaning({"price": found.minor, "currency": found.currency})
+
+
+def per(text: str) -> SaidMeaning | None:
+    """Read what a price is for: "each", "a kilo", "per hour", "for 6", "for the lot"."""
+    low = [word.low for word in words_of(text)]
+    plain = " ".join(low)
+    if not low:
+        return None
+    if plain in EACH or plain in ("elk", "a head", "pp", "p.p"):
+        return SaidMeaning({"per": 1})
+    is_whole = plain.startswith("for the ") and low[-1] in CONTAINERS  # "5 euro for the bag"
+    if plain in WHOLE or is_whole or _ALL.intersection(low):
+        return SaidMeaning({"per": "all"})
+    if low[0][0] == "/":
+        low[:1] = ["/", low[0][1:]]
+    joining, *rest = low if low[0] in _PER | FOR else ["per", *low]
+    found = _much(rest) if rest else None
+    if found is None and len(rest) == 1 and joining in _PER:
+        is_named = joining not in _THE or rest[0] in UNITS or rest[0] in CONTAINERS
+        found = _one_unit(rest[0]) if is_named else None
+    if found is None or found.doubt:
+        return found
+    unit = found.fields.get("unit")
+    counted = {} if unit in (None, "seat", "piece") else {"per_unit": unit}
+    return SaidMeaning({"per": found.fields["amount"], **counted})
+
+
+_PER: Final = PER - {"im"} | {"/"}
+_THE: Final = words("the der die das den dem de het la le l el")
+
+
+def _one_unit(word: str) -> SaidMeaning | None:
+    """Return what a price is for one of: "hour", "kilo", "person", "glass"."""
+    length = LENGTHS.get(word)
+    if word in ("evening", "abend", "avond", "nuit", "noche") or length == "days":
+        return SaidMeaning({"amount": 1, "unit": "day"})
+    if length in ("weeks", "weekends"):
+        many, unit = (7, "day") if length == "weeks" else (1, "weekend")
+        return SaidMeaning({"amount": many, "unit": unit})
+    if word in OTHER_MEASURES or length in ("months", "years"):
+        return None
+    if word in UNITS:
+        return _measured(f"1 {word}", word)
+    is_thing = word.isalpha() and len(word) > 2 and word not in NUMBERS
+    return SaidMeaning({"amount": 1}) if is_thing else None
+
+
+def change(text: str, writing: Writing, sentence: str) -> SaidMeaning | None:
+    """Read by how much a price changes: "2 euro cheaper", "half price", "10 % off".
+
+    Where the words do not say whether it is up or down, the sentence does: "drop it by 5 euro".
+    """
+    said = words_of(text)
+    sign = _sign(said) or _sign(words_of(sentence)) or int(bool(_PUT_ON.search(sentence)))
+    if re.match(r"(?i)half|halb|halve", text) and not re.search(r"\d", text):
+        return SaidMeaning({"percent": -50})
+    percent = re.search(r"(?i)(\d+) ?(?:%|percent|prozent|procent|pct)", text)
+    if percent and sign:
+        return SaidMeaning({"percent": sign * int(percent[1])})
+    kept = " ".join(word.text for word in said if word.low not in _DOWN | _UP | {"by", "um", "met"})
+    found = price(kept, writing) if sign else None
+    if found is None:
+        return None
+    by = {"price_by": sign * found.fields.pop("price")}
+    return SaidMeaning(found.fields | by, found.doubt)
+
+
+def _sign(said: list[TypedWord]) -> int:
+    low = {word.low for word in said}
+    return -1 if low & _DOWN else int(bool(low & _UP))
+
+
+def _as_euro(word: str) -> str:
+    """Return "euro" for "eruo"."""
+    low = word.casefold()
+    is_one = low[:1] == "e" and len(low) == len("euro") and is_slip(low, "euro")
+    return "euro" if is_one else word
+
+
+# --- amounts -------------------------------------------------------------------------------
+
+
+_MEASURED: Final = {Unit.GRAM: "g", Unit.MILLILITRE: "ml", Unit.METRE: "m"}
+_JOINED: Final = re.compile(rf"({DIGITS})(ml|cl|dl|l|gr?|kg|m|km|h|min)")
+
+
+def _much(low: Sequence[str]) -> SaidMeaning | None:
+    """Return the amount that words name: "2 kg", "half a dozen", "three jars", "12", "x4"."""
+    if many := re.fullmatch(r"[x×]?([0-9]{1,4})[x×]?", " ".join(low)):
+        return SaidMeaning({"amount": int(many[1])})
+    if len(low) == 1 and (joined := _JOINED.fullmatch(low[0])):
+        low = joined.groups()
+    *numbers, last = low
+    if last in CONTAINERS or UNITS.get(last) == "PR":
+        number = 1 if len(numbers) == 1 and numbers[0] in ONES else _whole(numbers)
+        return None if number is None else SaidMeaning({"amount": number, "container": last})
+    unit = next((word for word in low if word in UNITS), None)
+    if unit is None:
+        number = _whole(low)
+        return None if number is None else SaidMeaning({"amount": number})
+    is_whole = all(_is_number(word) or word in AND | OF or word == unit for word in low)
+    is_whole = is_whole and (last == unit or last in PARTS)  # unlike "een stuk of acht"
+    return _measured(" ".join(low), unit) if is_whole else None
+
+
+def _is_number(low: str) -> bool:
+    is_written = re.fullmatch(rf"{DIGITS}|[0-9]+/[0-9]+", low) is not None
+    return is_written or low in NUMBERS or low in PARTS
+
+
+def _whole(low: Sequence[str]) -> int | float | None:
+    """Return the number that words are, and nothing else."""
+    if len(low) == 1:
+        number = _number(low[0])
+        return None if number is None else _plain(number)
+    if not low or low[-1] in ("a", "an") or not all(map(_is_number, low)):
+        return None
+    try:
+        return parse_amount(" ".join(low)).value
+    except UsageError:
+        return None
+
+
+def _measured(said: str, name: str) -> SaidMeaning | None:
+    """Return an amount in the unit of readings; time in days where days were said."""
+    try:
+        value, unit = parse_amount(said)
+    except (AmbiguousMeasure, TwoReadings) as error:
+        return SaidMeaning({"amount": 0}, error.message)
+    except UsageError:
+        return None
+    if unit is Unit.MINUTE:
+        name, minutes = ("day", 1440) if LENGTHS.get(name) == "days" else ("hour", 60)
+        return SaidMeaning({"amount": _plain(Fraction(value, minutes)), "unit": name})
+    has_part = re.search(r"\d[.,]\d?[1-9]0?\b", said) or PARTS.keys() & set(said.split())
+    if UNITS[name] == "MTR" and has_part:
+        return SaidMeaning({"amount": 0}, _("Lengths are counted in whole metres. How many?"))
+    name = _MEASURED.get(unit, "seat" if unit is Unit.SEAT else "piece")
+    return SaidMeaning({"amount": value, "unit": name})
+
+
+def amount(text: str) -> SaidMeaning | None:
+    """Read how many or how much: "three jars", "2 kg", "half a dozen", "both"."""
+    low = [word.low for word in words_of(text)]
+    if low and low[0] in ("both", "beide", "allebei"):
+        return SaidMeaning({"amount": 2})
+    while low and low[0] in _ROUND:
+        low = low[1:]
+    if not low or (found := _much(low)):
+        return found if low else None
+    if not PARTS.keys().isdisjoint(part for word in low for part in word.split("-")):
+        return None  # half a bottle
+    number = _number(low[0])
+    is_named = len(low) <= _NAMED_MAX and not any(map(_number, low[1:]))
+    return SaidMeaning({"amount": _plain(number)}) if is_named and number is not None else None
+
+
+_NAMED_MAX: Final = 3
+"""Words of an amount with what it counts: "3 big boxes"."""
+
+
+def more(text: str) -> SaidMeaning | None:
+    """Read how many more or fewer there are: "three more", "2 fewer", "-1"."""
+    said = words_of(text)
+    sign = -1 if _sign(said) < 0 or text.startswith("-") else 1
+    found = amount(" ".join(word.text.strip("+-") for word in said if word.low not in _DOWN | _UP))
+    if found is None:
+        return None
+    return SaidMeaning(
+        {"amount_by": sign * found.fields["amount"]} | _unit(found.fields), found.doubt
+    )
+
+
+def _unit(fields: dict[str, object]) -> dict[str, object]:
+    return {"unit": fields["unit"]} if "unit" in fields else {}
+
+
+def people(text: str) -> SaidMeaning | None:
+    """Count who sits in a car: "two", "me and my son", "two adults and a child"."""
+    total = 0
+    for part in filter(None, _AND.split(text)):
+        said = words_of(part)
+        numbers = (_number(word.low) for word in said)
+        number = next((one for one in numbers if one is not None), None)
+        is_many = said and said[-1].low not in _ALONE and said[-1].low.endswith(("s", "kinder"))
+        if number is None and is_many:
+            return None  # "my kids"
+        total += int(number or 1)
+    return SaidMeaning({"amount": total}) if total else None
+
+
+def stars(text: str) -> SaidMeaning | None:
+    """Read how many stars somebody gets: "5 stars", "4/5", "three", "****"."""
+    drawn = sum(text.count(one) for one in "*⭐★")
+    for word in words_of(text):
+        number = _number(word.low.split("/")[0].rstrip("*⭐★"))
+        if number is not None and number in range(1, _STARS_MAX + 1):
+            return SaidMeaning({"stars": int(number)})
+    return SaidMeaning({"stars": drawn}) if 1 <= drawn <= _STARS_MAX else None
+
+
+def _in_digits(text: str) -> str:
+    """Return a text with spoken numbers as digits: "two hundred and fifty", "twenty-two"."""
+    out: list[str] = []
+    total = part = 0
+    is_open = False  # a number goes on
+    for word in [*re.sub(r"(?<=ty)-(?=[a-z])", " ", text).split(), ""]:
+        low = word.casefold().strip(",.")
+        value = NUMBERS.get(low)
+        if low == "hundred":
+            if not is_open and out and out[-1].casefold() == "a":
+                out.pop()
+            part, is_open = (part or 1) * 100, True
+        elif low == "thousand":
+            total, part, is_open = total + (part or 1) * 1000, 0, True
+        elif value is not None and value.denominator == 1 and low not in ("a", "an"):
+            part, is_open = part + int(value), True
+        elif not (low == "and" and is_open):
+            if is_open:
+                out.append(str(total + part))
+                total, part, is_open = 0, 0, False
+            out.append(word)
+    return " ".join(out).strip()

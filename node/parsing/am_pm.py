@@ -1,0 +1,64 @@
+"""An hour beside a day that may be in the morning or in the evening: "thursday at 9"."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.amount_words import NUMBERS
+from passby.node.parsing.calendar_words import DAYS_ON, EACH_WEEK, HOURS, MONTHS, OCLOCK, WEEKDAYS
+from passby.node.parsing.money_words import CURRENCIES
+
+_DAY: Final = "|".join(
+    [*WEEKDAYS, *EACH_WEEK, *MONTHS, *(day for day, on in DAYS_ON.items() if on)]
+)
+_TELLING: Final = "|".join(map(re.escape, [*OCLOCK, *CURRENCIES]))
+_BARE: Final = re.compile(
+    rf"(?i)(\b(?:{_DAY}),? )?\b(?P<at>at|um|om|a las) (?P<hour>[6-9]|six|seven|eight|nine"
+    r"|sechs|sieben|acht|neun|zes|zeven|negen)\b(?: o'?clock)?+"
+    # Not with minutes, an end, a currency or a part of the day; and a day before or behind it.
+    rf"(?![:.,]?\d| ?(?:-|to|till|until|bis|tot|or)? ?\d| [ap]\.?m\b| thirty| fifteen"
+    rf"|(?: ?(?:{_TELLING})|(?: \S+){{0,2}} (?:{'|'.join(HOURS)}))(?!\w))"
+    rf"(?(1)|(?= (?:on |op )?(?:{_DAY})\b))"
+)
+_FOR: Final = r"\b(?:to|for|zu[mr]?|ins|naar)(?: the| an?| de| het)?"
+_MORNING: Final = re.compile(
+    rf"(?i)(?:{_FOR} (?:breakfast|school|dentist|frühstück|schule|zahnarzt|ontbijt|tandarts)"
+    r"|\b(?:bread rolls|croissants|brötchen|broodjes))\b"
+)
+_EVENING: Final = re.compile(
+    rf"(?i){_FOR} (?:dinner|concert|cinema|theat(?:re|er)|abendessen|konzert|kino|bioscoop)\b"
+)
+_HALF: Final = 12
+_ASKED_FROM: Final = 8
+"""An earlier hour is one after work for the commands, as `moments` reads it."""
+
+
+def with_half_of_day(text: str, sentence: str) -> str:
+    """Return words with their hour as a clock has it, where the sentence tells which is meant."""
+    found, is_late = _BARE.search(text), bool(_EVENING.search(sentence))
+    if found is None or is_late == bool(_MORNING.search(sentence)):
+        return text
+    return text[: found.start("at")] + _readings(found)[is_late] + text[found.end() :]
+
+
+def with_clear_hour(text: str) -> str:
+    """Return a sentence whose hour has one meaning.
+
+    Raises:
+        TwoReadings: it would be taken for one in the morning, and nothing says so.
+    """
+    text = with_half_of_day(text, text)
+    found = _BARE.search(text)
+    if found and _hour(found) >= _ASKED_FROM:
+        raise TwoReadings(text[found.start("at") : found.end()], _readings(found))
+    return text
+
+
+def _hour(found: re.Match[str]) -> int:
+    return int(NUMBERS.get(found["hour"].casefold()) or found["hour"])
+
+
+def _readings(found: re.Match[str]) -> tuple[str, str]:
+    return f"{found['at']} {_hour(found):02}:00", f"{found['at']} {_hour(found) + _HALF}:00"

@@ -1,0 +1,35 @@
+"""The words of amounts in English, German, Dutch, French and Spanish: numbers, units, containers.
+
+All are in lower case, as `str.casefold` leaves them: "ß" is "ss".
+"""
+
+from __future__ import annotations
+
+from fractions import Fraction
+from typing import Final
+
+from passby.node.parsing.table_loader import meanings_of, tables, words
+
+_TABLES: Final = tables(__file__)
+
+NUMBERS: Final = {word: Fraction(value) for word, value in meanings_of(_TABLES["numbers"]).items()}
+ONES: Final = frozenset(word for word, value in NUMBERS.items() if value == 1)
+PART_WORDS: Final = {
+    word: Fraction(value) for word, value in meanings_of(_TABLES["part_words"]).items()
+}
+PARTS: Final = PART_WORDS | {
+    "½": Fraction(1, 2),
+    "⅓": Fraction(1, 3),
+    "⅔": Fraction(2, 3),
+    "¼": Fraction(1, 4),
+    "¾": Fraction(3, 4),
+}
+AND: Final = words(_TABLES["and"])
+JOINING: Final = words(_TABLES["joining"])
+OF: Final = words(_TABLES["of"])
+WITH: Final = words(_TABLES["with"])
+UNITS: Final = meanings_of(_TABLES["units"])
+ENGLISH_CONTAINERS: Final = words(_TABLES["english_containers"])
+CONTAINERS: Final = ENGLISH_CONTAINERS | words(_TABLES["containers"])
+PACKS: Final = words(_TABLES["packs"])
+OTHER_MEASURES: Final = words(_TABLES["other_measures"])

@@ -1,0 +1,375 @@
+"""Amounts as people write them, and back: "half a litre" is 500 ml, "3 jars" are three pieces.
+
+A text is cut into tokens, and read as numbers with units. Numbers stay exact fractions until they
+are rounded once, to whole base units (millilitres, grams, pieces, ...). The command line reads its
+arguments with this, so it must be quick to import.
+"""
+
+from __future__ import annotations
+
+import re
+from fractions import Fraction
+from typing import Final, Literal, NamedTuple, assert_never
+
+from passby.node.parsing.ambiguity import Mark
+from passby.node.parsing.amount_words import (
+    AND,
+    CONTAINERS,
+    JOINING,
+    NUMBERS,
+    OF,
+    ONES,
+    OTHER_MEASURES,
+    PART_WORDS,
+    PARTS,
+    UNITS,
+)
+from passby.node.parsing.limits import TYPED_MAX
+from passby.node.parsing.numbers import DIGITS, parse_number, shown
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.limits import AMOUNT_MAX
+from passby.protocol.units import SYMBOL, TO_BASE, Unit, to_base
+
+Measure = Literal["us", "imperial"]
+"""Which country's quart, pint, gallon and fluid ounce is meant."""
+
+
+class TypedAmount(NamedTuple):
+    """`value` base units of `unit`."""
+
+    value: int
+    unit: Unit
+
+
+class Counted(TypedAmount):
+    """Pieces that were given a name: "3 jars", "half a bottle", "12 eggs".
+
+    It equals the plain amount. Part of a container is one piece.
+    """
+
+    words: str = ""
+
+    @classmethod
+    def of(cls, value: int, words: str) -> Counted:
+        """Return `value` pieces that are shown as `words`."""
+        found = cls(value, Unit.PIECE)
+        found.words = words
+        return found
+
+
+class AmbiguousMeasure(UsageError):  # noqa: N818 - a question to the user more than an error
+    """A unit that is one size in the US and another in Britain."""
+
+    def __init__(self, word: str, us_ml: int, imperial_ml: int) -> None:
+        super().__init__(
+            _(
+                'a "{word}" is {us_ml} ml in the US and {imperial_ml} ml in Britain',
+                word=word,
+                us_ml=us_ml,
+                imperial_ml=imperial_ml,
+            ),
+            "say which with --measure us or --measure imperial, or write millilitres",
+        )
+        self.word = word
+        self.sizes: dict[Measure, int] = {"us": us_ml, "imperial": imperial_ml}
+
+
+_THOUSANDS: Final = {Unit.MILLILITRE: "l", Unit.GRAM: "kg", Unit.METRE: "km"}
+UNDERSTOOD: Final = (
+    "ml, cl, dl, l, g, kg, piece, dozen, pair, min, hour, day, seat, m, km, "
+    "quart, pint, gallon, fl oz or lb"
+)
+"""The units that are named to somebody who typed an unknown one."""
+
+_TWO_SIZES: Final = {
+    word: codes
+    for codes, names in {
+        ("QT", "QTI"): "quart quarts qt qts",
+        ("PT", "PTI"): "pint pints pt pts",
+        ("GLL", "GLI"): "gallon gallons gal gals",
+        ("OZA", "OZI"): "fluidounce",
+    }.items()
+    for word in names.split()
+}
+_OUNCES: Final = frozenset({"oz", "ounce", "ounces"})
+_TIMES: Final = frozenset("x×*")
+_TOKEN: Final = re.compile(
+    rf"[\s,]*({DIGITS}|[½⅓⅔¼¾/⁄×*]|m[3³](?![0-9])|[A-Z][0-9]{{2}}(?![0-9A-Za-z])|[^\W\d_]+)"
+    r"['’.]?"
+)
+_PHRASES: Final = (
+    (
+        re.compile(r"(?<![a-z])(?:fluid|fl)\.?\s*(?:ounces?|oz)(?![a-z])\.?", re.IGNORECASE),
+        " fluidounce ",
+    ),
+    (
+        re.compile(r"(?<![a-z])(?:oz|ounces?)\.?\s*(?:wt|by weight)(?![a-z])\.?", re.IGNORECASE),
+        " weightounce ",
+    ),
+    (re.compile(r"(?<![^\W_])d['’]", re.IGNORECASE), " de "),
+    (re.compile(r"(?<![a-z])quarts? (?=\s*de )", re.IGNORECASE), "quarter "),
+)
+_LIKE: Final = 'write it like "473 ml", "half a litre" or "3 pieces"'
+
+
+def parse_amount(
+    text: str, measure: Measure | None = None, mark: Mark | None = None
+) -> TypedAmount:
+    """Return the amount that `text` names, rounded to a base unit: metres and minutes down.
+
+    Understands "473 ml", "1/2 l", "half a quart", "a dozen eggs", "2 h 30 min", "2x6", "3 jars",
+    "zwei Gläser", "2 LTR"; a bare number is pieces. `measure` says whose quarts are meant, `mark`
+    what stands before decimals. Pieces with a name of their own come back as `Counted`.
+
+    Raises:
+        AmbiguousMeasure: quarts, pints, gallons or fluid ounces without a `measure`.
+        UsageError: an unknown unit, no number, nothing, or too much.
+    """
+    tokens = _tokens(text)
+    total: TypedAmount | None = None
+    at = 0
+    while at < len(tokens):
+        start = at
+        number, at = _read_number(tokens, at, text, mark)
+        named = _named(tokens, start, at, number) if total is None else None
+        if named is not None:
+            total = named
+            break
+        code = _code(tokens[at], measure) if at < len(tokens) else "H87"
+        at += 1
+        if _word(tokens, at) in AND:
+            more, end = _read_part(tokens, at + 1, mark)
+            if more == Fraction(1, 2) and end == len(tokens):  # a litre and a half
+                number, at = number + more, end
+        unit, value = _base(code, number)
+        if total is not None and total.unit is not unit:
+            raise UsageError(
+                _(
+                    '"{text}" adds {unit} to {unit_2}',
+                    text=shown(text),
+                    unit=SYMBOL[unit],
+                    unit_2=SYMBOL[total.unit],
+                ),
+                "give one amount, in units of one kind",
+            )
+        total = TypedAmount(value + (total.value if total else 0), unit)
+        thing = [word for word in tokens[at:] if word.casefold() not in OF]
+        if unit is Unit.PIECE and thing and all(word.isalpha() for word in tokens[at:]):
+            total = Counted.of(total.value, f"{total.value} {' '.join(thing)}")
+            break
+    if total is None:
+        raise UsageError("the amount is empty", _LIKE)
+    if total.value == 0:
+        raise UsageError(
+            _(
+                '"{text}" is less than the least amount, 1 {unit}',
+                text=shown(text),
+                unit=SYMBOL[total.unit],
+            ),
+            "give a larger amount",
+        )
+    if total.value > AMOUNT_MAX:
+        raise UsageError(_('"{text}" is more than passby can count', text=shown(text)), "give less")
+    return total
+
+
+def _named(tokens: list[str], start: int, at: int, number: Fraction) -> Counted | None:
+    """Return the pieces that the word at `at` names: a container, or any thing but a unit."""
+    word = _word(tokens, at)
+    if word not in CONTAINERS and not _is_thing(tokens, at):
+        return None
+    if not all(token.isalpha() for token in tokens[at:]):
+        return None
+    end = at + 1 if word in CONTAINERS else len(tokens)
+    if number.denominator != 1:
+        return Counted.of(1, re.sub(r"(?<=[0-9]) (?=[½⅓⅔¼¾])", "", " ".join(tokens[start:end])))
+    return Counted.of(int(number), f"{number} {' '.join(tokens[at:end])}")
+
+
+def _is_thing(tokens: list[str], at: int) -> bool:
+    """Tell whether what follows a number is the thing itself ("3 eggs"), and no mistyped unit."""
+    word = _word(tokens, at)
+    if len(word) < _THING_MIN or not all(token.isalpha() for token in tokens[at:]):
+        return False
+    known = (UNITS, _TWO_SIZES, OTHER_MEASURES, _OUNCES, NUMBERS, PARTS, AND, OF, JOINING)
+    if any(word in table for table in known) or tokens[at].isupper() or word.upper() in TO_BASE:
+        return False
+    from difflib import SequenceMatcher  # 3 ms, and few amounts get here
+
+    return not any(
+        abs(len(unit) - len(word)) <= 1 and SequenceMatcher(None, unit, word).ratio() > _SAME_WORD
+        for unit, code in UNITS.items()
+        if code not in ("H87", "PR", "IE") and len(unit) > _THING_MIN
+    )
+
+
+_THING_MIN: Final = 3
+"""Letters: what is shorter is more likely a unit that passby does not know."""
+_SAME_WORD: Final = 0.8
+"""From this likeness on, "litrs" is a slip for "litres" and not a thing."""
+
+
+def amount_in(number: Fraction, code: str, measure: Measure | None = None) -> TypedAmount:
+    """Return `number` of the unit `code`: a UN/CEFACT code, or a word for a unit."""
+    known = code if code in TO_BASE else _code(code.strip(), measure)
+    unit, value = _base(known, number)
+    if not 1 <= value <= AMOUNT_MAX:
+        raise UsageError(
+            _("the amount comes to {value} {unit}", value=value, unit=SYMBOL[unit]),
+            f"give at least 1 {SYMBOL[unit]}" if value < 1 else "give less",
+        )
+    return TypedAmount(value, unit)
+
+
+def show_amount(amount: TypedAmount) -> str:
+    """Return `amount` for people, exactly: "473 ml", "1.5 l", "2 h 30 min", "2 seats".
+
+    `parse_amount` reads it back as the same amount. Pieces with a name keep it: "3 jars".
+    """
+    if isinstance(amount, Counted) and amount.words:
+        return amount.words
+    value, unit = amount
+    match unit:
+        case Unit.MINUTE:
+            hours, minutes = divmod(value, 60)
+            parts = [f"{hours} h"] * (hours > 0) + [f"{minutes} min"] * (minutes > 0 or not hours)
+            return " ".join(parts)
+        case Unit.SEAT:
+            return f"{value} seat" if value == 1 else f"{value} seats"
+        case Unit.PIECE:
+            return f"{value} pc"
+        case Unit.MILLILITRE | Unit.GRAM | Unit.METRE:
+            whole, rest = divmod(value, 1000)
+            if not whole:
+                return f"{value} {SYMBOL[unit]}"
+            decimals = f".{rest:03}".rstrip("0").rstrip(".")
+            return f"{whole}{decimals} {_THOUSANDS[unit]}"
+        case _:
+            assert_never(unit)
+
+
+def _tokens(text: str) -> list[str]:
+    if len(text) > TYPED_MAX:
+        raise UsageError(
+            _("an amount of {length} characters", length=len(text)), 'write it like "473 ml"'
+        )
+    plain = text
+    for phrase, word in _PHRASES:
+        plain = phrase.sub(word, plain)
+    plain = plain.rstrip()
+    tokens: list[str] = []
+    at = 0
+    while at < len(plain):
+        found = _TOKEN.match(plain, at)
+        if found is None:
+            raise UsageError(_('"{text}" is not an amount', text=shown(text)), _LIKE)
+        at = found.end()
+        tokens.append(found[1])
+    for place, unit in enumerate(tokens[1:]):
+        # A thousandth of a gram or of a piece is nothing, so 1.500 g are fifteen hundred.
+        if _WHOLE.fullmatch(tokens[place]) and UNITS.get(unit.casefold()) in _BASE_CODES:
+            tokens[place] = re.sub("[.,]", "", tokens[place])
+    return tokens
+
+
+_WHOLE: Final = re.compile("[1-9][0-9]{0,2}[.,][0-9]{3}")
+_BASE_CODES: Final = frozenset({"MLT", "GRM", "H87", "MIN"})
+
+
+def _word(tokens: list[str], at: int) -> str:
+    return tokens[at].casefold() if at < len(tokens) else ""
+
+
+def _read_number(tokens: list[str], at: int, text: str, mark: Mark | None) -> tuple[Fraction, int]:
+    """Return the number at `at` and where it ends: "2", "1 1/2", "1½", "two and a half", "2x6"."""
+    at += at > 0 and _word(tokens, at) in AND
+    at += _word(tokens, at) in _TIMES and _word(tokens, at + 1)[:1].isdecimal()  # x6
+    total, at = _read_part(tokens, at, mark)
+    if total is None:
+        raise UsageError(
+            _('"{text}" has no number before "{value}"', text=shown(text), value=_word(tokens, at)),
+            _LIKE,
+        )
+    if total.denominator == 1:
+        joined = at + (_word(tokens, at) in AND)
+        part, end = _read_part(tokens, joined, mark)
+        if part is not None and part < 1 and part.denominator != 1:
+            return total + part, end
+    if _word(tokens, at) in _TIMES and _word(tokens, at + 1)[:1].isdecimal():
+        each, end = _read_part(tokens, at + 1, mark)
+        return total * (each or 1), end
+    return total, at
+
+
+def _read_part(tokens: list[str], at: int, mark: Mark | None) -> tuple[Fraction | None, int]:
+    """Return one number or fraction at `at`, None where there is none, and where it ends."""
+    word = _word(tokens, at)
+    if word[:1].isdecimal():
+        value = parse_number(word, mark)
+    elif word in ONES and _word(tokens, at + 1) in PARTS:  # a half, ein halbes
+        value, at = PARTS[_word(tokens, at + 1)], at + 1
+    elif word in NUMBERS or word in PARTS:
+        value = NUMBERS[word] if word in NUMBERS else PARTS[word]
+    else:
+        return None, at
+    at += 1
+    if _word(tokens, at) in ("/", "⁄") and _word(tokens, at + 1)[:1].isdecimal():
+        below = parse_number(tokens[at + 1])
+        if not below:
+            raise UsageError("an amount divided by 0", _LIKE)
+        value, at = value / below, at + 2
+    elif value.denominator == 1 and _word(tokens, at) in PART_WORDS:
+        value, at = value * PARTS[_word(tokens, at)], at + 1
+    if value.denominator != 1:
+        at += _word(tokens, at) in OF
+        at += _word(tokens, at) in ONES
+    return value, at
+
+
+_COARSE: Final = (Unit.METRE, Unit.MINUTE)
+"""Base units so large that rounding up would promise what there is not."""
+
+
+def _base(code: str, number: Fraction) -> tuple[Unit, int]:
+    many, __, plain = code.rpartition(" ")
+    number *= int(many or 1)
+    unit, value = to_base(plain, number.numerator, number.denominator)
+    if unit in _COARSE:
+        value = int(number * Fraction(*TO_BASE[plain][1:]))  # half a metre more is not there
+    if unit in (Unit.PIECE, Unit.SEAT) and number * to_base(plain, 1, 1)[1] != value:
+        name = "pieces" if unit is Unit.PIECE else "seats"
+        raise UsageError(
+            _("{name} are counted whole", name=name), "give a whole number, or another unit"
+        )
+    return unit, value
+
+
+def _code(word: str, measure: Measure | None) -> str:
+    """Return the UN/CEFACT code for `word`, as `UNITS` has it."""
+    if word in TO_BASE:
+        return word
+    low = word.casefold()
+    if low in UNITS:
+        return UNITS[low]
+    if low in _TWO_SIZES:
+        us, imperial = _TWO_SIZES[low]
+        match measure:
+            case "us":
+                return us
+            case "imperial":
+                return imperial
+            case None:
+                name = "fl oz" if low == "fluidounce" else low
+                raise AmbiguousMeasure(name, to_base(us, 1, 1)[1], to_base(imperial, 1, 1)[1])
+    if low in _OUNCES:
+        raise UsageError(
+            _('"{word}" may be a fluid ounce or one by weight', word=word),
+            'write "fl oz" for what is poured, "oz wt" for what is weighed',
+        )
+    if word.upper() in TO_BASE:
+        return word.upper()
+    raise UsageError(
+        _('"{word}" is not a unit passby knows', word=shown(word)),
+        _("use {understood}", understood=UNDERSTOOD),
+    )

@@ -1,0 +1,41 @@
+"""Reasons that say that a thing is broken or gone, so that nobody else can have it either."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from passby.node.parsing.table_loader import words
+
+_NO_LONGER: Final = words("""
+    broke broken breaks smashed cracked shattered damaged defective dead leaking leaks torn mouldy
+    moldy rotten spoiled spoilt burnt burned expired sold gone lost stolen eaten
+    kaputt defekt zerbrochen gebrochen gerissen gesprungen undicht schimmlig verdorben verkauft weg
+    verloren gestohlen
+    kapot stuk defect gebroken gescheurd lek beschimmeld bedorven verkocht kwijt gestolen
+    cassé cassée cassés brisé brisée abîmé abîmée moisi moisie vendu vendue perdu perdue volé volée
+    roto rota rotos dañado dañada mohoso mohosa vendido vendida perdido perdida robado robada
+""")
+_NOT_WORKING: Final = re.compile(
+    r"(?:not|n['’]t) work|stopped working|(?:funktioniert|geht) nicht|doet het niet|werkt niet"
+    r"|(?:fonctionne|marche) p(?:as|lus)|no funciona",
+    re.IGNORECASE,
+)
+_OWN: Final = re.compile(
+    r"\b(?:my|our|mein\w*|unser\w*|mijn|ons|onze|mon|ma|mes|notre|mi|mis|nuestr\w*) (\w+)",
+    re.IGNORECASE,
+)
+
+
+def tells_no_longer_good(reason: str, name: str) -> bool:
+    """Tell whether a reason says that a thing cannot be had any more.
+
+    Args:
+        reason: "it fell down and broke"; "my car broke down" speaks of another thing.
+        name: what the thing is called.
+    """
+    other = _OWN.search(reason)
+    if other and other[1].casefold() not in name.casefold():
+        return False
+    said = set(re.findall(r"\w+", reason.casefold()))
+    return not said.isdisjoint(_NO_LONGER) or _NOT_WORKING.search(reason) is not None

@@ -1,0 +1,268 @@
+"""Text as web shops and feeds write it, brought back to what people read.
+
+Names hold `&amp;`, descriptions hold whole pages of HTML, and feeds often encode both twice.
+The elements are those of https://html.spec.whatwg.org/multipage/indices.html#elements-3.
+"""
+
+from __future__ import annotations
+
+import codecs
+import html
+import re
+import unicodedata
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final, NamedTuple
+from xml.parsers import expat
+
+from passby.geo.categories import is_joined
+from passby.node.parsing.numbers import shown
+from passby.protocol.errors import UsageError
+
+NAME_MAX: Final = 120
+WORD_MAX: Final = 64
+
+_FLOWING: Final = (
+    "a abbr acronym b bdi bdo big cite code data del dfn em font i ins kbd label mark nobr q s samp"
+    " small span strike strong sub sup time tt u var wbr"
+)
+"""Elements within a line: H<sub>2</sub>O is one word."""
+_PARTING: Final = (
+    "address article aside audio blockquote body br button canvas caption center col colgroup dd"
+    " details dir div dl dt embed fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 head"
+    " header hr html iframe img input legend li link main map menu meta nav noscript object ol"
+    " optgroup option p picture pre section select source summary svg table tbody td textarea tfoot"
+    " th thead tr track ul video"
+)
+"""Elements that part words: one paragraph from the next."""
+
+
+def _tags(names: str) -> re.Pattern[str]:
+    # What is no element stays: "Size <M>", "from 5 < 6".
+    return re.compile(rf"</?(?:{'|'.join(names.split())})(?:\s[^<>]*)?/?>", re.IGNORECASE)
+
+
+_IN_LINE: Final = _tags(_FLOWING)
+_BETWEEN: Final = _tags(_PARTING)
+_UNREAD: Final = re.compile(
+    r"<(?:(!--)|(script|style|template|title)(?:\s[^<>]*)?>)", re.IGNORECASE
+)
+"""Where a comment begins, or an element whose content nobody sees."""
+_ENTITY: Final = re.compile(r"&(?:#[0-9]{1,7}|#[xX][0-9a-fA-F]{1,6}|[A-Za-z][A-Za-z0-9]{1,31});")
+"""Only with its semicolon: "R&D" and "?a=1&copy=2" mean what they say."""
+
+
+def without_markup(text: str) -> str:
+    """Return `text` without HTML elements, and with the characters that entities stand for."""
+    for _ in range(_ENCODED_MAX):
+        before = text
+        if "<" in text:
+            text = _BETWEEN.sub(" ", _IN_LINE.sub("", _without_unread(text)))
+        if "&" in text:
+            text = _ENTITY.sub(lambda found: html.unescape(found[0]), text)
+        if text == before:
+            break
+    return text
+
+
+_ENCODED_MAX: Final = 3
+"""Times that text is decoded: feeds wrap a page that was encoded already."""
+
+
+def _without_unread(text: str) -> str:
+    """Return `text` without comments and scripts; one that has no end is left as it is."""
+    kept: list[str] = []
+    at, low = 0, ""
+    endless: set[str] = set()
+    for found in _UNREAD.finditer(text):
+        low = low or text.lower()
+        end = "-->" if found[1] else f"</{found[2].lower()}>"
+        if found.start() < at or end in endless:
+            continue
+        close = low.find(end, found.end())
+        if close < 0 or len(low) != len(text):
+            endless.add(end)
+            continue
+        kept += [text[at : found.start()], " "]
+        at = close + len(end)
+    return "".join([*kept, text[at:]])
+
+
+def clean(text: str, longest: int) -> str:
+    """Return `text` on one line, without markup and hidden characters.
+
+    It is cut to `longest` characters, never between a letter and its vowel or tone signs. Joiners
+    stay: Persian, Hindi and others are misspelt without them.
+
+    Raises:
+        UsageError: it contains bytes that are not UTF-8.
+    """
+    if "<" in text or "&" in text:
+        text = without_markup(text)
+    if text.isascii() and text.isprintable():
+        return " ".join(text.split())[:longest].rstrip()
+    if any("\ud800" <= letter <= "\udfff" for letter in text):
+        raise UsageError(
+            f'"{shown(text)}" holds bytes that are not UTF-8', "save the file as UTF-8"
+        )
+    whole = _UNSEEN.sub("", " ".join(unicodedata.normalize("NFC", text).split()))
+    end = longest
+    while 0 < end < len(whole) and is_joined(whole[end]):
+        end -= 1
+    return whole[: end or longest].strip()
+
+
+_UNSEEN: Final = re.compile(
+    r"\x1b\[[0-9;]*[A-Za-z]|"
+    "[\x00-\x1f\x7f-\x9f\u00ad\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]"
+)
+"""Colours of a terminal, control characters, places for a hyphen, and marks that would make a name
+read backwards."""
+
+
+# Reading the repeated elements of a large XML file one by one, safely.
+#
+# Files come from strangers. Nothing outside of them is fetched, and a file that defines entities of
+# its own is refused: a few lines can stand for gigabytes. See
+# https://cheatsheetseries.owasp.org/cheatsheets/XML_External_Entity_Prevention_Cheat_Sheet.html
+
+
+class XmlRecord(NamedTuple):
+    """One element.
+
+    Args:
+        name: without its namespace.
+        line: on which it begins, from 1.
+        within: which element of `read_records`'s `groups` it stands in, counted from 1; 0 for none.
+        attributes: by name.
+        fields: the text of each element in it by its name; "shipping/price" for one further down.
+            Of several with one name it is the first.
+    """
+
+    name: str
+    line: int
+    within: int
+    attributes: Mapping[str, str]
+    fields: Mapping[str, str]
+
+
+class BadXml(UsageError):  # noqa: N818 - says what the file is
+    """A file that is no XML, or none that is read.
+
+    Args:
+        line: where that shows, from 1.
+        reason: what is wrong.
+    """
+
+    def __init__(self, line: int, reason: str) -> None:
+        super().__init__(f"line {line}: {reason}", "save the file again where it comes from")
+        self.line = line
+        self.reason = reason
+
+
+def read_records(
+    chunks: Iterable[bytes],
+    names: frozenset[str],
+    groups: frozenset[str] = frozenset(),
+    spaces: frozenset[str] = frozenset(),
+    encoding: str | None = None,
+) -> Iterator[XmlRecord]:
+    """Yield each element that has one of `names`, as soon as it ends.
+
+    Args:
+        chunks: the bytes of the file.
+        names: of the elements, without namespace.
+        groups: elements around them that are counted.
+        spaces: namespaces, beside an element's own, of which its fields are read.
+        encoding: in which the file was saved, if it is another than it says.
+
+    Raises:
+        BadXml: the file is damaged, or defines entities.
+    """
+    found = _RecordParser(names, groups, spaces, encoding)
+    begun = False
+    for chunk in chunks:
+        if not begun:
+            # People leave blank lines before the declaration, which XML forbids.
+            chunk = chunk.removeprefix(codecs.BOM_UTF8).lstrip(b" \t\r\n")  # noqa: PLW2901
+            begun = bool(chunk)
+        found.feed(chunk)
+        yield from found.taken()
+    found.feed(b"", is_last=True)
+    yield from found.taken()
+
+
+class _RecordParser:
+    """What the parser has met so far."""
+
+    def __init__(
+        self,
+        names: frozenset[str],
+        groups: frozenset[str],
+        spaces: frozenset[str],
+        encoding: str | None,
+    ) -> None:
+        self._names, self._groups, self._spaces = names, groups, spaces
+        self._parser = expat.ParserCreate(encoding, " ")
+        self._parser.buffer_text = True
+        self._parser.StartElementHandler = self._begin
+        self._parser.EndElementHandler = self._end
+        self._parser.CharacterDataHandler = self._hear
+        self._parser.EntityDeclHandler = self._refuse
+        self._done: list[XmlRecord] = []
+        self._open: XmlRecord | None = None
+        self._fields: dict[str, str] = {}
+        self._space = ""
+        self._path: list[str | None] = []
+        self._text: list[str] = []
+        self._group = 0
+
+    def feed(self, chunk: bytes, *, is_last: bool = False) -> None:
+        try:
+            self._parser.Parse(chunk, is_last)
+        except expat.ExpatError as error:
+            raise BadXml(error.lineno, expat.ErrorString(error.code)) from None
+        except (LookupError, ValueError) as error:
+            raise BadXml(self._parser.CurrentLineNumber, str(error)) from None
+
+    def taken(self) -> list[XmlRecord]:
+        done, self._done = self._done, []
+        return done
+
+    def _refuse(self, *_: object) -> None:
+        raise BadXml(self._parser.CurrentLineNumber, "it defines entities, which are not read")
+
+    def _begin(self, full: str, attributes: dict[str, str]) -> None:
+        space, _, name = full.rpartition(" ")
+        if self._open is not None:
+            is_read = space in self._spaces or space == self._space
+            self._path.append(name if is_read and len(self._path) < _DEEP_MAX else None)
+            self._text.clear()
+        elif name in self._names:
+            self._fields, self._space = {}, space
+            line = self._parser.CurrentLineNumber
+            self._open = XmlRecord(name, line, self._group, attributes, self._fields)
+            self._path, self._text = [], []
+        elif name in self._groups:
+            self._group += 1
+
+    def _hear(self, text: str) -> None:
+        if self._path:
+            self._text.append(text)
+
+    def _end(self, _: str) -> None:
+        if self._open is None:
+            return
+        if not self._path:
+            self._done.append(self._open)
+            self._open = None
+            return
+        names = [name for name in self._path if name is not None]
+        text = "".join(self._text).strip()
+        if text and len(names) == len(self._path):
+            self._fields.setdefault("/".join(names), text)
+        self._path.pop()
+        self._text.clear()
+
+
+_DEEP_MAX: Final = 16
+"""Levels within a record that are read: feeds and tracks have three."""

@@ -1,0 +1,279 @@
+"""What somebody says of a thing that they have: "brake fluid 946 ml, serial L7, cellar shelf 2".
+
+First what only things have is cut out: numbers, dates, weight, what it has cost, and where it lies.
+The rest is a sentence as for an offer, and tells name and amount.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from datetime import tzinfo
+from fractions import Fraction
+from typing import Any, Final, NamedTuple
+
+from passby.node.parsing.amounts import Measure, parse_amount
+from passby.node.parsing.gtin import product_gtin
+from passby.node.parsing.numbers import DIGITS, parse_number, shown
+from passby.node.parsing.periods import parse_period
+from passby.node.parsing.prices import parse_price
+from passby.node.parsing.table_loader import either, lines_of, tables
+from passby.node.parsing.times import parse_moment
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+
+class ParsedItem(NamedTuple):
+    """What was said of a thing.
+
+    Attributes:
+        product: fields of a `Product`, without name and unit.
+        notes: fields of a `ThingNotes`.
+        name: how it is to be called, where that was said as such.
+        rest: what was said besides, in the speaker's words.
+    """
+
+    product: dict[str, Any]
+    notes: dict[str, Any]
+    name: str
+    rest: str
+
+
+_TABLES: Final = tables(__file__)
+
+ABOUT: Final = {kind: either(said) for kind, said in lines_of(_TABLES["about"]).items()}
+ROOMS: Final = either(_TABLES["rooms"])
+FURNITURE: Final = either(_TABLES["furniture"])
+WHICH: Final = either(_TABLES["which"])
+IN: Final = either(_TABLES["in"])
+ITS: Final = either(_TABLES["its"])
+_ABOUT: Final = "|".join(f"(?P<{kind}>{words})" for kind, words in ABOUT.items())
+_MARK: Final = re.compile(rf"(?<!\w)(?:{_ABOUT})(?![\w-])", re.I)
+_SPOT: Final = rf"(?:(?:{ITS})\s+)?(?:(?:{WHICH})\s+)?(?:{ROOMS}|{FURNITURE})(?!\w)"
+_PLACE: Final = rf"(?:(?:{IN})\s+)?{_SPOT}"
+_IS_PLACE: Final = re.compile(_PLACE, re.I)
+_AFTER_VALUE: Final = re.compile(rf"(?<!\w){_PLACE}", re.I)
+_IN_A_PLACE: Final = re.compile(rf"(?<!\w)(?:{IN})\s+{_SPOT}", re.I)
+_WITHIN: Final = re.compile(rf"(?:^|\s+)(?:{IN})\s+", re.I)
+_ITS: Final = re.compile(rf"^(?:{ITS})\s+", re.I)
+_INNER: Final = re.compile(
+    "".join(rf"(?<!\b{word})" for word in WHICH.split("|"))
+    + rf"\s+(?=(?:(?:{WHICH})\s+)?(?:{FURNITURE})(?!\w))",
+    re.I,
+)
+_BAR_CODE: Final = re.compile(r"(?<![\w.,/+-])[0-9]{12,13}(?![\w/-])")
+"""The digits under a bar code; shorter numbers are more often something else."""
+_BETWEEN: Final = re.compile(r"\s*(?:,(?=\s)|;|\.(?=\s|$))\s*")
+_WEIGHED: Final = re.compile(r"(?:about|ca\.?|around|etwa|ongeveer)\s+", re.I)
+_BOUGHT: Final = re.compile(
+    r"(.*?)\s*(?:\b(?:at|from|bei|von|bij|van|chez)\s+(.*?))?"
+    r"\s*(?:\b(?:for|für|voor|pour|por)\s+(.*))?",
+    re.I,
+)
+_SPAN_OF: Final = re.compile(
+    r"((?:[0-9]+|two|three|five|zwei|drei|fünf|twee|drie|vijf|deux|dos)"
+    r" (?:years?|months?|jahren?|jahre?|monaten?|monate?|jaar|maanden|ans?|mois|años?))"
+    r"(?: of| of the)? (warranty|guarantee|garantie|garantía)\b",
+    re.I,
+)
+"""Two years of warranty, which others call a warranty of two years."""
+_UNTIL: Final = re.compile(r"^(?:until|till|bis|tot|to|is|:|=|no\.?|nr\.?|for|in|on)\s+", re.I)
+
+
+def read_said_thing(
+    text: str,
+    now_ms: int,
+    zone: tzinfo,
+    currency: str,
+    measure: Measure | None = None,
+    *,
+    is_named: bool = True,
+) -> ParsedItem:
+    """Return what is said of a thing.
+
+    Args:
+        text: in English, German, Dutch, French or Spanish.
+        now_ms: Unix milliseconds, from when "in 5 weeks" counts.
+        zone: of the clock on the wall.
+        currency: for money that names none.
+        measure: which quarts are meant.
+        is_named: it begins with what it is, and does not only say more.
+    """
+    product: dict[str, Any] = {}
+    notes: dict[str, Any] = {}
+    readers: dict[str, Callable[[str], None]] = {
+        "best_before": lambda words: product.update(best_before_ms=_end(words, now_ms, zone)),
+        "warranty": lambda words: product.update(
+            warranty_until_ms=_end(words, notes.get("bought_ms", now_ms), zone)
+        ),
+        "weight": lambda words: product.update(grams=_grams(words, measure)),
+        "gtin": lambda words: product.update(gtin=_gtin(words)),
+        "paid": lambda words: notes.update(_paid(words, currency)),
+        "bought": lambda words: notes.update(_bought(words, now_ms, zone, currency)),
+    }
+    name, rest, place = "", [], []
+    # "2 years" of warranty count from when it was bought.
+    parts = sorted(
+        _parts(_SPAN_OF.sub(r"\2 \1", " ".join(text.split())), is_named=is_named),
+        key=lambda part: part[0] != "bought",
+    )
+    for kind, told in parts:
+        words = told
+        if not kind and (code := _bar_code(told)):
+            product["gtin"], words = code, " ".join(_BAR_CODE.sub(" ", told).split())
+        if kind in readers:
+            readers[kind](words)
+        elif kind in {"serial", "batch", "brand", "model"}:
+            product[kind] = words
+        elif kind == "battery":
+            product["battery"] = product.get("battery", {}) | read_said_battery(words)
+        elif kind == "name":
+            name = words
+        elif kind == "place":
+            place += _levels(words)
+        elif words:
+            rest.append(words)
+    if place:
+        notes["place"] = place
+    return ParsedItem(product, notes, name, ", ".join(rest))
+
+
+def name_and_notes(rest: str) -> tuple[str, str]:
+    """Return what a thing is and how much of it, and what is only told of it behind a comma.
+
+    Args:
+        rest: of a `ParsedItem`: "ladder 3 m, hangs behind the door".
+    """
+    name, *besides = rest.split(", ")
+    # What has a number may be an amount or a price.
+    told = [part for part in besides if any(letter.isdecimal() for letter in part)]
+    return ", ".join((name, *told)), ", ".join(part for part in besides if part not in told)
+
+
+def _parts(text: str, *, is_named: bool) -> Iterator[tuple[str, str]]:
+    """Yield what is said, each with what it is about; the name comes first, about nothing."""
+    for number, part in enumerate(_BETWEEN.split(text)):
+        if read_said_battery(part):
+            yield "battery", part
+            continue
+        marks = list(_MARK.finditer(part))
+        if number == 0 and marks and marks[0].start() == 0 and marks[0].lastgroup == "brand":
+            marks = marks[1:]
+        marks = [mark for mark in marks if part[mark.end() :].strip(" :=")]  # it says nothing
+        begin = marks[0].start() if marks else len(part)
+        yield from _placed("", part[:begin].strip(), is_name=is_named and number == 0)
+        for at, mark in enumerate(marks):
+            end = marks[at + 1].start() if marks[at + 1 :] else len(part)
+            yield from _placed(mark.lastgroup or "", part[mark.end() : end].strip(" :="))
+
+
+def _placed(kind: str, words: str, *, is_name: bool = False) -> Iterator[tuple[str, str]]:
+    """Yield some words, and by itself where it lies: a garden chair is no garden."""
+    if kind == "keep" or (not kind and not is_name and _IS_PLACE.match(words)):
+        yield "place", words
+        return
+    place = (_AFTER_VALUE if kind else _IN_A_PLACE).search(words)
+    if place is None or place.start() == 0:
+        yield kind, words
+        return
+    yield kind, words[: place.start()].strip()
+    yield "place", words[place.start() :]
+
+
+def _levels(words: str) -> list[str]:
+    """Return where it lies, the widest first: "box 3 on the shelf in the cellar"."""
+    parts = [_ITS.sub("", part).strip() for part in reversed(_WITHIN.split(words))]
+    return [level for part in parts if part for level in _INNER.split(part)]
+
+
+def _end(words: str, now_ms: int, zone: tzinfo) -> int:
+    """Return the last millisecond of a day, month or year, or the end of a span: "2 years"."""
+    plain = _UNTIL.sub("", words)
+    try:
+        return parse_period(plain, now_ms, zone).until_ms - 1
+    except UsageError:
+        return parse_moment(plain, now_ms, zone)
+
+
+def _bought(words: str, now_ms: int, zone: tzinfo, currency: str) -> dict[str, Any]:
+    """Return when, where and for how much: "in 2019 at Gamma for 20 euro"."""
+    found = _BOUGHT.fullmatch(words.strip())
+    when, where, price = found.groups() if found else (words, None, None)
+    notes = {} if price is None else _paid(price, currency)
+    if when:
+        notes["bought_ms"] = parse_period(_UNTIL.sub("", when), now_ms, zone).from_ms
+    if where:
+        notes["bought_at"] = where
+    return notes
+
+
+def _grams(words: str, measure: Measure | None) -> int:
+    amount = parse_amount(_WEIGHED.sub("", words), measure)
+    if amount.unit is not Unit.GRAM:
+        raise UsageError(
+            _("“{text}” is no weight.", text=shown(words)), 'Write it like "weighs 14 kg".'
+        )
+    return amount.value
+
+
+def _gtin(words: str) -> str:
+    found = product_gtin(words)
+    if found is None:
+        raise UsageError(
+            _("{text} is a shop's own number: elsewhere it is another product.", text=words),
+            "Leave it out, or give the number that the maker has printed.",
+        )
+    return found
+
+
+def _bar_code(words: str) -> str | None:
+    """Return the product number that stands among other words, told by its check digit."""
+    for found in _BAR_CODE.findall(words):
+        with suppress(UsageError):
+            return product_gtin(found)
+    return None
+
+
+def _paid(words: str, currency: str) -> dict[str, Any]:
+    price = parse_price(words, currency)
+    return {"paid_minor": price.minor, "currency": price.currency}
+
+
+# What somebody says of a battery: "13.4 Ah", "chemistry NMC", "health 93 %", "120 charges".
+
+
+_CAPACITY: Final = "capacity|kapazität|capaciteit|capacité|capacidad"
+_NOW: Final = "now|left|remaining|jetzt|noch|nu|restant|ahora"
+_SAID: Final = {
+    "remaining_capacity_mah": rf"(?:(?:{_CAPACITY})\s+)?(?:{_NOW})\s+(?P<number>{DIGITS})"
+    r"\s*(?P<unit>m?ah)",
+    "capacity_mah": rf"(?:(?:{_CAPACITY})\s+)?(?P<number>{DIGITS})\s*(?P<unit>m?ah)",
+    "nominal_mv": rf"(?:nominal voltage|voltage|nennspannung|spannung|spanning|tension|tensión)\s+"
+    rf"(?P<number>{DIGITS})\s*(?P<unit>m?v)(?:olts?)?",
+    "health_percent": rf"(?:state of health|health|soh|gesundheit|zustand|santé|salud)\s+"
+    rf"(?P<number>{DIGITS})\s*(?:%|percent|prozent|procent)",
+    "full_cycles": rf"(?:charged\s+)?(?P<number>{DIGITS})\s*(?:full\s+)?(?:charges|charge cycles|"
+    r"cycles|times charged|ladezyklen|zyklen|ladungen|laadcycli|cycli|ciclos)",
+    "chemistry": r"(?:chemistry|zellchemie|chemie|chimie|química)\s+(?P<word>.{1,60})",
+}
+"""Field of a `Battery` -> how people say it, in five languages."""
+_FORMS: Final = {field: re.compile(words, re.IGNORECASE) for field, words in _SAID.items()}
+
+
+def read_said_battery(text: str) -> dict[str, Any]:
+    """Return the field of a `Battery` that a part of a sentence says; nothing if it says no such.
+
+    Raises:
+        UsageError: a number that can mean two things.
+    """
+    for field, form in _FORMS.items():
+        if found := form.fullmatch(text.strip()):
+            said = found.groupdict()
+            if word := said.get("word"):
+                return {field: word}
+            number = parse_number(said["number"])
+            is_thousandth = (said.get("unit") or "m").lower().startswith("m")
+            return {field: round(number if is_thousandth else Fraction(1000) * number)}
+    return {}

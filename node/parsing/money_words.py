@@ -1,0 +1,26 @@
+"""The words of prices in English, German, Dutch, French and Spanish.
+
+All are in lower case, as `str.casefold` leaves them.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from passby.node.parsing.table_loader import meanings_of, phrases, tables, words
+
+_TABLES: Final = tables(__file__)
+
+CURRENCIES: Final = {
+    word: tuple(codes.split()) for word, codes in meanings_of(_TABLES["currencies"]).items()
+}
+
+CENTS: Final = {word: tuple(codes.split()) for word, codes in meanings_of(_TABLES["cents"]).items()}
+
+GIFTS: Final = phrases(_TABLES["gifts"])
+EACH: Final = phrases(_TABLES["each"])
+WHOLE: Final = phrases(_TABLES["whole"])
+UNSURE: Final = words(_TABLES["unsure"])
+FOR: Final = words(_TABLES["for"])
+PER: Final = words(_TABLES["per"])
+ONLY: Final = words(_TABLES["only"])

@@ -1,0 +1,386 @@
+"""One change of an offer: "now 40 euro", "only two left", "a week longer"."""
+
+from __future__ import annotations
+
+import re
+from datetime import datetime, time
+from typing import Any, Final, NamedTuple
+
+from passby.node.parsing.ambiguity import Habits, TwoReadings
+from passby.node.parsing.amount_words import CONTAINERS, NUMBERS
+from passby.node.parsing.amounts import Counted, Measure, TypedAmount, parse_amount, show_amount
+from passby.node.parsing.datetime_grammar import (
+    Now,
+    Span,
+    read_length,
+    read_moment,
+    read_when,
+    span_of,
+)
+from passby.node.parsing.limits import TYPED_MAX
+from passby.node.parsing.numbers import DIGITS, shown
+from passby.node.parsing.prices import TypedPrice, parse_price
+from passby.node.parsing.sentence_audience import take_trust
+from passby.node.parsing.sentence_limits import in_unit_of, say_person, take_place, take_share
+from passby.node.parsing.sentence_money import take_price
+from passby.node.parsing.sentence_parts import GAP
+from passby.node.parsing.sentence_times import Times, take_times
+from passby.node.parsing.table_loader import phrases, tables, words
+from passby.node.parsing.times import from_ms, to_ms
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.price import Price
+from passby.protocol.units import Unit
+
+QUOTED: Final = re.compile(r"[\"“„«]([^\"“”„«»]{1,120})[\"”“»]")
+
+
+class NothingLeft(UsageError):  # noqa: N818 - as it is, and no mistake
+    """All of an offer is gone: it can only be closed."""
+
+
+class LotFacts(NamedTuple):
+    """What is known of the offer that changes.
+
+    Args:
+        name: what it is called.
+        amount: how much others can still have.
+        price: of now; None where none is known.
+        until_ms: when it ends, Unix milliseconds; None if it does not.
+        window: when people meet, Unix milliseconds.
+        is_lent: it comes back.
+    """
+
+    name: str
+    amount: TypedAmount
+    price: Price | None = None
+    until_ms: int | None = None
+    window: Span | None = None
+    is_lent: bool = False
+
+
+class BeforeChange(NamedTuple):
+    """What a change is read by: the offer as it is, and how its owner writes."""
+
+    lot: LotFacts
+    now: Now
+    currency: str | None
+    measure: Measure | None
+    habits: Habits
+
+
+def one_change(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Return the fields that `said` changes; None where it says no change."""
+    said = re.sub(r"^(?:and|und|en|but|also|auch|ook)\s+", "", said.strip(), flags=re.IGNORECASE)
+    quoted = QUOTED.fullmatch(said)
+    named = NAMES.fullmatch(said)
+    if quoted or named:
+        return _named((quoted or named or [""])[1], about)
+    if not said or len(said) > TYPED_MAX:
+        return None
+    for read in (_for_whom, _longer, _back, _cheaper, _price, _left, _times):
+        found = read(said, about)
+        if found is not None:
+            return found
+    return None
+
+
+def _named(name: str, about: BeforeChange) -> dict[str, Any]:
+    """Return a new name, without the price behind it: "call it plum jam 2 euro"."""
+    if QUOTED.fullmatch(name):
+        return {"name": name[1:-1].strip()}
+    priced = take_price(name, about.currency, about.measure, about.habits)
+    if priced.price is None or not priced.price.minor or not priced.text.endswith(GAP):
+        return {"name": name}
+    return {"name": priced.text.strip(), "price": NewPrice(priced.price, about.lot.price)}
+
+
+def _for_whom(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "max 2 a person" and "first for people I trust"."""
+    rest, share = take_share(say_person(said), about.measure)
+    if share is not None and _is_nothing(rest):
+        return {"per_person": in_unit_of(about.lot.amount, share).value}
+    try:
+        first = take_trust(said, about.now)
+    except (OverflowError, ValueError):
+        return None
+    if first.until_ms is None or not _is_nothing(first.text):
+        return None
+    return {"trusted_until_ms": first.until_ms}
+
+
+def _longer(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "a week longer" and "one more week": from its end on, or from now if it has none."""
+    found = LONGER.fullmatch(said)
+    if not found:
+        return None
+    groups = ("behind", "before", "by", "stretch")
+    length = next(filter(None, map(found.group, groups)), f"{found['number']} {found['unit']}")
+    length = re.sub(r"^another\b", "a", length.casefold())
+    length = re.sub(r"^(?:noch|nog|encore|um|met)\s+", "", length)
+    now_ms = about.now.ms
+    start = about.now._replace(ms=max(about.lot.until_ms or now_ms, now_ms))
+    until_ms = read_length(length, start) or read_length(f"1 {length}", start)  # "another week"
+    return None if until_ms is None else {"until_ms": until_ms}
+
+
+def _back(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "back in 2 weeks" and "back by friday"."""
+    found = BACK.fullmatch(said)
+    if not found:
+        return None
+    back_ms = read_moment((found["behind"] or found["before"]).casefold(), about.now)
+    if back_ms is None or back_ms <= about.now.ms:
+        return None
+    return {"lent_s": (back_ms - about.now.ms + 500) // 1000}
+
+
+def _left(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "only 4 jars left", "4 jars", "nur noch eins" and "one is gone"."""
+    gone, more = GONE.fullmatch(said), MORE.fullmatch(said)
+    plain, is_left = gone[1] if gone else said, gone is not None or more is not None
+    if more:
+        plain = more[1] + more[2]
+    plain, is_said = _bare(plain)
+    is_left |= is_said
+    is_number = plain.isdecimal() or plain.casefold() in NUMBERS
+    if is_number and not is_left:
+        return None
+    try:
+        amount = parse_amount(plain, about.measure, about.habits.mark)
+    except TwoReadings:
+        raise
+    except UsageError:
+        return None
+    now = about.lot.amount
+    if isinstance(amount, Counted) and not (is_left or _is_known(plain, about.lot.name)):
+        return None  # half price
+    if is_number and amount.unit is Unit.PIECE:
+        amount = TypedAmount(amount.value, now.unit)
+    if amount.unit is not now.unit:
+        if amount.unit is Unit.MINUTE and not is_left:
+            return None  # 3 days
+        raise UsageError(
+            _('"{text}" is another kind of amount than before.', text=shown(said)),
+            _("Say it like this: {amount}", amount=show_amount(now)),
+        )
+    if more:
+        amount = TypedAmount(now.value + amount.value, now.unit)
+    if gone:
+        amount = TypedAmount(now.value - amount.value, now.unit)
+    if amount.value <= 0:
+        raise NothingLeft(_("Then nothing is left."), _("Close the offer instead of changing it."))
+    return {"amount": amount}
+
+
+def _bare(said: str) -> tuple[str, bool]:
+    """Return "4 jars" for "only 4 jars left", and whether it says that so much is left."""
+    is_left = False
+    while found := LEFT_BEFORE.match(said) or LEADING.match(said):
+        is_left |= LEFT_BEFORE.match(said) is not None
+        said = said[found.end() :]
+    behind = LEFT_BEHIND.search(said)
+    if behind and behind.end() == len(said):
+        return said[: behind.start()], True
+    return said, is_left
+
+
+def _is_known(said: str, name: str) -> bool:
+    """Tell whether `said` counts containers, or what the offer is called: "4 chairs"."""
+    words = said.casefold().split()
+    return any(word in CONTAINERS or word.rstrip("s") in name.casefold() for word in words[1:])
+
+
+def _cheaper(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "half price", "20% off" and "2 euro less"."""
+    found, before = CHEAPER.fullmatch(said), about.lot.price
+    if not found or before is None or before.knots:
+        return None
+    minor = before.minor // 2
+    if found["percent"]:
+        minor = before.minor * (100 - int(found["percent"])) // 100
+    elif found["money"]:
+        off = take_price(found["money"], about.currency, about.measure, about.habits)
+        if off.price is None or not _is_nothing(off.text) or off.price.currency != before.currency:
+            return None
+        minor = before.minor - off.price.minor
+    if minor < 0:
+        raise UsageError(
+            _("It costs less than that already."),
+            _("Say the new price, or that it is free now."),
+        )
+    return {"price": NewPrice(TypedPrice(minor, before.currency), before)}
+
+
+class NewPrice(NamedTuple):
+    """A price whose amount may change in the same sentence."""
+
+    said: TypedPrice
+    before: Price | None
+
+    def of(self, amount: TypedAmount) -> Price:
+        """Return the price for `amount`; without "each" or "for all" as the old one was meant."""
+        if self.said.per is None and self.before is not None:
+            return Price(self.said.minor, self.before.per_amount, self.said.currency)
+        return self.said.price(amount)
+
+
+def _price(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "40 euro", "to 40 euro", "now free" and "auf 40 Euro"."""
+    plain = said
+    while found := LEADING.match(plain):
+        plain = plain[found.end() :]
+    if plain.isdecimal() and about.lot.amount.value > 1:
+        money = f"{plain} {about.currency or 'EUR'}"
+        raise TwoReadings(plain, (money, f"{plain} left"))
+    if _BARE.fullmatch(plain):
+        price = parse_price(plain, about.currency, about.measure, about.habits.mark)
+        return {"price": NewPrice(price, about.lot.price)}
+    priced = take_price(plain, about.currency, about.measure, about.habits)
+    if priced.price is None or not _is_nothing(priced.text):
+        return None
+    price = priced.price
+    if priced.is_for_all and price.per is None:
+        price = price._replace(per="all")
+    return {"price": NewPrice(price, about.lot.price)}
+
+
+_BARE: Final = re.compile(
+    rf"{DIGITS}|[0-9]+ (?:for|für|voor) \S+(?: ?[^\W\d]+)?"
+    rf"|{DIGITS} (?:each|apiece|je|jeweils|elk|chacune?|cada un[oa])"
+    rf"|{DIGITS}(?: ?/ ?| (?:an?|per|pro|par|por|das|het|la|le|el) )[^\W\d]+",
+    re.IGNORECASE,
+)
+"""A number alone, "2 for 5 euro", or "2.50 a jar"."""
+
+
+def _is_nothing(rest: str) -> bool:
+    """Tell whether only loose words are left: "40 euro instead"."""
+    return (
+        re.fullmatch(r"[\W_]*(?:(?:now|instead|jetzt|nu|only|please|bitte)[\W_]*)*", rest, re.I)
+        is not None
+    )
+
+
+def _times(said: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "until friday", "saturday 10-12 at the school", "not before 6" and "for 3 days"."""
+    said = _COLLECTED.sub("", STILL.sub("", said))
+    since = NOT_BEFORE.fullmatch(said)
+    if since:
+        return _since(since[1].casefold().removesuffix(" on").removesuffix(" an"), about)
+    try:
+        times = take_times(said, about.now)
+    except (OverflowError, ValueError):
+        return None
+    rest, place = take_place(f"{_HELD} {times.text}")
+    if not _is_nothing(rest.replace(_HELD, "")):
+        length_ms = read_length(said.casefold(), about.now)
+        if length_ms is None:
+            return None
+        times = Times("", lent_s=(length_ms - about.now.ms + 500) // 1000)  # 3 days
+    fields: dict[str, Any] = {
+        "until_ms": times.until_ms,
+        "window": times.span,
+        "every_s": times.every_s,
+        "lent_s": times.lent_s,
+        "place": place,
+    }
+    if times.lent_s is not None and not about.lot.is_lent:
+        fields |= {"lent_s": None, "until_ms": about.now.ms + times.lent_s * 1000}
+    return {key: value for key, value in fields.items() if value is not None} or None
+
+
+_HELD: Final = "\ue000"
+"""Stands for the name, behind which a place is looked for."""
+_COLLECTED: Final = re.compile(
+    r"^(?:to )?(?:pick(?:ed)? ?up|collect(?:ed|ion)?|abzuholen|abholen|abholung|op te halen"
+    r"|ophalen|afhalen) ",
+    re.IGNORECASE,
+)
+
+
+def _since(plain: str, about: BeforeChange) -> dict[str, Any] | None:
+    """Read "not before 6": people come then or later, on the day on which they would have come."""
+    window, now = about.lot.window, about.now
+    if window is not None and window.from_ms > now.ms:
+        day = from_ms(window.from_ms, now.tz)
+        now = now._replace(ms=to_ms(datetime.combine(day.date(), time(), now.tz)) - 1)
+    when = read_when(f"at {plain}", now) or read_when(plain, now)
+    if when is None:
+        return None
+    start_ms = span_of(when, now).from_ms
+    last = to_ms(datetime.combine(from_ms(start_ms, now.tz).date(), time.max, now.tz))
+    if window is not None and start_ms < window.until_ms:
+        last = window.until_ms
+    elif when.clock is None and about.lot.until_ms is not None:  # from friday on
+        last = max(last, about.lot.until_ms)
+    return {"window": Span(start_ms, last)}
+
+
+# The words of changes in five languages: "only two left", "a week longer", "call it X".
+#
+# They are parts of regular expressions, and matched in any letter case.
+
+
+_TABLES: Final = tables(__file__)
+
+
+def _any(text: str) -> str:
+    """Return an expression for any of the phrases of `text`, the longest first."""
+    return "(?:" + "|".join(map(re.escape, sorted(phrases(text), key=len, reverse=True))) + ")"
+
+
+JOINING: Final = re.compile(r"\s*[,;]\s+|\s+(?:and|und|en|et|y|but|aber)\s+", re.IGNORECASE)
+"""What stands between two changes."""
+
+NAMES: Final = re.compile(_any(_TABLES["names"]) + r"(?:\s*[:=]\s*|\s+)(.+)", re.IGNORECASE)
+
+LEADING: Final = re.compile(_any(_TABLES["leading"]) + r"(?:\s*[:=]\s*|\s+)", re.IGNORECASE)
+
+LEFT_BEFORE: Final = re.compile(_any(_TABLES["left_before"]) + r"(?:\s*[:=]\s*|\s+)", re.IGNORECASE)
+LEFT_BEHIND: Final = re.compile(r"\s+" + _any(_TABLES["left_behind"]), re.IGNORECASE)
+
+GONE: Final = re.compile(r"(.+?)\s+" + _any(_TABLES["gone"]), re.IGNORECASE)
+
+LONGER: Final = re.compile(
+    r"(?:"
+    + _any(_TABLES["keep_it"])
+    + r"\s+)*(?:"
+    + r"(?P<behind>.+?)\s+"
+    + _any(_TABLES["longer"])
+    + r"|(?:extend(?: it)?(?: by)?|verlängern um|verlengen met)\s+(?P<by>.+)"
+    + r"|(?P<stretch>.+?)\s+(?:verlängern|verlengen)"
+    + r"|(?P<before>(?:another|noch|nog|encore)\s+.+)"
+    + r"|(?P<number>\S+)\s+(?:more|extra|weitere|andere)\s+(?P<unit>\S+))",
+    re.IGNORECASE,
+)
+
+STILL: Final = re.compile(
+    r"^(?:still|noch|nog|langer|länger|longer|extend(?:ed)?|verlängern|verlengen|now|jetzt|nu)\s+"
+    r"|\s+(?:longer|länger|langer|verlängern|verlengen)$",
+    re.IGNORECASE,
+)
+"""What stands around a new end and says no more: "noch bis Sonntag"."""
+
+CHEAPER: Final = re.compile(
+    _any(_TABLES["half_price"])
+    + r"|(?:(?P<percent>[0-9]{1,2})\s?%|(?P<money>.+?))\s+"
+    + _any(_TABLES["cheaper"]),
+    re.IGNORECASE,
+)
+
+MORE: Final = re.compile(r"(\S+)\s+(?:more|weitere|extra)((?:\s+.+)?)", re.IGNORECASE)
+"""How much there is besides."""
+
+AWAY: Final = words(_TABLES["away"])
+
+BACK: Final = re.compile(
+    r"(?:"
+    + _any(_TABLES["back_on"])
+    + r"\s+(?P<behind>.+)|(?P<before>.+?)\s+"
+    + _any(_TABLES["on_back"])
+    + ")",
+    re.IGNORECASE,
+)
+
+NOT_BEFORE: Final = re.compile(_any(_TABLES["not_before"]) + r"\s+(.+)", re.IGNORECASE)

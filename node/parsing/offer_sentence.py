@@ -1,0 +1,453 @@
+"""A whole sentence, as a neighbour says it: "three jars of jam, one a person, 2 euro each".
+
+Part after part is understood and cut out; what is left is the name. Nothing is dropped in silence:
+`Sentence.understood` says each part again, so that a person can check it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import tzinfo
+from typing import Final
+
+from passby.node.parsing.ambiguity import UNKNOWN, Habits, TwoReadings
+from passby.node.parsing.amount_words import NUMBERS
+from passby.node.parsing.amounts import Measure, TypedAmount, show_amount
+from passby.node.parsing.calendar_words import LENGTHS, SHORT_WEEKDAYS, WEEKDAYS
+from passby.node.parsing.datetime_grammar import Now
+from passby.node.parsing.limits import SENTENCE_MAX
+from passby.node.parsing.money_words import CENTS, CURRENCIES, UNSURE
+from passby.node.parsing.prices import TypedPrice, show_price
+from passby.node.parsing.quantity_phrase import Much, count_things, take_amount, tidy_name
+from passby.node.parsing.sentence_audience import TrustedFirst, check_trust, take_trust
+from passby.node.parsing.sentence_limits import (
+    in_unit_of,
+    say_person,
+    take_back,
+    take_collected,
+    take_haggling,
+    take_lending,
+    take_opening,
+    take_place,
+    take_share,
+)
+from passby.node.parsing.sentence_loans import hours_said, offered_again, with_times
+from passby.node.parsing.sentence_money import (
+    Falling,
+    Priced,
+    falling_price,
+    take_bare_price,
+    take_falling,
+    take_price,
+    take_unit_price,
+)
+from passby.node.parsing.sentence_parts import (
+    GAP,
+    ONE,
+    Sentence,
+    every_said,
+    falling_said,
+    price_said,
+    trusted_said,
+    until_said,
+    window_said,
+    words_in,
+)
+from passby.node.parsing.sentence_times import Times, take_times
+from passby.node.parsing.sentence_words import BEFORE, MONEY_THINGS, RIDES
+from passby.node.parsing.table_loader import words
+from passby.node.parsing.times import show_span
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+__all__ = ["ONE", "Sentence", "read_sentence"]
+
+PEOPLE: Final = 5
+"""For so many there is enough of what is given out "six a person".
+
+A guess that is too high costs little, since its owner says yes to each.
+"""
+
+
+def read_sentence(
+    text: str,
+    now_ms: int,
+    zone: tzinfo,
+    currency: str | None = None,
+    measure: Measure | None = None,
+    habits: Habits = UNKNOWN,
+    *,
+    lend: bool | None = None,
+) -> Sentence:
+    """Return what `text` says.
+
+    Args:
+        text: in English, German, Dutch, French or Spanish. What stands in double quotes is a name.
+        now_ms: Unix milliseconds, from when "tomorrow" counts.
+        zone: of the clock on the wall.
+        currency: of the home, for a price that names none, and for "$".
+        measure: which quarts are meant.
+        habits: how numbers and dates are written at home.
+        lend: whether it is lent, where the command says so. None has the sentence decide: what is
+            free for a weekend comes back.
+
+    Raises:
+        TwoReadings: words that mean two things, with both.
+        AmbiguousMeasure: a quart, without a `measure`.
+        UsageError: no name in it, or a part that cannot be.
+    """
+    if len(text) > SENTENCE_MAX:
+        raise UsageError(
+            _("That has {length} characters.", length=len(text)),
+            _("Say it in at most {most}, and the rest in a text.", most=SENTENCE_MAX),
+        )
+    plain, names = _quoted(_SPAN.sub("-", " ".join(text.split())))
+    plain, said = take_opening(_ABOUT.sub("", _POLITE.sub("", plain)).strip())
+    now = Now(now_ms, zone, habits.month_first)
+    plain, is_back = take_back(plain)
+    lend = True if lend is None and (is_back or said == "lend") else lend
+    plain, haggled, is_fixed = take_haggling(plain)
+    plain, falling = take_falling(plain)
+    first = _trusted(plain, now)
+    priced = take_price(say_person(first.text), currency, measure, habits)
+    if priced.price is None and said != "give":
+        priced = take_unit_price(priced.text, currency, measure, habits)
+    plain, person = take_share(priced.text, measure, priced.price)
+    plain, is_collected = take_collected(plain)
+    plain, is_lent = take_lending(plain)
+    lend = True if lend is None and is_lent else lend
+    times = _times(_lent_for(plain) if lend else plain, now)
+    plain, place = take_place(_GONE_BY.sub(GAP, times.text))
+    if priced.price is None:
+        priced = take_bare_price(plain, currency, measure, habits)
+        plain = priced.text
+    price = _price_of(priced.price, falling, now_ms, currency, is_gift=said == "give")
+    per = price.per if price is not None else None
+    much = _much(plain, per, measure, habits)
+    if per == ONE and price and _unit_of(much.amount or person) is Unit.SEAT:
+        price = price._replace(per=TypedAmount(1, Unit.SEAT))  # 2 seats, 5 euro each
+    check_trust(tidy_name(much.text), " ".join(text.split()))
+    name = _name(much, names)
+    several = count_things(name) if per == ONE and priced.is_each and much.amount is None else 1
+    amount = much.amount or _amount_of(price, person, several)
+    person = person and in_unit_of(amount, person)
+    found = Sentence(
+        name=name,
+        amount=amount,
+        price=price,
+        until_ms=times.until_ms,
+        every_s=times.every_s,
+        per_person=person,
+        place=place,
+        start=_way(name, "from|von|vom|van|de|desde"),
+        to=_way(name, "to|nach|zum|zur|naar|vers|à|a"),
+        trusted_until_ms=first.until_ms,
+    )
+    if price is not None and price.minor and per is None and found.amount.value > 1:
+        is_for_all = priced.is_for_all or _DOZEN.search(plain) is not None
+        if priced.is_for_all and person is not None and much.amount is None:
+            found = found._replace(price=price._replace(per=person))  # for 3 euro, six a person
+        elif not is_for_all:
+            _check_whole(priced, price, found, is_guess=much.amount is None)
+        else:
+            found = found._replace(price=price._replace(per="all"))
+    found = with_times(found, times, now, lend=False if lend is None and is_collected else lend)
+    hours = None
+    if much.amount is None and times.lent_s is None:
+        found, hours = offered_again(found)
+    notes = _notes(found, times, haggled, is_fixed=is_fixed, is_guess=much.amount is None)
+    found = found._replace(notes=(*found.notes, *notes, *_doubts(hours, tidy_name(much.text))))
+    parts = _understood(found, now, is_only=first.is_only, is_by_hour=hours is not None)
+    return found._replace(understood=tuple(parts))
+
+
+def _price_of(
+    price: TypedPrice | None,
+    falling: Falling | None,
+    now_ms: int,
+    currency: str | None,
+    *,
+    is_gift: bool,
+) -> TypedPrice | None:
+    """Return the price that was named, with how it falls; a gift needs none."""
+    if price is None and is_gift:
+        return TypedPrice(0, currency or "EUR")
+    return price if falling is None else falling_price(price, falling, now_ms)
+
+
+def _trusted(text: str, now: Now) -> TrustedFirst:
+    try:
+        return take_trust(text, now)
+    except (OverflowError, ValueError):  # until 31 February
+        return TrustedFirst(text)
+
+
+def _lent_for(text: str) -> str:
+    """Return what is lent with "for" before a length that stands alone: "fondue set, 3 days"."""
+
+    def joined(part: str) -> str:
+        much, _, unit = part.strip().casefold().partition(" ")
+        is_length = unit in LENGTHS and (much.isdecimal() or much in NUMBERS)
+        return f" for {part.strip()}" if is_length else part
+
+    first, *rest = re.split(rf"([,{GAP}])", text)
+    return first + "".join(map(joined, rest))
+
+
+def _times(text: str, now: Now) -> Times:
+    try:
+        return take_times(text, now)
+    except (OverflowError, ValueError):
+        return Times(text)
+
+
+def _check_whole(priced: Priced, price: TypedPrice, found: Sentence, *, is_guess: bool) -> None:
+    """Ask whether a price is for each or for all, where nothing says so.
+
+    Raises:
+        TwoReadings: it may be either.
+    """
+    money = f"{priced.said} {price.currency}" if priced.said[-1:].isdecimal() else priced.said
+    is_shared = found.per_person is not None and is_guess
+    if found.amount.unit is Unit.PIECE or (found.amount.unit is Unit.SEAT and is_shared):
+        raise TwoReadings(priced.said, (f"{money} each", f"{money} for all"))
+    if found.per_person is not None and is_guess:  # 2 kilo per person, 5 euro
+        share = show_amount(found.per_person)
+        raise TwoReadings(priced.said, (f"{money} per {share}", f"{money} in all"))
+
+
+def _unit_of(amount: TypedAmount | None) -> Unit | None:
+    return None if amount is None else amount.unit
+
+
+def _much(
+    text: str, per: TypedAmount | str | None, measure: Measure | None, habits: Habits
+) -> Much:
+    """Return how much `text` names, for a price that is for `per`."""
+    priced_in = per.unit if isinstance(per, TypedAmount) else None
+    much = take_amount(text, measure, habits.mark, priced_in)
+    if per != ONE or much.amount is None or much.amount.unit in (Unit.PIECE, Unit.SEAT):
+        return much
+    first, comma, rest = text.partition(",")  # 5 jars of honey, 500 g, 6 euro each
+    counted = take_amount(first, measure, habits.mark)
+    if counted.amount is not None and counted.amount.unit is Unit.PIECE:
+        return Much(counted.amount, counted.text + comma + rest)
+    return Much(None, text)  # honey, 500 g, 6 euro a jar
+
+
+def _notes(
+    found: Sentence, times: Times, haggled: str, *, is_fixed: bool, is_guess: bool
+) -> Iterator[str]:
+    """Yield what was guessed, and what was said and has no place in an offer."""
+    if found.per_person is not None and is_guess:
+        yield _(
+            "How many there are was not said: {amount} are enough for {people} people.",
+            amount=show_amount(found.amount),
+            people=PEOPLE,
+        )
+    if haggled and is_fixed:
+        yield _('"{word}" is left out: you can say no to whoever offers less.', word=haggled)
+    elif haggled:
+        yield _('"{word}" is left out: everybody can offer less.', word=haggled)
+    if times.other_days:
+        yield _(
+            "An offer comes again on one day of the week. Make another one for {days}.",
+            days=" + ".join(times.other_days),
+        )
+
+
+def _doubts(hours: TypedAmount | None, name: str) -> Iterator[str]:
+    """Yield how many `hours` were guessed, and what in `name` looks like a time or a price."""
+    if hours is not None:
+        yield hours_said(hours)
+    if rest := left_over(name):
+        yield _('"{words}" stays in the name: others read it, and passby does no more.', words=rest)
+
+
+_GONE_BY: Final = re.compile(
+    r"\b(?:muss|müssen|moet|moeten|must|has to|have to|needs? to)\s*\n\s*(?:weg|raus|go|be gone)\b",
+    re.IGNORECASE,
+)
+"""What is left of "muss bis Freitag weg" when the day has been read."""
+
+# --- the parts ---------------------------------------------------------------------------
+
+_POLITE: Final = re.compile(
+    r"[\s,]*\b(?:ab sofort|per direct|please|bitte|graag|alstublieft|por favor|s'il vous plaît)"
+    r"(?![\w-])",
+    re.IGNORECASE,
+)
+_ABOUT: Final = re.compile(
+    r"(?<!\w)(?:about|around|roughly|approximately|approx\.?|etwa|ungefähr|rund|ongeveer|zo'n|environ"
+    r"|unos|unas|aproximadamente)\s(?=[0-9]+(?:[.,][0-9]+)?\s?(?!eur|uhr|o'clock|am\b|pm\b)[^\W\d_])",
+    re.IGNORECASE,
+)
+"""Before an amount it says nothing that an offer has a place for."""
+_DOZEN: Final = re.compile(
+    r"\b(?:a|one|ein|een|une|una) (?:dozen|dutzend|dozijn|douzaine|docena)\b", re.IGNORECASE
+)
+"""What is sold as one, though it is counted as twelve."""
+_HOUR: Final = r"[0-9]{1,2}(?:[:.][0-9]{2}(?:[ap]m)?|[ap]m)"
+_SPAN: Final = re.compile(rf"(?<=[0-9m]) [-–] (?={_HOUR}(?![0-9]))", re.IGNORECASE)
+"""The dash in 18:00 - 20:00, which parts nothing."""
+_QUOTES: Final = re.compile(r"(?<![0-9])[\"“„«]([^\"“”„«»]{1,120})[\"”“»]")
+_HELD: Final = "\ue000"
+"""Stands for a name in quotes, whose words mean nothing else."""
+
+
+def _quoted(text: str) -> tuple[str, list[str]]:
+    text = text.replace(_HELD, "")
+    return _QUOTES.sub(_HELD, text), [found.strip() for found in _QUOTES.findall(text)]
+
+
+def _name(much: Much, names: list[str]) -> str:
+    name = tidy_name(much.text)
+    if much.amount is not None and much.amount.unit is Unit.SEAT:
+        name = _TO.sub(lambda found: f"{_RIDE[found[0].casefold()]} {found[0]}", name)
+    for held in names:
+        name = name.replace(_HELD, held, 1)
+    if not name:
+        raise UsageError(
+            _("That does not say what it is."), _('Say it like this: "a ladder for 5 euro".')
+        )
+    return name
+
+
+_RIDE: Final = {"to": "ride", "nach": "Fahrt", "naar": "rit"}
+_TO: Final = re.compile(r"^(?:to|nach|naar)(?= )", re.IGNORECASE)
+"""With seats, "to Amsterdam" is a ride."""
+
+
+def _way(name: str, joining: str) -> str | None:
+    """Return the place that a ride has behind one of the words in `joining`."""
+    if not RIDES.intersection(name.casefold().split()[:3]):
+        return None
+    way = re.search(
+        rf"\s(?:{joining})\s(.+?)(?=\s(?:from|to|von|vom|nach|zum|zur|van|naar|à)\s|,|$)", name
+    )
+    return way[1] if way else None
+
+
+def _amount_of(price: TypedPrice | None, person: TypedAmount | None, several: int) -> TypedAmount:
+    """Return how much there is where nobody said it: "apples, 2 euro a kilo", "eggs, six a person".
+
+    What is shared out by person is there for more than one of them.
+    """
+    per = price.per if price is not None and isinstance(price.per, TypedAmount) else ONE
+    if person is not None and (person.unit is per.unit or per == ONE):
+        least = per.value if person.unit is per.unit else 1
+        return TypedAmount(max(person.value * PEOPLE, least), person.unit)
+    return TypedAmount(several, per.unit) if several > 1 else per
+
+
+def _loan_said(found: Sentence, zone: tzinfo, *, is_due: bool) -> str:
+    if is_due and found.until_ms is not None:
+        return _("lent {until}", until=until_said(found.until_ms, zone))
+    if found.lent_s is not None:
+        return _("lent for {span}", span=show_span(found.lent_s * 1000))
+    return _("lent")
+
+
+def _understood(found: Sentence, now: Now, *, is_only: bool, is_by_hour: bool) -> list[str]:
+    """Return each part in a few words."""
+    zone = now.tz
+    said = [found.name, show_amount(found.amount)]
+    price = found.price
+    if price is not None:
+        said.append(
+            show_price(price.price(found.amount), found.amount.unit, 0)
+            if is_by_hour
+            else price_said(price, found.amount)
+        )
+    if price is not None and price.knots:
+        said.append(falling_said(price.currency, *price.knots[-1], zone))
+    is_due = found.is_lent and found.window is not None and found.window.until_ms == found.until_ms
+    if found.is_lent:
+        said.append(_loan_said(found, zone, is_due=is_due))
+    if found.per_person is not None:
+        share = found.per_person
+        number = share.value if share.unit in (Unit.PIECE, Unit.SEAT) else show_amount(share)
+        said.append(_("{number} a person", number=number))
+    if found.every_s is not None:
+        said.append(every_said(found.every_s))
+    if found.window is not None and not (is_due and found.window.from_ms == now.ms):
+        said.append(window_said(found.window, zone, is_moment=found.is_moment))
+    if found.until_ms is not None and not is_due:
+        said.append(until_said(found.until_ms, zone))
+    if found.place is not None:
+        said.append(_("at {place}", place=found.place))
+    if found.start is not None:
+        said.append(_("from {place}", place=found.start))
+    if found.to is not None:
+        said.append(_("to {place}", place=found.to))
+    if found.trusted_until_ms is not None:
+        said.append(trusted_said(found.trusted_until_ms, zone, is_only=is_only))
+    return said
+
+
+# What stays in a name and looks like a time, a price or a condition: it is told, not dropped.
+
+
+_DAYS: Final = WEEKDAYS.keys() - SHORT_WEEKDAYS
+_BEFORE_DAYS: Final = words("""
+    on every next this until till before after from am jeden bis vor ab op elke tot vanaf chaque
+    avant dès cada hasta desde
+""")
+_MONEY: Final = CURRENCIES.keys() | CENTS.keys() - UNSURE
+_PRICE: Final = re.compile(r"(?<!\w)(?:[0-9]+(?:[.,][0-9]+)?\s?([^\W\d_]+|[€$£])|([€$£])\s?[0-9])")
+_CONDITION: Final = re.compile(
+    r"(?<!\w)(?:first[ ,-]+come|wer zuerst kommt|wie het eerst komt|premier arrivé"
+    r"|(?:min(?:imum|dest)?\.?|at least|mindestens|minstens|minimaal|au moins|al menos|mínimo)"
+    r"\s[0-9]+|expires|expiring|reserved|reserviert|gereserveerd|réservée?|reservad[oa]"
+    r"|weekdays?|before|bis|later|afterwards|später|ensuite|luego|until|each|apiece"
+    r"|[0-9]+ (?:for|für|voor|pour|por) (?:all|both|[0-9]+)"
+    r"|(?:per|each|pro|cada|chaque|jeweils)\s\w+"
+    r"|(?:a|an|im|al|au|and|und|en|et|y)\s(?:week|month|year|woche|monat|jahr|maand|jaar|semaine"
+    r"|mois|semana|mes|año)$|[0-9][^,]*\s(?:for|für|voor|pour|para)\s(?:my\s|meine\s|mijn\s)?"
+    r"(?:friends|neighbou?rs|freunde|nachbarn|vrienden|buren|amis|voisins|amigos|vecinos)$)(?!\w)",
+    re.IGNORECASE,
+)
+_ONLY: Final = re.compile(
+    r"^(?:only|nur|alleen|solo|seulement|uniquement)\s|\s(?:only|seulement)$", re.IGNORECASE
+)
+_SHORT: Final = 30
+"""Characters of a part that is told as a whole."""
+
+
+def left_over(name: str) -> str | None:
+    """Return the part of `name` that looks like a time, a price or a condition; None without one.
+
+    Money that is no price, as in "a 50 euro note" and "new 80 euro", is no such part.
+    """
+    for at, part in enumerate(name.split(", ")):
+        low = part.casefold()
+        if not BEFORE.isdisjoint(low.split()):
+            continue
+        if any(f" {thing} " in f" {low} " for thing in MONEY_THINGS):
+            continue
+        starts = [found.start() for found in (_CONDITION.search(part),) if found]
+        starts += [found.start() for found in _PRICE.finditer(part) if _is_money(found)]
+        starts += _days(part)
+        if at and _ONLY.search(part):
+            starts.append(0)
+        if starts:
+            return part if len(part) <= _SHORT else part[min(starts) :]
+    return None
+
+
+def _is_money(found: re.Match[str]) -> bool:
+    unit = (found[1] or found[2]).casefold()
+    return unit in _MONEY and not unit.startswith("pound")
+
+
+def _days(part: str) -> list[int]:
+    """Return where days of the week begin, unless they are of a name: "Friday night lights"."""
+    said = words_in(part)
+    return [
+        word.start
+        for at, word in enumerate(said)
+        if word.low in _DAYS
+        and (at == len(said) - 1 or (at > 0 and said[at - 1].low in _BEFORE_DAYS))
+    ]

@@ -1,0 +1,429 @@
+"""How much of what: "three jars of jam" are 3 jars of jam, "7 Wonders" is one game."""
+
+from __future__ import annotations
+
+import re
+from typing import Final, NamedTuple
+
+from passby.node.parsing.ambiguity import Mark
+from passby.node.parsing.amount_words import (
+    AND,
+    CONTAINERS,
+    ENGLISH_CONTAINERS,
+    NUMBERS,
+    OF,
+    ONES,
+    PARTS,
+    UNITS,
+    WITH,
+)
+from passby.node.parsing.amounts import AmbiguousMeasure, Measure, TypedAmount, parse_amount
+from passby.node.parsing.calendar_words import LENGTHS
+from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
+from passby.node.parsing.sentence_words import (
+    ATTRIBUTES,
+    COLOURS,
+    GONE,
+    HOLDERS,
+    IN_PIECES,
+    LOOSE,
+    NO_PLURALS,
+    PLURALS,
+    TITLES,
+    WORN,
+)
+from passby.protocol.errors import UsageError
+from passby.protocol.units import Unit
+
+_DIGITS: Final = re.compile(r"[0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾]|[0-9]+/[0-9]+")
+_JOINED: Final = re.compile(r"([0-9]+(?:[.,][0-9]+)?)([^\W\d_]+)")
+_TIMES: Final = re.compile(r"([0-9]{1,2})\s?[x×]\s?([0-9]{1,2})")
+_TIMES_MAX: Final = 12
+"""2x6 eggs are a dozen; 90x200 and 20x30 are sizes."""
+_LONE: Final = re.compile(
+    r"[,;\n]\s*((?:about|around|ca\.?|circa|etwa|ungefähr|ongeveer) )?([1-9][0-9]{0,2})"
+    r"( (?:left|remaining|übrig|over))?(?=\s*(?:[,;\n]|$))",
+    re.IGNORECASE,
+)
+"""Only a number between two commas: "bricks, about 200, free"."""
+_PIECES: Final = re.compile(r"(?<=\s)([1-9][0-9]{0,3}) (?:Stück|Stk\.?|stuks)(?=\s)", re.IGNORECASE)
+_YEARS: Final = range(1900, 2100)
+_LONG: Final = 5
+"""Words of an amount at most: "two and a half litres"."""
+
+
+class Much(NamedTuple):
+    """An amount, and the text without it."""
+
+    amount: TypedAmount | None
+    text: str
+
+
+def take_amount(
+    text: str, measure: Measure | None, mark: Mark | None, priced_in: Unit | None = None
+) -> Much:
+    """Return how much `text` names, and the rest; None where no number counts anything.
+
+    What is `priced_in` metres is sold by them: "fabric 3 m, 2 euro a metre".
+
+    Raises:
+        AmbiguousMeasure: quarts and the like without a `measure`.
+        UsageError: more than can be counted, or nothing.
+    """
+    words = words_in(text)
+    if not words:
+        return Much(None, text)
+    parts = _parts(words)
+    if priced_in is Unit.METRE:
+        length = re.search(r"\b([0-9]+(?:[.,][0-9]+)?) ?(?:m|metres?|meters?)\b", text)
+        if length:
+            return Much(parse_amount(length[0], measure, mark), cut(text, *length.span()))
+    bracket = re.search(r"\(([1-9][0-9]{0,3})\)", text)
+    if bracket and is_plural(parts[0]):  # moving boxes (30)
+        return Much(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
+    pieces = _PIECES.search(text)
+    if pieces and IN_PIECES.isdisjoint(word.low for word in words):  # tyres, 4 Stück 195/65
+        return Much(TypedAmount(int(pieces[1]), Unit.PIECE), cut(text, *pieces.span()))
+    lone = _LONE.search(text)
+    if lone and _is_counting(lone, parts[0], priced_in):
+        return Much(TypedAmount(int(lone[2]), Unit.PIECE), cut(text, *lone.span()))
+    for part in parts if len(parts) > 1 else []:
+        if _is_amount(part) and not _is_size(part[-1], words):
+            said = text[part[0].start : part[-1].end]
+            return Much(parse_amount(said, measure, mark), cut(text, part[0].start, part[-1].end))
+    first = _leading(text, parts[0], measure, mark)
+    if first is not None:
+        return first
+    for part in parts:
+        last = _trailing(text, part, measure, mark)
+        if last is not None:
+            return last
+    return Much(None, text)
+
+
+def _is_counting(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | None) -> bool:
+    """Tell "tickets, 2, 10 euro each" and "kittens, 2 left" from a size or a year."""
+    if lone[3]:
+        return True
+    if not is_plural(name) or not WORN.isdisjoint(word.low for word in name):
+        return False
+    return priced_in is Unit.PIECE or lone[1] is not None or int(lone[2]) <= _TIMES_MAX
+
+
+def _parts(words: list[SaidWord]) -> list[list[SaidWord]]:
+    """Return the words between commas, brackets and gaps."""
+    parts: list[list[SaidWord]] = [[]]
+    for word in words:
+        parts[-1].append(word)
+        if word.is_last:
+            parts.append([])
+    return [part for part in parts if part]
+
+
+def _is_number(word: SaidWord) -> bool:
+    return bool(_DIGITS.fullmatch(word.text)) or word.low in NUMBERS or word.low in PARTS
+
+
+def _unit(word: SaidWord) -> str | None:
+    """Return the code of a unit, "" for a container, None for any other word."""
+    joined = _JOINED.fullmatch(word.text)
+    low = joined[2].casefold() if joined else word.low
+    return "" if low in CONTAINERS else UNITS.get(low) or ("QT" if low in _POURED else None)
+
+
+_POURED: Final = frozenset(["quart", "quarts", "pint", "pints", "gallon", "gallons"])
+
+
+def _is_amount(words: list[SaidWord]) -> bool:
+    """Tell whether `words` are numbers and one unit, and nothing else."""
+    *numbers, last = words
+    if _unit(last) is None or last.low == "x":
+        return False
+    if _JOINED.fullmatch(last.text):
+        return not numbers
+    if last.low in ENGLISH_CONTAINERS and not last.low.endswith("s") and last.text not in _SAME:
+        # 15 bar and a 4 pack are no containers
+        return bool(numbers) and all(
+            word.low in ONES | PARTS.keys() | OF or word.text in ("1", "1/2") for word in numbers
+        )
+    joining = AND | OF | {"x", "×"}
+    return (
+        1 <= len(numbers) < _LONG
+        and _is_number(numbers[0])
+        and all(_is_number(word) or word.low in joining for word in numbers)
+    )
+
+
+_SAME: Final = frozenset({"loaf", "Sack"})
+"""They count as more than one: "half a loaf", "2 Sack Zement"."""
+
+
+def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
+    """Tell whether an amount in `unit` says how large a thing is: "backpack, 40 l", "tree 2 m"."""
+    name = {word.low for word in words if word is not unit}
+    code = _unit(unit)
+    return (
+        code in ("PR", "MTR", "KMT")
+        or unit.low in ("cc", "ccm")
+        or (code == "H87" and not IN_PIECES.isdisjoint(name))
+        or (code not in ("", "H87", "DZN", "IE") and not HOLDERS.isdisjoint(name))
+    )
+
+
+# --- in front of the name ----------------------------------------------------------------
+
+
+def _leading(
+    text: str, part: list[SaidWord], measure: Measure | None, mark: Mark | None
+) -> Much | None:
+    """Return the amount with which `part` begins; of "a ladder" only the article goes."""
+    if _is_title(part) or _is_list(part):
+        return Much(None, text)
+    for size in range(min(_LONG, len(part)), 0, -1):
+        if _is_amount(part[:size]) and _is_of(part[:size], part[size:]):
+            said = text[part[0].start : part[size - 1].end]
+            try:
+                amount = parse_amount(said, measure, mark)
+            except AmbiguousMeasure:
+                raise
+            except UsageError:
+                continue  # 2 six packs
+            rest = part[size:]
+            if not rest:
+                return Much(amount, text[: part[0].start] + text[part[size - 1].start :])
+            if rest[0].low in WITH:  # "two pots with rosemary" are pots
+                return Much(amount, text[: part[0].start] + text[part[size - 1].start :])
+            start = rest[1].start if rest[0].low in OF and len(rest) > 1 else rest[0].start
+            start += 2 * bool(re.match(r"[dD]['’]", text[start:]))
+            return Much(amount, text[: part[0].start] + text[start:])
+    return _counted(text, part)
+
+
+def _is_list(part: list[SaidWord]) -> bool:
+    """Tell whether `part` counts two kinds of things: "2 chairs and a table"."""
+    if not _is_number(part[0]):
+        return False
+    return any(
+        word.low in AND and _is_number(then) and after.low not in PARTS and then.low not in PARTS
+        for word, then, after in zip(part[2:], part[3:], part[4:], strict=False)
+    )
+
+
+def _is_title(part: list[SaidWord]) -> bool:
+    number = NUMBERS.get(part[0].low)
+    first = part[0].low if number is None or part[0].low in _ARTICLES else str(number)
+    said = " ".join([first, *(word.low for word in part[1:4])]) + " "
+    return any(said.startswith(f"{title} ") for title in TITLES)
+
+
+_ARTICLES: Final = ONES - {"one", "1", "eins"}
+
+
+def _is_of(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
+    """Tell "2 kg apples" from "10 kg dumbbells", and "a can of paint" from "a can opener"."""
+    last, first = amount[-1], amount[0]
+    code = _unit(last)
+    is_single = (
+        last.text not in _SAME and last.low in ENGLISH_CONTAINERS and not last.low.endswith("s")
+    )
+    if is_single and last.low in ATTRIBUTES and first.low not in ONES:
+        return False  # a six pack of beer
+    if rest and (rest[0].low in OF or re.match(r"d['’]", rest[0].low)):
+        return code != "PR" or last.low == "couple"
+    is_one = first.low in ONES or first.text == "1"
+    if code == "":
+        if not rest:
+            return first.low in PARTS
+        is_plural = last.low.endswith("s") and last.low != "glass"
+        is_foreign = first.low in _ARTICLES - {"a", "an"} or last.low not in ENGLISH_CONTAINERS
+        is_foreign |= last.text == "Sack"
+        return is_foreign or first.low in PARTS or (is_plural and not is_one)
+    if not rest or code in ("PR", "MTR", "KMT", "IE", "DAY"):
+        return code == "IE" and last.low in _SEATS
+    if code == "DZN":
+        return True
+    low = [word.low for word in rest]
+    if code == "H87":
+        return last.low not in ("piece", "unit", "item", "x") and not IN_PIECES.intersection(low)
+    if code in ("HUR", "MIN"):
+        return last.low in ("hours", "minutes", "stunden", "minuten", "uren", "heures", "horas")
+    is_adjective = last.low in ("litre", "liter", "gram", "pound", "gallon", "pint") and not is_one
+    return not HOLDERS.intersection(low) and not (is_adjective and first.text.isdecimal())
+
+
+_SEATS: Final = frozenset(["seats", "sitzplätze", "plätze", "zitplaatsen", "plazas", "asientos"])
+
+
+def _counted(text: str, part: list[SaidWord]) -> Much | None:
+    """Return how many things a plain number in front counts: "4 chairs", "2x6 eggs", "6x eggs"."""
+    first, rest = part[0], part[1:]
+    if not rest:
+        return None
+    after = text[rest[0].start :]
+    if first.low in ONES:
+        is_name = first.text in ("A", "An", "One") and sum(w.text[0].isupper() for w in rest) > 1
+        is_name |= first.low == "one" and rest[0].low in ATTRIBUTES
+        return None if is_name else Much(None, text[: first.start] + after)
+    times = _TIMES.fullmatch(first.text)
+    if times and is_plural(rest) and first.text not in ("4x4", "2x4"):
+        one, other = int(times[1]), int(times[2])
+        is_size = max(one, other) > _TIMES_MAX or not one * other
+        return None if is_size else _pieces(one * other, text, first, after)
+    if re.fullmatch("[0-9]{1,6}[x×]", first.text):
+        return _pieces(int(first.text[:-1]), text, first, after)
+    number = NUMBERS.get(first.low)
+    if first.text.isdecimal() and len(first.text) <= 6:
+        many = int(first.text)
+    elif number is not None and number.denominator == 1:
+        many = int(number)
+    else:
+        return None
+    if rest[0].low in ("x", "×") and len(rest) > 1 and rest[1].text[0].isalpha():
+        return _pieces(many, text, first, text[rest[1].start :])
+    if rest[0].low in OF and len(rest) > 2 and many > 1 and is_plural(rest[2:]):
+        return _pieces(many, text, first, text[rest[2].start :])  # two of my chairs
+    if many in _YEARS or rest[0].low in ATTRIBUTES or not is_plural(rest):
+        return None
+    return _pieces(many, text, first, after)
+
+
+def _pieces(many: int, text: str, first: SaidWord, after: str) -> Much | None:
+    return Much(TypedAmount(many, Unit.PIECE), text[: first.start] + after) if many else None
+
+
+def is_plural(words: list[SaidWord]) -> bool:
+    """Tell whether `words` begin with several things, as far as their endings show it."""
+    for word in words:
+        low = word.low
+        if low in LOOSE or not low[0].isalpha():
+            return False
+        if low in PLURALS:
+            return True
+        if low in NO_PLURALS or low.endswith(("ss", "us", "is")):
+            continue
+        endings: tuple[str, ...] = ("s", "en", "aux", "eux")
+        if word.text[0].isupper():  # German nouns
+            endings += ("e", "er", "ln", "rn")
+        if len(low) > 2 and low.endswith(endings):
+            return True
+    return False
+
+
+def count_things(name: str) -> int:
+    """Return how many things `name` lists: 2 for "kettle and toaster"; 1 where nobody can tell."""
+    things = [words_in(thing) for thing in _LISTING.split(name)]
+    if len(things) == _TWO and not _JOINING.search(name):
+        return 1  # lamp, white
+    if things[0] and len(things[0]) == 1 and things[0][0].low in COLOURS:
+        return 1  # black and white cat toy
+    total = 0
+    for words in things:
+        if not words or len(words) > _LONG:
+            return 1
+        number = NUMBERS.get(words[0].low)
+        if words[1:] and words[1].low in UNITS and (number or words[0].text.isdecimal()):
+            total += 1  # 500 g honey
+        elif words[0].text.isdecimal() and len(words) > 1:
+            total += int(words[0].text[:3])
+        elif number is not None and len(words) > 1:
+            total += int(number)
+        elif is_plural(words):
+            return 1
+        else:
+            total += 1
+    return max(1, total)
+
+
+_TWO: Final = 2
+_JOINING: Final = re.compile(r",? (?:and|und|en|et|y) ", re.IGNORECASE)
+_LISTING: Final = re.compile(r",? (?:and|und|en|et|y) |, ", re.IGNORECASE)
+
+
+# --- behind the name ---------------------------------------------------------------------
+
+
+def _trailing(
+    text: str, part: list[SaidWord], measure: Measure | None, mark: Mark | None
+) -> Much | None:
+    """Return the amount at the end of `part`: "milk 1 l", "eggs x6", "jam 3 jars"."""
+    last = part[-1]
+    times = re.fullmatch(r"[x×]([1-9][0-9]{0,5})|([1-9][0-9]{0,5})[x×]", last.text)
+    if times and len(part) > 1:
+        many = int(times[1] or times[2])
+        return Much(TypedAmount(many, Unit.PIECE), cut(text, last.start, last.end))
+    if _unit(last) in (None, "IE", "DAY", "HUR", "MIN") or _is_size(last, part):
+        return None
+    for size in range(min(_LONG, len(part) - 1), 0, -1):
+        amount = part[-size:]
+        if part[-size - 1].low in _LIMITS:
+            return None
+        if _is_amount(amount) and amount[0].low not in ONES:
+            said = text[amount[0].start : last.end]
+            try:
+                found = parse_amount(said, measure, mark)
+            except UsageError:
+                if size > 2:
+                    continue  # DOT 4 500 ml
+                raise
+            return Much(found, cut(text, amount[0].start, last.end))
+    return None
+
+
+_LIMITS: Final = frozenset(
+    ["bis", "until", "to", "tot", "over", "under", "über", "unter", "jusqu'à", "hasta", "max"]
+)
+"""After these an amount is what a thing bears: a seat for children up to 18 kg."""
+
+
+def tidy_name(text: str) -> str:
+    """Return what is left of a sentence as a name, without the words that led to what was cut."""
+    pieces = text.split(GAP)
+    last = len(pieces) - 1
+    tidied = (_tidied(piece, at > 0, at < last) for at, piece in enumerate(pieces))
+    return ", ".join(
+        piece
+        for piece in tidied
+        if re.search(r"[\w\ue000]", piece) and piece.casefold() not in _LED
+    )
+
+
+_ONLY: Final = frozenset({"only", "nur", "alleen"})
+"""A word behind it is a condition: "only cash"."""
+_LED: Final = frozenset({"only", "solo", "erst", "seulement", "uniquement"})
+"""Alone between two parts that were read, they led to one of them: "solo hoy"."""
+
+
+def _tidied(piece: str, is_behind: bool, is_before: bool) -> str:  # noqa: FBT001 - of one gap each
+    """Return `piece` without loose words and punctuation where something was cut out beside it."""
+    piece, tidier = "", piece.strip(" ,;")
+    while piece != tidier:
+        piece = tidier
+        if is_before:
+            tidier = _END.sub("", tidier)
+            part = _LAST_PART.search(tidier)
+            if part and part[1].casefold() in GONE:
+                tidier = tidier[: part.start()]
+            elif tidier.rpartition(" ")[2].casefold() in LOOSE:
+                tidier = tidier.rpartition(" ")[0]
+        if is_behind:
+            tidier = _START.sub("", tidier)
+            word, _, rest = tidier.partition(" ")
+            is_limit = word in _LIMITS and rest[:1].isdecimal()
+            is_limit |= word.casefold() in _ONLY and " " not in rest.strip() and bool(rest)
+            if word in LOOSE and not is_limit and not _is_length(rest.split()[:1]):
+                tidier = rest
+    return piece
+
+
+_END: Final = re.compile(r"(?:[\s,;:(=/–—-]|\.\.+)+$")
+_START: Final = re.compile(r"^[\s,;:)=/!.–—-]+")
+_LAST_PART: Final = re.compile(r"(?:^|[,;(]\s*|\s[-–—]\s)([^,;(]*)$")
+
+
+def _is_length(words: list[str]) -> bool:
+    """Tell whether "a month" or the like stands behind money, which passby cannot price."""
+    return bool(words) and LENGTHS.get(words[0].strip(",").casefold()) in (
+        "months",
+        "years",
+        "weeks",
+    )

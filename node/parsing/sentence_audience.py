@@ -1,0 +1,262 @@
+"""Who can have it first, in a whole sentence: "first to people I trust, later to everyone"."""
+
+from __future__ import annotations
+
+import re
+from typing import Final, NamedTuple
+
+from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.datetime_grammar import Now, read_length, read_moment, read_when, span_of
+from passby.node.parsing.sentence_parts import cut, words_in
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+FIRST_MS: Final = 24 * 3_600_000
+"""Who says "first for people I trust" and no more gives them a day: most look in once a day."""
+ALWAYS_MS: Final = 366 * 24 * 3_600_000
+""""Only for people I trust" lasts as long as the offer, and none is up for a year."""
+
+# --- the words ---------------------------------------------------------------------------
+# They are compiled when a sentence speaks of people: that takes a tenth of a second.
+
+_ABOUT_PEOPLE: Final = re.compile(
+    r"trust|know|friend|neighb|famil|relativ|acquaint|mates|people"
+    r"|persons?|those|ones|others|rest|mensen|menschen|leute|gens|gente|(?:ik|wij) ken"
+    r"|freund|nachbar|bekannt|verwandt"
+    r"|vertrau|kenn|vriend|buren|vertrouw|amis|amie|voisin|proche|connai|confian|amig|vecin|conoc"
+    r"|conf[ií]|strang|fremd|vreemd|inconnu|extrañ|everyone|everybody|iedereen|jeder|le monde|todos"
+    r"|then all|for all|für alle|voor alle|pour tous",
+    re.IGNORECASE,
+)
+
+_FIRST: Final = (
+    r"(?:at first|first of all|firstly|first|initially|zuallererst|zuerst|zunächst|erstmal|erst"
+    r"|als erstes|eerst|als eerste|tout d['’]abord|d['’]abord|en premier|en priorité"
+    r"|primeramente|primero|antes)"
+)
+_ONLY: Final = (
+    r"(?:only|just|exclusively|nur|ausschließlich|alleen|enkel|uitsluitend|seulement|uniquement"
+    r"|solamente|solo|sólo|únicamente)"
+)
+_TO: Final = r"(?:to|for|für|an|voor|aan|naar|pour|à|aux|para|a)\s"
+_MY: Final = (
+    r"(?:(?:all|the|my|our|alle|meine[nr]?|unsere[nr]?|die|den|mijn|onze|de|mes|nos|les|mis"
+    r"|nuestr[oa]s|los|las|la|mi|ma)\s){0,2}"
+)
+_GOOD: Final = (
+    r"(?:(?:trusted|good|close|closest|direct|next-door|gute[n]?|enge[n]?|direkte[n]?|goede"
+    r"|directe|bons|buenos)\s)?"
+)
+_KIN: Final = (
+    r"(?:friends|neighbou?rs|family|relatives|acquaintances|mates|freunde[n]?|nachbar(?:n|schaft)"
+    r"|bekannte[n]?|familie|verwandte[n]?|vrienden|buren|bekenden|kennissen|ami(?:e)?s"
+    r"|voisin(?:e)?s|proches|famille|connaissances|amig[oa]s|vecin[oa]s|conocidos|familia)"
+)
+_AND: Final = r"(?:\s(?:and|or|&|und|oder|en|of|et|ou|y|o)\s)"
+_ANY: Final = (
+    r"(?:people|those|persons|anyone|anybody|everyone|everybody|ones|folks|leute[n]?|menschen"
+    r"|alle[n]?|personen|die|denen|mensen|iedereen|wie|gens|personnes|ceux|celles|personas|gente"
+    r"|los|quienes)"
+)
+_KNOWN: Final = (
+    r"(?:,?\s(?:(?:that|who|whom)\s)?(?:i|we)\s(?:already\s)?(?:trust|know)(?:\s(?:well|already))?"
+    r"|,?\s(?:(?:denen|die)\s)?(?:ich|wir)\s(?:gut\s)?(?:vertrauen?|kennen?)"
+    r"|,?\s(?:die\s)?(?:ik|wij|we)\s(?:goed\s)?(?:vertrouwen|vertrouw|kennen|ken)"
+    r"|\s(?:en|à)\squi\s(?:j['’]ai|je\sfais|nous\savons|nous\sfaisons)\sconfiance"
+    r"|\sque\s(?:je\sconnais|nous\sconnaissons|conozco|conocemos)"
+    r"|\s(?:en\s(?:quien(?:es)?|los\sque|las\sque)\s)?(?:conf[ií]o|confiamos))"
+)
+_TRUSTED_ONES: Final = (
+    r"(?:trusted\s(?:people|persons|ones|contacts|members)|vertrauenspersonen"
+    r"|vertrouwde\s(?:mensen|personen)|personnes\sde\sconfiance|(?:gente|personas)\sde\sconfianza)"
+)
+_PEOPLE: Final = (
+    rf"{_MY}{_GOOD}(?:{_TRUSTED_ONES}|{_KIN}(?:{_AND}{_MY}{_KIN})*(?:{_KNOWN})?|{_ANY}{_KNOWN})"
+)
+_GET: Final = (
+    r"(?:\s(?:can have|may have|gets?|have|has|go|goes|come|comes|bekommen|kriegen|haben|dürfen"
+    r"|krijgen|hebben|mogen|gaan|ont|passent|tienen)(?:\s(?:it|them|es|sie|het|ze))?)?"
+)
+_PRIORITY: Final = (
+    r"(?:(?:the\s)?first\s(?:pick|choice|dibs|refusal|go|chance)|priority|vorrang|voorrang"
+    r"|(?:la\s)?priorité|prioridad)"
+)
+_END: Final = (
+    r"(?=\s*(?:$|[,;:.)!\n€$£0-9])|\s(?:until|till|by|from|after|then|later|and|for|bis|ab|dann"
+    r"|danach|später|und|für|tot|vanaf|daarna|dan|en|voor|jusqu|puis|ensuite|et|pour|hasta|luego"
+    r"|después|y|por)(?!\w))"
+)
+"""Parts "only friends until friday" from "only friends dvd"."""
+_ALL: Final = (
+    rf"(?:{_TO})?(?:everyone else|everybody else|everyone|everybody|anyone|anybody|all others"
+    r"|all the others|the others|others|the rest|the public|all|alle[n]? anderen|alle[n]?"
+    r"|de[nr] rest|jede[nr]?|iedereen|de rest|de anderen|anderen|tout le monde|tous|toutes"
+    r"|les autres|todo el mundo|todos|los demás|el resto)(?!\w)"
+)
+_SINCE: Final = (
+    r"(?:from|after|as of|starting|ab|nach|vanaf|na|à partir de|à partir du|dès|après"
+    r"|a partir de|a partir del|desde|después de)"
+)
+_LATER: Final = (
+    r"(?:later on|later|afterwards|after that|thereafter|then|after|dann|danach|später|nachher"
+    r"|anschließend|daarna|dan|nadien|ensuite|puis|après|plus tard|luego|después|más tarde)"
+)
+_NOW: Final = (
+    r"(?:(?:from|as of|ab|vanaf|dès|desde)\s)?(?:now|today|jetzt|heute|sofort|nu|vandaag"
+    r"|maintenant|aujourd['’]hui|ahora|hoy)"
+)
+_KEPT: Final = r"(?:keep it|kept|held|reserved|reserviert|gereserveerd|réservée?|reservad[oa])"
+_TILL: Final = r"(?:until|till|bis|tot|jusqu['’]\w+|hasta(?: el)?)"
+_TRUSTED: Final = (
+    rf"(?<![^\s,;(])(?:(?:(?P<first>{_FIRST})|(?P<only>{_ONLY}))\s{_TO}{_PEOPLE}(?![^\s,;.)!])"
+    rf"|(?:(?P<first2>{_FIRST})|(?P<only2>{_ONLY}))\s{_PEOPLE}{_END}"
+    rf"|(?:{_TO})?{_PEOPLE}{_GET}\s(?:(?P<first3>{_PRIORITY}|{_FIRST})|(?P<only3>{_ONLY})){_END}"
+    rf"|(?:(?P<first4>{_PRIORITY})|(?P<only4>{_KEPT}))\s{_TO}{_PEOPLE}(?![^\s,;.)!])"
+    rf"|(?<=[,;\n]\s)(?P<first5>(?:{_TO})?{_PEOPLE})(?=\s{_TILL}\s)"
+    rf"|(?<=[,;\n]\s)(?P<first6>(?:{_TO})?{_PEOPLE}{_GET}(?:\s{_NOW})?)"
+    rf"(?=[,;]?\s(?:(?:and|und|en|et|y)\s)?(?:{_ALL}\s(?:{_SINCE}|{_LATER})|{_LATER}\s{_ALL})))"
+)
+_BEGINS: Final = (
+    rf"(?<![^\s,;(])(?:{_TILL}\s(?P<until>[^,;]{{2,30}}?)"
+    r"|(?:(?:for|in|für|in den|de|pendant|durante)\s)?(?:the|die|den|de|het|les|la|los)\s"
+    r"(?:first|ersten?|eerste|premi(?:ers?|ères?)|primer[oa]s?)\s(?P<long>[^,;]{3,20}?))"
+    rf",?\s(?:(?:{_FIRST}|{_ONLY})\s(?:{_TO})?|{_TO}){_PEOPLE}{_END}"
+)
+"""The time stands first: "until friday only for friends", "the first week only friends"."""
+_JOIN: Final = r"[\s,;.]*(?:(?:and|but|und|aber|en|maar|et|mais|y|pero)\s)?"
+_THEN: Final = (
+    rf"{_JOIN}(?:(?:{_LATER}|only),?\s)*"
+    rf"(?:{_SINCE}\s(?P<from>[^,;]+?),?(?:\s(?:on|an))?\s{_ALL}"
+    rf"|{_ALL}\s{_SINCE}\s(?P<from2>[^,;]+?)(?:\s(?:on|an))?(?=$|[,;])"
+    rf"|(?P<on>on\s[^,;]+?)\s{_ALL})"
+)
+"""From when on it is for all."""
+_SOME_DAY: Final = (
+    rf"{_JOIN}(?:{_LATER},?\s(?:also\s|auch\s|ook\s|aussi\s|también\s)?{_ALL}|{_ALL}\s{_LATER})"
+    r"(?=\s*(?:$|[,;:.)!\n]))"
+)
+"""For all, without saying from when on."""
+_UNTIL: Final = re.compile(
+    r"\s*,?\s*(?:until|till|bis|tot|jusqu['’]\w+|hasta|for|für|voor|pendant|durante)\s",
+    re.IGNORECASE,
+)
+_LONG: Final = 7
+"""Words of a time at most: "until Friday 24 December at 18:00"."""
+
+_STRANGERS: Final = r"(?<!\w)(?:strangers|fremde|vreemden|inconnus|desconocidos|extraños)$"
+_ALONE: Final = rf"(?:{_TO})?{_PEOPLE}"
+_LEFT: Final = (
+    rf"(?<!\w)(?:(?:not?|nicht|keine|niet|geen|pas|no)\s(?:{_TO})?"
+    r"(?:strangers|fremde|vreemden|inconnus|desconocidos|extraños)$"
+    r"|(?:everyone|everybody|jeder|iedereen|tout le monde|todos)"
+    rf"\s(?:{_SINCE}|{_LATER})(?!\w)|{_ANY}{_KNOWN}|(?:{_LATER})\s{_ALL}\s*$"
+    rf"|(?:{_FIRST}|{_ONLY}|{_PRIORITY})\s(?:\w+\s){{0,2}}(?:{_KIN}|{_TRUSTED_ONES})\s*$"
+    rf"|(?:{_KIN}|{_TRUSTED_ONES})\s(?:\w+\s){{0,3}}(?:{_PRIORITY}|{_FIRST}|{_ONLY})\s*$"
+    rf"|(?:i|we)\strust(?!\w)|(?:ich|wir)\svertrau|(?:ik|wij)\svertrouw|confiance|conf[ií]o(?!\w))"
+)
+"""What looks like a condition and was not understood."""
+
+
+class TrustedFirst(NamedTuple):
+    """Until when only trusted people can have it, and the text without that.
+
+    Args:
+        text: what is left.
+        until_ms: Unix milliseconds; None where nothing was said.
+        is_only: nobody else can have it later.
+    """
+
+    text: str
+    until_ms: int | None = None
+    is_only: bool = False
+
+
+def take_trust(text: str, now: Now) -> TrustedFirst:
+    """Return until when `text` keeps a thing for people whom its owner trusts or knows.
+
+    Raises:
+        OverflowError, ValueError: a day that cannot be.
+    """
+    if not _ABOUT_PEOPLE.search(text):
+        return TrustedFirst(text)
+    begins = re.search(_BEGINS, text, re.IGNORECASE)
+    if begins:
+        until_ms = _ending(begins, now)
+        if until_ms is not None:
+            end = begins.end()
+            if later := re.match(_SOME_DAY, text[end:], re.IGNORECASE):
+                end += later.end()
+            return TrustedFirst(cut(text, begins.start(), end), until_ms)
+    found = re.search(_TRUSTED, text, re.IGNORECASE)
+    if found is None:
+        return TrustedFirst(text)
+    start, end = found.span()
+    then = re.match(_THEN, text[end:], re.IGNORECASE)
+    if then:
+        from_ms = _beginning((then["from"] or then["from2"] or then["on"]).casefold(), now)
+        if from_ms is not None:
+            return TrustedFirst(cut(text, start, end + then.end()), from_ms)
+    is_only = any(found[name] for name in ("only", "only2", "only3", "only4"))
+    until_ms = None
+    if until := _UNTIL.match(text, end):
+        words = words_in(text[end:])[:_LONG]
+        for word in reversed(words[1:]):
+            said = text[until.start() : end + word.end].strip(" ,")
+            until_ms = read_moment(said.casefold(), now)
+            if until_ms is not None:
+                end += word.end
+                break
+    if later := re.match(_SOME_DAY, text[end:], re.IGNORECASE):
+        end, is_only = end + later.end(), False
+    if until_ms is not None:
+        return TrustedFirst(cut(text, start, end), until_ms)
+    until_ms = now.ms + (ALWAYS_MS if is_only else FIRST_MS)
+    return TrustedFirst(cut(text, start, end), until_ms, is_only)
+
+
+def _ending(begins: re.Match[str], now: Now) -> int | None:
+    """Return when the time that stands first is over, in Unix milliseconds."""
+    if begins["until"]:
+        return read_moment(f"until {begins['until'].casefold()}", now)
+    long = begins["long"].casefold()
+    return read_length(long, now) or read_length(f"a {long}", now)
+
+
+def _beginning(said: str, now: Now) -> int | None:
+    """Return when "friday" begins, or when "2 days" are over, in Unix milliseconds."""
+    when = read_when(said, now)
+    return read_length(said, now) if when is None else span_of(when, now).from_ms
+
+
+def check_trust(name: str, text: str) -> None:
+    """Ask about a condition that stayed in a name, before all can have what is for a few.
+
+    Args:
+        name: what is left of a sentence.
+        text: the whole sentence, in which the answer takes the place of the condition.
+
+    Raises:
+        TwoReadings: it may be a condition.
+        UsageError: the same, where other parts stood between its words.
+    """
+    for at, part in enumerate(name.split(", ") if _ABOUT_PEOPLE.search(name) else ()):
+        found = re.search(_LEFT, part, re.IGNORECASE) or (
+            re.fullmatch(_ALONE, part, re.IGNORECASE) if at else None
+        )
+        if found:
+            words = part if at else part[found.start() :].strip()
+            said = re.search(rf"(?:(?<!\w){_TO})?{re.escape(words)}", text, re.IGNORECASE)
+            if said is None:
+                raise UsageError(
+                    _('"{words}" may say who can have it.', words=words),
+                    _('Say it like this: "first for people I trust", or put a name in quotes.'),
+                )
+            words = said[0]
+            is_only = re.fullmatch(_ALONE, part, re.IGNORECASE) or re.search(
+                _STRANGERS, part, re.IGNORECASE
+            )
+            raise TwoReadings(
+                words,
+                (f"{'only' if is_only else 'first'} for people I trust", f'"{words}"'),
+                _('"{words}" may say who can have it, or be part of the name', words=words),
+            )

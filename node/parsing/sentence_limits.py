@@ -1,0 +1,323 @@
+"""How much each person can have, in a whole sentence: "six a person", "max 2 kilo per family"."""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from passby.node.parsing.ambiguity import TwoReadings
+from passby.node.parsing.amount_words import AND, CONTAINERS, NUMBERS, OF, PARTS, UNITS
+from passby.node.parsing.amounts import (
+    AmbiguousMeasure,
+    Measure,
+    TypedAmount,
+    parse_amount,
+    show_amount,
+)
+from passby.node.parsing.calendar_words import LENGTHS
+from passby.node.parsing.money_words import CENTS, CURRENCIES, PER
+from passby.node.parsing.prices import TypedPrice
+from passby.node.parsing.quantity_phrase import take_amount
+from passby.node.parsing.sentence_parts import SaidWord, cut, words_in
+from passby.node.parsing.sentence_words import (
+    COLLECT,
+    HOLDERS,
+    LENT,
+    NO_PLACES,
+    PERSONS,
+    PLACE_AT,
+    SAYS_GIVE,
+    SAYS_LEND,
+    SAYS_OFFER,
+)
+from passby.node.parsing.table_loader import words as words_of
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+_MOST: Final = (
+    r"(?:max(?:imum|imal|imaal)?\.?|at most|up to|no more than|not more than|limit(?:ed to)?"
+    r"|most|only|höchstens|nicht mehr als|hooguit|niet meer dan|au plus|como máximo|máximo)"
+)
+_AT_MOST: Final = re.compile(rf"(?<!\w){_MOST}:?\s+(?:of\s|de\s)?$", re.IGNORECASE)
+_MOST_BEHIND: Final = re.compile(rf"\s+{_MOST}(?=\s*(?:$|[,;)\n]))", re.IGNORECASE)
+_MOST_EACH: Final = re.compile(rf"(?<!\w)({_MOST}\s+[0-9]+)\s+(?:each|apiece)(?!\w)", re.IGNORECASE)
+_SLASH: Final = re.compile(
+    rf"(?<=\w)\s?/\s?(?=(?:{'|'.join(sorted(PERSONS))})(?!\w))", re.IGNORECASE
+)
+"""2 kilo/person."""
+_MOST_BETWEEN: Final = re.compile(
+    rf"(?<=\w)()\s{_MOST}\s(?=(?:per|pro|je|par|por|a)\s(?:{'|'.join(sorted(PERSONS))})(?!\w))",
+    re.IGNORECASE,
+)
+_PERSON_FIRST: Final = re.compile(
+    rf"(?<![^\s,;(])(?:(?:per|pro|je|par|por)\s(?:{'|'.join(sorted(PERSONS))}):?"
+    r"|(?:everyone|everybody|jeder|iedereen|chacun|cada uno)"
+    r"(?:\s(?:can have|can take|may have|may take|gets|bekommt|kriegt|krijgt|mag))?|limit)"
+    rf"\s(?:{_MOST}\s)?([0-9]+(?:\s?[^\W\d_]+)?)(?=\s*(?:$|[,;.)\n]))",
+    re.IGNORECASE,
+)
+"""Per person 2 jars; everyone gets 2; limit 2."""
+_EACH: Final = frozenset({"each", "apiece", "chacun", "chacune"})
+_EVERY: Final = (PER - {"de"}) | {"each", "every", "jede", "jeden", "elke", "elk", "chaque"}
+_ABBREVIATED: Final = frozenset({"pp", "p.p", "p.p.", "p/p"})
+_JOINING: Final = AND | OF | {"x", "×"}
+_LONG: Final = 5
+"""Words of an amount at most: "two and a half litres"."""
+
+
+def say_person(text: str) -> str:
+    """Return `text` with "max 2 each" and "everyone gets 2" as "2 per person"."""
+    text = _SLASH.sub(" per ", text)
+    text = _MOST_EACH.sub(r"\1 per person", text)
+    text = _MOST_BETWEEN.sub(r"\1 ", text)
+    return _PERSON_FIRST.sub(r"\1 per person", text)
+
+
+def take_share(
+    text: str, measure: Measure | None = None, price: TypedPrice | None = None
+) -> tuple[str, TypedAmount | None]:
+    """Return `text` without its "six a person" or "2 kilo each", and that amount.
+
+    Args:
+        text: a sentence, without its price.
+        measure: which quarts are meant.
+        price: what was cut out. Apples at 2 euro a kilo are shared out in kilos.
+
+    Raises:
+        AmbiguousMeasure: quarts and the like without a `measure`.
+        TwoReadings: "2 kilo each" may be how heavy each one is.
+    """
+    words = words_in(text)
+    for at in range(1, len(words)):
+        size = _person_at(words, at)
+        if not size:
+            continue
+        before = at - 1 if words[at - 1].low in ("for", "für", "voor", "pour", "para") else at
+        found = _amount_before(text, words[:before], measure)
+        if found is None:
+            continue
+        first, amount = found
+        start, end = first.start, words[at + size - 1].end
+        if most := _AT_MOST.search(text[:start]):
+            start = most.start()
+        if most := _MOST_BEHIND.match(text, end):
+            end = most.end()
+        rest = cut(text, start, end)
+        is_each = words[at].low in _EACH and size == 1
+        is_article = first.low in ("a", "an") and words[at - 1] == first
+        if is_each and (is_article or not words[at].is_last):
+            continue
+        if is_each and not _is_share(amount, rest, price, text[first.start : end]):
+            continue
+        return rest, amount
+    return text, None
+
+
+def _person_at(words: list[SaidWord], at: int) -> int:
+    """Return how many words at `at` say "per person"; 0 where they say something else."""
+    low = words[at].low
+    if words[at - 1].is_last:
+        return 0
+    then = words[at + 1].low.rstrip(".") if at + 1 < len(words) else ""
+    if low in _EVERY and then in PERSONS and not words[at].is_last:
+        return 2
+    if low == "cada" and then in ("uno", "una"):
+        return 2
+    return int(low in _EACH | _ABBREVIATED)
+
+
+def _amount_before(
+    text: str, words: list[SaidWord], measure: Measure | None
+) -> tuple[SaidWord, TypedAmount] | None:
+    """Return the amount with which `words` end, and its first word."""
+    last = next((at for at in range(len(words) - 2, -1, -1) if words[at].is_last), -1)
+    part = words[last + 1 :][-_LONG:]
+    if part and part[-1].low in CURRENCIES.keys() | CENTS.keys():
+        return None
+    sizes = [size for size in range(len(part), 0, -1) if _is_counted(part[-size:])]
+    named = [size for size in range(2, len(part) + 1) if _is_number(part[-size])]
+    for size in (*sizes, *named):
+        said = text[part[-size].start : part[-1].end]
+        try:
+            amount = parse_amount(said, measure)
+        except AmbiguousMeasure:
+            raise
+        except UsageError:
+            continue
+        return part[-size], amount
+    return None
+
+
+def _is_number(word: SaidWord) -> bool:
+    return word.text[0].isdecimal() or word.low in NUMBERS or word.low in PARTS
+
+
+def _is_counted(words: list[SaidWord]) -> bool:
+    """Tell whether `words` are a number, or numbers and one unit."""
+    *numbers, last = words
+    if not _is_number(words[0]):
+        return False
+    is_unit = last.low in UNITS or last.low in CONTAINERS or _is_number(last)
+    return is_unit and all(_is_number(word) or word.low in _JOINING for word in numbers)
+
+
+def _is_share(amount: TypedAmount, rest: str, price: TypedPrice | None, said: str) -> bool:
+    """Tell "10 kg apples, 2 kg each" from "5 jars of honey, 500 g each"."""
+    if re.fullmatch(r"\w+ \w+", said):
+        return True  # 6 each
+    whole = take_amount(rest, "us", None).amount  # only its unit counts here
+    if whole is not None:
+        return whole.unit is amount.unit and whole.value >= amount.value
+    per = price.per if price is not None else None
+    if amount.unit is Unit.PIECE or (isinstance(per, TypedAmount) and per.unit is amount.unit):
+        return True
+    if amount.unit is Unit.METRE or HOLDERS.intersection(word.low for word in words_in(rest)):
+        return False
+    person = " ".join([*said.split()[:-1], "a person"])
+    raise TwoReadings(
+        said,
+        (person, f'"{said}"'),
+        _('"{words}" may be for each person, or the size of each thing', words=said),
+    )
+
+
+def in_unit_of(amount: TypedAmount, person: TypedAmount) -> TypedAmount:
+    """Return what one person can have, in the unit of `amount`.
+
+    Raises:
+        UsageError: it is in another unit: 2 apples of 10 kg.
+    """
+    if person.unit is amount.unit:
+        return person
+    if {person.unit, amount.unit} == {Unit.PIECE, Unit.SEAT}:
+        return TypedAmount(person.value, amount.unit)
+    raise UsageError(
+        _(
+            "{share} a person cannot be counted in {amount}.",
+            share=show_amount(person),
+            amount=show_amount(amount),
+        ),
+        _('Say both in one unit, like this: "10 kg of apples, 2 kg a person".'),
+    )
+
+
+# The place in a whole sentence: "chair, 5 euro, at the school".
+
+
+def take_place(text: str) -> tuple[str, str | None]:
+    """Return `text` without "at the school", and "the school"."""
+    words = words_in(text)
+    for at in range(1, len(words)):
+        if words[at - 1].low in ("hilfe", "help", "hulp"):
+            continue  # Hilfe beim Umzug
+        for size in (3, 2, 1):
+            said = " ".join(word.low for word in words[at : at + size])
+            rest = words[at + size :]
+            if said not in PLACE_AT or not rest or rest[0].low in NO_PLACES | LENGTHS.keys():
+                continue
+            if rest[0].is_last and rest[0].text.isdecimal():
+                continue  # at 7
+            end = next((place for place, word in enumerate(rest) if word.is_last), len(rest) - 1)
+            first = words[at + size - 1] if size > 1 else rest[0]
+            return cut(text, words[at].start, rest[end].end), text[first.start : rest[end].end]
+    return text, None
+
+
+# What somebody does with a thing: lend it, sell it, give it away, haggle, have it collected.
+
+
+def take_opening(text: str) -> tuple[str, str]:
+    """Return `text` without its "I lend" or "for sale", and which it was."""
+    words = words_in(text)
+    for size in (4, 3, 2, 1):
+        if len(words) <= size:
+            continue
+        first = " ".join(word.low for word in words[:size])
+        for known, said in ((SAYS_LEND, "lend"), (SAYS_GIVE, "give"), (SAYS_OFFER, "offer")):
+            if first in known:
+                return _END.sub(r"\1", text[words[size].start :], count=1), said
+    return _FOR_SALE.sub("", text, count=1), ""
+
+
+_FOR_SALE: Final = re.compile(
+    r"(?<=\w) (?:for sale|zu verkaufen|te koop|à vendre|en venta)(?=[,;:])", re.IGNORECASE
+)
+"""What ends a name, and is no part of it."""
+_END: Final = re.compile(
+    r"^([0-9]+ [^,;]+?) (?:weg|ab|away|left|over|übrig)(?=\s*(?:$|[,;]))", re.IGNORECASE
+)
+"""The other half of an opening: "ik geef 3 planten weg", "nog 4 potten over"."""
+
+
+def take_lending(text: str) -> tuple[str, bool]:
+    """Return `text` without "to lend", and whether it says so."""
+    words = words_in(text)
+    for at in range(len(words)):
+        for size in (3, 2, 1):
+            if " ".join(word.low for word in words[at : at + size]) in LENT:
+                return cut(text, words[at].start, words[min(at + size, len(words)) - 1].end), True
+    return text, False
+
+
+def take_collected(text: str) -> tuple[str, bool]:
+    """Return `text` without "pick up", which a time follows, and whether it says so."""
+    text = _FETCHED.sub("collect", _FETCHED_BEFORE.sub("collect before ", text))
+    for at, word in enumerate(words := words_in(text)):
+        if word.low in COLLECT:
+            last = words[at + 1] if words[at + 1 : at + 2] and words[at + 1].low == "up" else word
+            then = words[words.index(last) + 1 :][:1]
+            if then and then[0].low in _YOURS:
+                continue  # can pick up your parcels
+            if word.low != "pick" or last is not word:
+                return cut(text, word.start, last.end), True
+    return text, False
+
+
+_YOURS: Final = words_of("your you the deine ihre jouw uw je vos tes tu sus")
+_FETCHED_BEFORE: Final = re.compile(
+    r"(?<!\w)(?:zelf |alleen )?(?:ophalen|afhalen) voor (?=\w+dag(?!\w))", re.IGNORECASE
+)
+_FETCHED: Final = re.compile(
+    r"(?<!\w)(?:you collect|buyer collects|buyer to collect|(?:à )?venir (?:le |la |les )?chercher"
+    r"|selbst abholen|nur abholung|nur (?:an )?selbstabholer|zelf (?:ophalen|afhalen)"
+    r"|alleen afhalen|a recoger|recogida)(?!\w)",
+    re.IGNORECASE,
+)
+
+
+_HAGGLE: Final = re.compile(
+    r"(?<![^\s,(])(?:(?P<open>VHB|VB|ONO|OVNO|OBO|OIRO|TEAB|t\.e\.a\.b\.?|negotiable"
+    r"|or (?:near(?:est)?|best) offer|verhandelbar|verhandlungsbasis|verhandlungssache"
+    r"|bieden mag|bieden|à débattre|negociable)"
+    r"|(?P<fixed>FP|fixed(?=\s*(?:$|[,;]))|festpreis|fixed price|price is fixed|no haggling"
+    r"|no offers|vaste prijs|prix fixe|precio fijo))(?=$|[\s,.;)!])",
+    re.IGNORECASE,
+)
+
+
+def take_haggling(text: str) -> tuple[str, str, bool]:
+    """Return `text` without its "VB" or "fixed price", that word, and whether the price is fixed.
+
+    The word is empty where no price can stand beside it.
+    """
+    found = _HAGGLE.search(text)
+    if found is None or not re.search("[0-9]", text):
+        return text, "", False
+    return cut(text, *found.span()), found[0], found["fixed"] is not None
+
+
+_BACK: Final = re.compile(
+    r",?\s*\b(?:back|returned?|zurück|terug)"
+    r"(?= (?:by|in|on|before|after|until|bis|am|voor|over|op)\b)"
+    r"|(?<=\w) (?:back|zurück|terug)(?=$|[,;])",
+    re.IGNORECASE,
+)
+
+
+def take_back(text: str) -> tuple[str, bool]:
+    """Return `text` without the "back" of "back by sunday", and whether it says so."""
+    found = _BACK.search(text)
+    if found is None:
+        return text, False
+    return f"{text[: found.start()]},{text[found.end() :]}", True

@@ -1,0 +1,189 @@
+"""The times of an offer: days are those of a loan, of work, or when to come."""
+
+from __future__ import annotations
+
+from datetime import time, tzinfo
+from typing import Final
+
+from passby.node.parsing.amounts import Counted, TypedAmount, show_amount
+from passby.node.parsing.datetime_grammar import Now, Span
+from passby.node.parsing.sentence_parts import ONE, Sentence
+from passby.node.parsing.sentence_times import Times
+from passby.node.parsing.sentence_words import TURNS
+from passby.node.parsing.times import from_ms, show_span
+from passby.protocol.i18n import gettext as _
+from passby.protocol.units import Unit
+
+MEETING_MS: Final = 30 * 60_000
+"""Who says "at seven" is there for half an hour."""
+
+
+def with_times(found: Sentence, times: Times, now: Now, *, lend: bool | None) -> Sentence:
+    """Return `found` with its times: days are those of a loan, or when to come."""
+    span, lent_s = times.span, times.lent_s
+    if span is not None and times.is_moment:
+        span = Span(span.from_ms, span.from_ms + MEETING_MS)
+    days = 0
+    if span is not None:
+        days = (from_ms(span.until_ms, now.tz).date() - from_ms(span.from_ms, now.tz).date()).days
+    is_for_work = lend is not True and is_work(found.name)
+    if is_for_work and (lent_s or (days and _is_by_day(found))):
+        # two weeks of dog sitting, or a lesson for 2 hours
+        minutes = (days + 1) * _DAY_MIN if span is not None and days else (lent_s or 0) // 60
+        amount = TypedAmount(max(1, minutes), Unit.MINUTE)
+        return found._replace(amount=amount, window=span, is_moment=times.is_moment)
+    if lend is None and _is_by_day(found) and not is_for_work:
+        lend = True
+    if lend is None:
+        lend = lent_s is not None or (found.is_free and days > 0 and found.every_s is None)
+    if lend and lent_s is None and times.until_ms is not None and times.every_s is None:
+        span, lent_s = lent_until(times.until_ms, span, now)
+    if lend and lent_s is None:
+        if span is not None and (days > 0 or _is_whole_day(span, now.tz)):
+            lent_s = (span.until_ms - max(span.from_ms, now.ms) + 500) // 1000
+        elif times.until_ms is not None:
+            lent_s = (times.until_ms - now.ms + 500) // 1000
+    if lend:
+        found, lent_s = _rented(found, lent_s)
+    return found._replace(
+        is_lent=lend, lent_s=lent_s if lend else None, window=span, is_moment=times.is_moment
+    )
+
+
+def lent_until(until_ms: int, span: Span | None, now: Now) -> tuple[Span | None, int | None]:
+    """Return when to fetch what is lent "until Sunday", and for how many seconds it is lent.
+
+    Days to fetch it last until it is due: so it is due then, whenever it is fetched. Where hours to
+    fetch it were named, it is due no later.
+    """
+    from_ms = now.ms if span is None else max(span.from_ms, now.ms)
+    if span is not None and span.until_ms - span.from_ms < _DAY_MIN // 2 * _MINUTE_MS:
+        from_ms = span.until_ms
+    elif until_ms - from_ms > _DAY_MIN * _MINUTE_MS:
+        span = Span(from_ms, until_ms)
+    return span, (until_ms - from_ms) // 1000 if until_ms > from_ms else None
+
+
+def _is_whole_day(span: Span, zone: tzinfo) -> bool:
+    return from_ms(span.from_ms, zone).time() == time() and span.until_ms - span.from_ms > _HOUR_MS
+
+
+_HOUR_MS: Final = 3_600_000
+
+
+def _is_by_day(found: Sentence) -> bool:
+    """Tell whether the price is for half a day or more."""
+    per = found.price.per if found.price is not None else None
+    return isinstance(per, TypedAmount) and per.unit is Unit.MINUTE and per.value >= _DAY_MIN // 2
+
+
+def is_work(name: str) -> bool:
+    """Tell "dog sitting, 10 euro a day" from "bike, 5 euro a day", which is lent."""
+    words = name.casefold().split()
+    return words[-1:] != ["machine"] and any(
+        word in _WORK
+        or (
+            word.endswith(
+                ("ing", "ung", "hilfe", "oppas", "unterricht", "les", "lesson", "lessons", "sitter")
+            )
+            and word not in _NO_WORK
+        )
+        for word in words
+    )
+
+
+_WORK: Final = frozenset(
+    [
+        "füttern",
+        "ausführen",
+        "hüten",
+        "gießen",
+        "giessen",
+        "mähen",
+        "putzen",
+        "water",
+        "feed",
+        "walk",
+        "clean",
+        "mow",
+    ]
+)
+_NO_WORK: Final = frozenset({"ring", "string", "wing", "swing", "spring", "king", "les", "wohnung"})
+
+
+_DAY_MIN: Final = 1440
+
+
+def _rented(found: Sentence, lent_s: int | None) -> tuple[Sentence, int | None]:
+    """Return a loan whose price is for a time, "10 euro a day", with the price of all its days."""
+    price = found.price
+    if price is None or not isinstance(price.per, TypedAmount) or price.per.unit is not Unit.MINUTE:
+        return found, lent_s
+    each_s = price.per.value * 60
+    times = max(1, round(lent_s / each_s)) if lent_s else 1
+    amount = ONE if found.amount == price.per else found.amount
+    whole = price._replace(minor=price.minor * times, per="all")
+    note = _(
+        "A loan has one length and one price, so this is for {span}. Neighbours can ask for longer "
+        'and offer more; or say how long: "5 euro a day, for 3 days".',
+        span=show_span(each_s * 1000),
+    )
+    return found._replace(
+        price=whole, amount=amount, notes=() if lent_s else (note,)
+    ), lent_s or each_s
+
+
+# Lessons, help and other work by the hour, which one person offers again and again.
+
+
+TIMES: Final = 40
+"""Hours, or days where the price is for a day: a week of work, so that no booking takes all.
+
+A guess that is too high costs little, since its owner says yes to each.
+"""
+_IN_A_DAY: Final = 8
+_HOUR: Final = 60
+_DAY: Final = 1440
+_MINUTE_MS: Final = 60_000
+
+
+def offered_again(found: Sentence) -> tuple[Sentence, TypedAmount | None]:
+    """Return `found`, whose amount nobody named, with the hours that can be booked, and those.
+
+    They are None where it is no work by the hour, or its days say how long it lasts.
+    """
+    per = found.price.per if found.price is not None else None
+    if isinstance(per, Counted) and TURNS.intersection(per.words.casefold().split()):
+        if found.is_lent or found.window is not None or found.amount != per:
+            return found, None
+        amount = TypedAmount(TIMES, Unit.PIECE)
+        return found._replace(amount=amount), amount
+    is_by_time = isinstance(per, TypedAmount) and per.unit is Unit.MINUTE
+    if found.is_lent or not is_by_time or not isinstance(per, TypedAmount) or found.amount != per:
+        return found, None
+    minutes = TIMES * (_DAY if per.value >= _DAY else _HOUR)
+    if found.window is not None and per.value < _DAY:
+        open_min = round((found.window.until_ms - found.window.from_ms) / _MINUTE_MS)
+        open_min += open_min % _HOUR == _HOUR - 1  # until 23:59
+        days = max(1, round(open_min / _DAY))
+        is_long = found.is_moment or open_min >= _DAY - _HOUR
+        minutes = min(minutes, days * _IN_A_DAY * _HOUR if is_long else open_min)
+    amount = TypedAmount(max(1, minutes // per.value) * per.value, Unit.MINUTE)
+    return found._replace(amount=amount), amount
+
+
+def hours_said(amount: TypedAmount) -> str:
+    """Return for people that `amount` was guessed."""
+    if amount.unit is Unit.PIECE:
+        return _(
+            "How often it can be booked was not said: up to {number} times.", number=amount.value
+        )
+    if amount.value >= TIMES * _DAY:
+        return _(
+            "How many days there are was not said: up to {number} can be booked.",
+            number=amount.value // _DAY,
+        )
+    return _(
+        "How many hours there are was not said: up to {amount} can be booked.",
+        amount=show_amount(amount),
+    )

@@ -1,0 +1,436 @@
+"""The price in a whole sentence, and the money in it that is none: "a 50 euro note"."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import cache
+from typing import Final, NamedTuple
+
+from passby.node.parsing.ambiguity import UNKNOWN, Habits, Mark, TwoReadings
+from passby.node.parsing.amount_words import CONTAINERS, NUMBERS, UNITS
+from passby.node.parsing.amounts import Counted, Measure
+from passby.node.parsing.money_words import CENTS, CURRENCIES, EACH, FOR, ONLY, PER, UNSURE, WHOLE
+from passby.node.parsing.numbers import DIGITS, mark_of
+from passby.node.parsing.prices import DECIMALS, TypedPrice, parse_price
+from passby.node.parsing.quantity_phrase import is_plural
+from passby.node.parsing.sentence_parts import GAP, ONE, SaidWord, cut, words_in
+from passby.node.parsing.sentence_words import (
+    BEFORE,
+    FREE_ANYWHERE,
+    FREE_THINGS,
+    MONEY_THINGS,
+    NOT_FREE,
+    PLEDGES,
+    TURNS,
+    WORN,
+)
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+
+class Priced(NamedTuple):
+    """A price, and the text without it.
+
+    `is_for_all` tells that "for" stood before it: "3 chairs for 20 euro". `said` is the money as it
+    was typed. `is_each` tells that the price is for each thing, and names none.
+    """
+
+    price: TypedPrice | None
+    text: str
+    is_for_all: bool = False
+    said: str = ""
+    is_each: bool = False
+
+
+_EACH_WORD: Final = re.compile(
+    r"\b(?:each|apiece|a piece|per piece|je|jeweils|pro stück|das stück|per stuk|elk|chacune?"
+    r"|cada)\b",
+    re.IGNORECASE,
+)
+_TOGETHER: Final = frozenset(["together", "zusammen", "samen", "ensemble", "juntos", "all", "both"])
+_FREE_SEATS: Final = re.compile(
+    r"\bfree (seats|places)\b|(?<=[0-9] )(seats?|places?) free\b", re.IGNORECASE
+)
+_NIGHT: Final = re.compile(
+    r"(€|euros?|eur|pounds?|£[0-9.]+|dollars?|\$[0-9.]+) (?:per|an?|pro|je|die|de|par|la|por|/)"
+    r"\s?(?:night|nacht|nuit|noche)(?!\w)",
+    re.IGNORECASE,
+)
+"""A room for a night is lent for a day."""
+_ALONE: Final = re.compile(r"(?:^|[,;\n])\s*\n\s*(?:$|[,;\n])")
+"""Nothing stood beside the "free" that was cut out, unlike in "30 euro, first lesson free"."""
+_ASKED: Final = re.compile(r"[,;]\s(?:for|für|voor|pour|por)\s$", re.IGNORECASE)
+"""Before the price, where other money is named too: "gift card 50 euro, for 45 euro"."""
+_PEOPLE_MAX: Final = 12
+"""A tent for 4 is no tent for 4 euro; a tent for 40 is."""
+
+
+@cache
+def _money() -> re.Pattern[str]:
+    """Return what finds a number with a currency. It is made once, and only for sentences."""
+    signs = sorted(word for word in CURRENCIES if not word.isalpha())
+    codes = "|".join([*map(re.escape, reversed(signs)), *DECIMALS])
+    named = [word for word in (CURRENCIES | CENTS) if word not in UNSURE]
+    after = "|".join([*map(re.escape, sorted(named, reverse=True)), *DECIMALS])
+    numbers = "|".join(word for word, value in NUMBERS.items() if value.denominator == 1)
+    dash = r"(?:[.,]\s?[-–—]+)"
+    end = r"(?![^\W_])"
+    return re.compile(
+        rf"(?<![\w.,])(?:(?:{codes})\s?{DIGITS}{dash}?(?![\w])"
+        rf"|{DIGITS}{dash}?\s?(?:{after}){end}(?:\s?[0-9]{{2}}(?=\s*(?:$|[,;\n])))?"
+        rf"|[0-9]+[cp]{end}|{DIGITS}{dash}(?=\s|$|[,;\n])"
+        rf"|(?:{numbers})\s(?:{after}){end})",
+        re.IGNORECASE,
+    )
+
+
+@cache
+def _gaps() -> re.Pattern[str]:
+    """Return what finds the thousands of money that blanks part: 12 000 euro."""
+    after = "|".join(map(re.escape, sorted(CURRENCIES.keys() | set(DECIMALS), reverse=True)))
+    end = rf"(?=(?:[.,][0-9]{{2}}|[.,][-–])?\s?(?:{after}))"
+    return re.compile(rf"(?<![\w.,])[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+{end}", re.IGNORECASE)
+
+
+_PER: Final = re.compile(
+    r"(?i)\s*((?:per|pro) (?!(?:month|monat|maand|year|jahr|jaar)\b)[^\W\d_][\w²]*)"
+)
+
+
+def take_price(text: str, currency: str | None, measure: Measure | None, habits: Habits) -> Priced:
+    """Return the price in `text`, and the text without it.
+
+    Raises:
+        UsageError: as `parse_price`.
+    """
+    text = _gaps().sub(
+        # Golf 5 500 euro
+        lambda found: (
+            found[0].replace(" ", "\u202f") if habits.has_gaps or " 0" in found[0] else found[0]
+        ),
+        text,
+    )
+    text = _NIGHT.sub(r"\1 per day", text)
+    text = _FREE_SEATS.sub(lambda found: found[1] or found[2], text)
+    found = [one for one in _money().finditer(text) if _is_price(text, one, currency)]
+    gift = _gift(text)
+    if gift is not None and (not found or _ALONE.search(gift)):
+        return Priced(TypedPrice(0, currency or "EUR"), gift)
+    found.sort(key=lambda one: _ASKED.search(text[: one.start()]) is None)
+    mark = habits.mark or mark_of(money[0] for money in _money().finditer(text))
+    for money in found:
+        start, end, is_for_all = money.start(), money.end(), False
+        words = words_in(text)
+        before = [word for word in words if word.end <= start]
+        for size, after in _tails(text, end, words):
+            price = _price(text[start:after], currency, measure, mark, must_be=size == 0)
+            if price is not None:
+                end = after
+                break
+        else:
+            continue
+        if " ".join(word.low for word in before[-2:]) in ("up to", "at most"):
+            start = before[-2].start
+            del before[-2:]
+        while before and not before[-1].is_last and before[-1].low in ONLY | FOR | {"je", "à", "@"}:
+            word = before.pop()
+            start = word.start
+            is_for_all |= word.low in FOR
+            if word.low in ("je", "à", "@") and price.per is None:
+                price = price._replace(per=ONE)
+        if before and price.per is None and before[-1].low in _TOGETHER and not before[-1].is_last:
+            start, price = before.pop().start, price._replace(per="all")
+        if is_for_all and price.per is None:
+            several = _several(text, before, text[money.start() : end], currency, mark)
+            if several is not None:
+                start, price = several
+        unknown = _PER.match(text[end:]) if price.per is None else None
+        if unknown is not None:  # else all of it would cost what one yard does
+            raise UsageError(
+                _('What does "{words}" mean here? Say it in other words.', words=unknown[1]),
+                _("Say how many there are, and what each costs."),
+            )
+        is_each = price.per == ONE and _EACH_WORD.search(text[start:end]) is not None
+        return Priced(price, cut(text, start, end), is_for_all, money[0], is_each)
+    return Priced(None, text)
+
+
+_PER_UNIT: Final = re.compile(
+    rf"(?<![\w.,])({DIGITS})\s?(?:(?:/\s?|(?:per|pro|an?|the|das|die|het|par|por|le|la|el)\s)"
+    r"([^\W\d_]+)|(?:each|apiece)(?!\w))(?=\s*(?:$|[,;\n]))",
+    re.IGNORECASE,
+)
+"""2.50 a kilo, 2,50/kg, 3 each."""
+
+
+_SMALL: Final = re.compile(r"[,;]\s*([0-5][.,][0-9]{2})(?=\s*(?:$|[,;\n]))")
+"""An hour at which nobody meets: "soup tomorrow, 2.50"."""
+
+
+def take_unit_price(
+    text: str, currency: str | None, measure: Measure | None, habits: Habits
+) -> Priced:
+    """Return a price without a currency that cannot be an hour: "apples tomorrow, 2.50 a kilo"."""
+    found, small = _PER_UNIT.search(text), _SMALL.search(text)
+    if found and currency:
+        unit = (found[2] or "").casefold()
+        has_cents = found[1][-3:-2] in (".", ",")
+        is_measured = UNITS.get(unit, "IE") != "IE"  # 6 a person is a share
+        is_price = is_measured or (unit in CONTAINERS | UNITS.keys() and has_cents)
+        if not unit and found[1].isdecimal() and int(found[1]) <= _PEOPLE_MAX:
+            raise TwoReadings(found[0], (f"{found[1]} {currency} each", f"{found[1]} a person"))
+        if not unit or is_price:
+            per = f"per {found[2]}" if unit else "each"
+            price = parse_price(f"{found[1]} {currency} {per}", currency, measure, habits.mark)
+            return Priced(price, cut(text, *found.span()), said=found[0], is_each=not unit)
+    if small and currency:
+        price = parse_price(small[1], currency, measure, habits.mark)
+        return Priced(price, cut(text, *small.span()), said=small[1])
+    return Priced(None, text)
+
+
+def take_bare_price(
+    text: str, currency: str | None, measure: Measure | None = None, habits: Habits = UNKNOWN
+) -> Priced:
+    """Return a price without a currency: "bike for 50", "bike, 50", "apples, 2.50 a kilo".
+
+    Raises:
+        TwoReadings: "a tent for 4", which may be people.
+    """
+    several = re.search(rf"\s([0-9]+) (?:{'|'.join(FOR)}) {DIGITS}(?=\s*(?:$|[,;\n]))", text, re.I)
+    before = [word for word in words_in(text) if several and word.end <= several.end(1)]
+    is_alone = several and text[: several.start(1)].rstrip(" ")[-1:] in (",", ";", "\n")
+    if several and currency and (is_alone or _is_count(before)):  # eggs 10 for 3
+        price = parse_price(several[0].strip(), currency, measure, habits.mark)
+        return Priced(price, cut(text, *several.span()), is_for_all=True)
+    found = re.search(rf"(?:^|\s)(?:{'|'.join(FOR)})\s({DIGITS})(?=\s*(?:$|[,;\n]))", text, re.I)
+    if found and currency:
+        number = found[1]
+        if number.isdecimal() and int(number) <= _PEOPLE_MAX:
+            said = found[0].strip()
+            raise TwoReadings(said, (f"{said} {currency}", f"{said} people"))
+        return Priced(
+            parse_price(number, currency), cut(text, found.start(), found.end()), is_for_all=True
+        )
+    found = re.search(rf"(?:[;\n]\s*|,\s+)({DIGITS})(?=\s*(?:$|[,;\n]))", text)
+    if found and currency:
+        price = parse_price(found[1], currency)
+        return Priced(price, cut(text, found.start(), found.end()), said=found[0].strip())
+    found = re.search(r"\s([0-9]+[.,][0-9]{2})$", text)
+    if found and currency:  # table 75.50
+        return Priced(parse_price(found[1], currency), text[: found.start()], said=found[1])
+    return Priced(None, text)
+
+
+def _gift(text: str) -> str | None:
+    """Return `text` without its "for nothing"; None where it says no such thing."""
+    words = words_in(text)
+    for at in range(len(words)):
+        for size in range(min(5, len(words) - at), 0, -1):
+            said = " ".join(word.low for word in words[at : at + size])
+            if said in FREE_ANYWHERE:
+                return cut(text, words[at].start, words[at + size - 1].end)
+    for at, word in enumerate(words):
+        is_first = at == 0 or words[at - 1].is_last
+        then = words[at + 1].low if at + 1 < len(words) else ""
+        if word.low in ("free", "gift", "present", "geschenk", "cadeau") and (
+            (is_first and word.is_last)
+            or (word.low == "free" and word.is_last and words[at - 1].low not in NOT_FREE)
+            or (word.low == "free" and is_first and then not in FREE_THINGS)
+        ):
+            return cut(text, word.start, word.end)
+    return None
+
+
+def _is_price(text: str, money: re.Match[str], currency: str | None) -> bool:
+    """Tell a price from a 50 euro note, 2 pounds of apples and "was 80 euro"."""
+    before = text[: money.start()].rstrip(" :").rpartition(" ")[2].casefold().strip(",;\n")
+    after = re.match(r"\s(gift \w+|[^\W\d_]+)", text[money.end() :], re.IGNORECASE)
+    then = after[1].casefold() if after else ""
+    if before in BEFORE or then in MONEY_THINGS | PLEDGES:
+        return False
+    if re.search(r"pounds?$", money[0], re.IGNORECASE):
+        return (not then or then in PER) and (currency == "GBP" or before in FOR)
+    return True
+
+
+def _tails(text: str, end: int, words: list[SaidWord]) -> Iterator[tuple[int, int]]:
+    """Yield how many words behind money may belong to it, and where they end; the most first."""
+    after = [word for word in words if word.end > end]
+    between = text[end : after[0].start] if after else ""
+    is_apart = "," in between and after[0].low not in ("each", "per", "je")
+    if is_apart or GAP in between or (after and text[max(end, after[0].start)].isdecimal()):
+        after = []
+    last = next((at for at, word in enumerate(after) if word.is_last), len(after))
+    for size in range(min(last + 1, len(after), _TAIL_MAX), 0, -1):
+        yield size, after[size - 1].end
+    yield 0, end
+
+
+_TAIL_MAX: Final = 5
+"""Words: "for two and a half litres"."""
+
+
+def _price(
+    said: str, currency: str | None, measure: Measure | None, mark: Mark | None, *, must_be: bool
+) -> TypedPrice | None:
+    """Return the price in `said`; None where words behind it are no part of it."""
+    try:
+        price = parse_price(said, currency, measure, mark)
+    except TwoReadings:
+        raise
+    except UsageError:
+        if must_be:
+            raise
+        return None
+    if not must_be and isinstance(price.per, Counted):
+        joining, last = said.casefold().rsplit(maxsplit=2)[-2:]
+        is_any = joining in ("per", "pro", "par", "por", "je")
+        return price if is_any or last in CONTAINERS | EACH | WHOLE | TURNS else None
+    return price
+
+
+def _is_count(part: list[SaidWord]) -> bool:
+    """Tell the 4 of "AA batteries 4 for 2 euro" from that of a Golf 4, and from a size."""
+    if len(part) < 2:
+        return False
+    *name, last = part
+    return (
+        last.text.isdecimal()
+        and 1 < int(last.text[:6]) <= _DOZEN
+        and not WORN.intersection(word.low for word in name)
+        and name[-1].text.islower()  # Ocean's 11
+        and is_plural(name[-1:])
+    )
+
+
+_DOZEN: Final = 12
+
+
+def _several(
+    text: str, before: list[SaidWord], money: str, currency: str | None, mark: Mark | None
+) -> tuple[int, TypedPrice] | None:
+    """Return where "6 for 2 euro" begins, and its price; None where the number is the thing's."""
+    part: list[SaidWord] = []
+    while before and not (part and before[-1].is_last):
+        part.insert(0, before.pop())
+    if len(part) > 1 and _is_count(part):
+        before.extend(part[:-1])  # AA batteries 4 for 2 euro
+        part = part[-1:]
+    if not part or len(part) > 2 or not (part[0].text[:1].isdecimal() or part[0].low in NUMBERS):
+        return None
+    if len(part) == 2 and part[1].low not in CONTAINERS:
+        return None
+    if not before and not words_in(text[text.index(money) + len(money) :]):
+        return None  # nothing else is named: two bags for 5 euro
+    said = text[part[0].start : part[-1].end]
+    price = _price(f"{said} for {money}", currency, None, mark, must_be=True)
+    return None if price is None else (part[0].start, price)
+
+
+# A price that falls by itself until somebody takes it: "20 euro, 5 euro less every day".
+
+
+_MONEY: Final = (
+    rf"(?:[€$£]\s?)?{DIGITS}\s?"
+    r"(?:%|percent|prozent|procent|euros?|eur|€|cents?|dollars?|\$|pounds?|£|chf)?"
+)
+_UNIT: Final = (
+    r"(?:hour|day|night|week|month|stunde|tag|nacht|woche|monat|uur|dag|maand|heure|jour"
+    r"|semaine|mois"
+    r"|hora|día|dia|semana|mes)"
+)
+_EVERY: Final = (
+    rf"(?:(?:each|every|per|an?|jede[nrs]?|pro|am|elke?|iedere?|chaque|par|cada|al|por|de)\s{_UNIT}"
+    r"|hourly|daily|weekly|täglich|wöchentlich|stündlich|dagelijks|wekelijks)"
+)
+_LESS: Final = (
+    r"(?:less|cheaper|lower|off|down|weniger|billiger|günstiger|minder|goedkoper|eraf"
+    r"|de moins|moins cher|menos|más barat[oa])"
+)
+_SINKS: Final = (
+    r"(?:(?:it |the price |der preis |de prijs |le prix |el precio )?(?:get(?:s|ting)"
+    r"|becom(?:es|ing)"
+    r"|drop(?:s|ping)?|fall(?:s|ing)?|go(?:es|ing) down|comes down|reduced|minus|less|sinkt|fällt"
+    r"|wird|zakt|daalt|wordt|baisse|baja)(?: by| um| met| de| en)?)"
+)
+_LEAST: Final = (
+    r"(?:,?\s(?:(?:but|and|aber|maar|mais|pero)\s)?"
+    r"(?:until (?:it is|it's|it costs)|until|till|(?:down )?to"
+    r"|(?:not|never) (?:below|under|less than)"
+    r"|no (?:less|lower) than|at least|stops? at|minimum"
+    r"|bis(?: auf| zu)?|(?:nicht|nie) unter|mindestens|niet (?:onder|minder dan)|minstens"
+    r"|pas (?:en dessous de|moins de)|no menos de|nunca menos de"
+    rf"|tot|jusqu'à|hasta)\s(?P<least>free|gratis|nothing|{_MONEY})(?=\s*(?:$|[,;\n])))?"
+)
+_FALLING: Final = re.compile(
+    r"(?:^|[\s,;]+)(?:(?:and|then|und|dann|en|et|y)\s)?(?:"
+    rf"(?:{_SINKS}\s)?(?P<by1>{_MONEY})\s{_LESS}\s(?P<every1>{_EVERY})"
+    rf"|{_SINKS}\s(?P<by2>{_MONEY})\s(?P<every2>{_EVERY})"
+    rf"|(?P<every3>{_EVERY})\s(?:{_SINKS}\s)?(?P<by3>{_MONEY})\s{_LESS}"
+    rf"|(?P<every4>{_EVERY})\s{_SINKS}\s(?P<by4>{_MONEY})"
+    rf")(?!\w){_LEAST}",
+    re.IGNORECASE,
+)
+_HOUR_MS: Final = 3_600_000
+_DAY_MS: Final = 24 * _HOUR_MS
+_LONGER: Final = {
+    _HOUR_MS: ("hour", "stund", "stünd", "uur", "heure", "hora"),
+    7 * _DAY_MS: ("week", "woche", "wöch", "wek", "semain", "seman"),
+    30 * _DAY_MS: ("month", "monat", "maand", "mois", "mes"),
+}
+
+
+class Falling(NamedTuple):
+    """How a price falls: by how much, as it was typed, how often, and down to what."""
+
+    by: str
+    every_ms: int
+    least: str
+
+
+def take_falling(text: str) -> tuple[str, Falling | None]:
+    """Return `text` without what it says of a falling price, and how that falls."""
+    found = _FALLING.search(text)
+    if found is None:
+        return text, None
+    by, every = next(
+        (found[f"by{way}"], found[f"every{way}"].casefold()) for way in "1234" if found[f"by{way}"]
+    )
+    every_ms = next(
+        (ms for ms, units in _LONGER.items() if any(unit in every for unit in units)), _DAY_MS
+    )
+    return cut(text, *found.span()), Falling(by.strip(), every_ms, found["least"] or "0")
+
+
+def falling_price(price: TypedPrice | None, falling: Falling, now_ms: int) -> TypedPrice:
+    """Return a price that soon begins to fall, in a straight line.
+
+    Raises:
+        UsageError: no price was named from which it could fall, or it cannot fall so.
+    """
+    if price is None or not price.minor:
+        raise UsageError(
+            _("From what price does it fall?"),
+            _('Say it like this: "a tree for 20 euro, 5 euro less every day".'),
+        )
+    percent = _PERCENT.match(falling.by)
+    step = (
+        price.minor * int(percent[1]) // 100
+        if percent
+        else parse_price(falling.by, price.currency).minor
+    )
+    least = parse_price(falling.least, price.currency).minor
+    if not 0 < step <= price.minor or least >= price.minor:
+        raise UsageError(_("A price cannot fall so far."), _("Say a smaller step."))
+    start_ms = now_ms + _FIRST_MS
+    end_ms = start_ms + (price.minor - least) * falling.every_ms // step
+    return price._replace(knots=((start_ms, price.minor), (end_ms, least)))
+
+
+_FIRST_MS: Final = 600_000
+"""As long it stays as it was said: who has just said 20 euro must not read 19.99."""
+
+
+_PERCENT: Final = re.compile(r"([0-9]{1,2})\s?(?:%|p)", re.IGNORECASE)

@@ -1,0 +1,395 @@
+"""The times in a whole sentence: when to meet, until when, for how long it is lent, how often."""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from typing import Final, NamedTuple
+
+from passby.node.parsing.amount_words import NUMBERS, OTHER_MEASURES, PARTS, UNITS
+from passby.node.parsing.calendar_words import (
+    AFTER,
+    AT,
+    BEFORE_HOURS,
+    DAYS_ON,
+    EACH_DAY,
+    EACH_WEEK,
+    EVERY,
+    FOR_SO_LONG,
+    FROM,
+    HOLIDAYS,
+    HOURS,
+    HOURS_TODAY,
+    LENGTHS,
+    MONTH,
+    MONTHS,
+    NEXT,
+    OCLOCK,
+    OFTEN,
+    OR,
+    OVER,
+    SHORT_WEEKDAYS,
+    THIS,
+    TO,
+    UNTIL,
+    WEEKDAYS,
+    WEEKENDS,
+    WEEKS,
+)
+from passby.node.parsing.datetime_grammar import (
+    Now,
+    Span,
+    read_length,
+    read_moment,
+    read_span,
+    read_when,
+    span_of,
+)
+from passby.node.parsing.day_phrases import apart
+from passby.node.parsing.money_words import FOR
+from passby.node.parsing.months import MONTH_S, months_said
+from passby.node.parsing.sentence_parts import GAP, SaidWord, cut, words_in
+from passby.node.parsing.sentence_words import DENIED, DONE, LOOSE, RESERVED
+
+_DAY_S: Final = 86_400
+_LONG: Final = 9
+"""Words of a time at most: "from Thursday 24 December 18:00 to 20:00"."""
+_PARTS_MAX: Final = 4
+"""Times in one sentence: to meet, until when, how long, how often."""
+_HOUR: Final = re.compile(r"([01]?[0-9]|2[0-4])(?:[:.]([0-5][0-9]))?([ap]\.?m\.?|h[0-5][0-9]|uhr)?")
+_DATE: Final = re.compile(
+    r"[0-9]{4}-[0-9]{2}-[0-9]{2}.*|[0-9]{1,2}([-/.])[0-9]{1,2}\1(?:[0-9]{4}|[0-9]{2})?"
+)
+
+
+_DAYS_OF_WEEK: Final = "|".join(sorted(WEEKDAYS.keys() - SHORT_WEEKDAYS, key=len, reverse=True))
+_BEFORE: Final = re.compile(
+    rf"(?<!\w)(?:(?:vor|avant|antes del?)\s(?=(?:{_DAYS_OF_WEEK})(?!\w))"
+    rf"|voor\s(?=(?:{_DAYS_OF_WEEK})\s(?:weg|opgehaald|ophalen|afhalen)(?!\w)))",
+    re.IGNORECASE,
+)
+"""Dutch "soep voor vrijdag" is soup for that day."""
+
+
+class Times(NamedTuple):
+    """What was said of time, and the text without it.
+
+    Args:
+        text: what is left.
+        until_ms: when it ends.
+        span: when to meet, or the days that were named.
+        is_moment: only the start of `span` was named: "friday at seven".
+        lent_s: for how long.
+        every_s: after what time it comes again.
+        other_days: further days of the week on which it comes again, as they were typed.
+    """
+
+    text: str
+    until_ms: int | None = None
+    span: Span | None = None
+    is_moment: bool = False
+    lent_s: int | None = None
+    every_s: int | None = None
+    other_days: tuple[str, ...] = ()
+
+
+def take_times(text: str, now: Now) -> Times:
+    """Return the times that `text` names.
+
+    Raises:
+        UsageError: a day that cannot be, or one with two readings.
+    """
+    text = _BEFORE.sub("before ", re.sub("fin de semana", "finde", text, flags=re.IGNORECASE))
+    found = Times(apart(text))
+    for _ in range(_PARTS_MAX):
+        more = _next(found, now)
+        if more is None:
+            break
+        found = more
+    return found
+
+
+@cache
+def timely_words() -> frozenset[str]:
+    """Return all words that may stand in a time."""
+    joined = (" ".join(UNTIL)).split()
+    return frozenset().union(
+        WEEKDAYS, MONTHS, DAYS_ON, HOURS, HOURS_TODAY, WEEKENDS, WEEKS, MONTH, HOLIDAYS, THIS, NEXT,
+        LENGTHS, NUMBERS, PARTS, AT, FROM, TO, AFTER, EVERY, OFTEN, OCLOCK, FOR_SO_LONG,
+        OVER, _THE, joined,
+        ("day", "eve", "am", "pm", "a.m", "p.m", "quarter", "viertel", "kwart", "past", "over"),
+    )  # fmt: skip
+
+
+def _is_timely(word: SaidWord) -> bool:
+    if word.text[0].isdecimal():
+        return True
+    if word.low.rstrip(".") in timely_words():
+        return True
+    return all(part in timely_words() for part in re.split("[-–]", word.low.rstrip(".")))
+
+
+def _next(so_far: Times, now: Now) -> Times | None:
+    """Return `so_far` with one more time, the first that is still in its text."""
+    text = so_far.text
+    words = words_in(text)
+    for at, first in enumerate(words):
+        if not _is_timely(first) or (at and words[at - 1].low in DONE) or _is_denied(words, at):
+            continue
+        if _is_back(words, at):
+            continue
+        run = [first]
+        for word in words[at + 1 : at + _LONG]:
+            if GAP in text[run[-1].end : word.start] or not _is_timely(word):
+                break
+            if run[-1].is_last and word.is_last and word.text.isdecimal():
+                break  # 14 February, 2, 80 euro each
+            run.append(word)
+        for size in range(len(run), 0, -1):
+            then = words[at + size] if at + size < len(words) else None
+            if then is not None and GAP in text[run[size - 1].end : then.start]:
+                then = None
+            more = _read(so_far, run[:size], then, now)
+            if more is not None:
+                return more._replace(text=cut(text, first.start, run[size - 1].end))
+    return None
+
+
+def _is_back(words: list[SaidWord], at: int) -> bool:
+    """Tell a "sac à dos" from what is at two in Spanish."""
+    pairs = (words[first : first + 2] for first in (at - 1, at) if first >= 0)
+    return any([word.low for word in pair] == ["à", "dos"] for pair in pairs)
+
+
+def _is_denied(words: list[SaidWord], at: int) -> bool:
+    """Tell whether the time at `at` is one for others, or none: "not on sundays"."""
+    before = at - 1
+    while before >= 0 and _is_timely(words[before]) and not words[before].is_last:
+        before -= 1
+    if before >= 0 and words[before].low in DENIED and not words[before].is_last:
+        return True
+    behind = at
+    while behind < len(words) and _is_timely(words[behind]) and not words[behind].is_last:
+        behind += 1
+    return behind < len(words) and words[behind].low in RESERVED
+
+
+def _read(so_far: Times, said: list[SaidWord], then: SaidWord | None, now: Now) -> Times | None:
+    """Return `so_far` with what `said` means as a time; None where it is something else."""
+    low = [word.low for word in said]
+    plain = " ".join(low)
+    first = low[0]
+    often = _often(low) if so_far.every_s is None else None
+    if often is not None:
+        return _repeated(so_far, often, now)
+    until = next((size for size in (3, 2, 1) if " ".join(low[:size]) in UNTIL), 0)
+    is_size = low[-1].isdecimal() and then is not None and then.low in UNITS.keys() | OTHER_MEASURES
+    if (
+        until
+        and not is_size  # a seat for children up to 18 kg
+        and so_far.until_ms is None
+        and len(low) > until
+        and _is_sure(low[until:], strict=False)
+    ):
+        if so_far.span is not None and not any(
+            _is_day(low, at, strict=True) for at in range(until, len(low))
+        ):
+            now = now._replace(ms=so_far.span.from_ms)  # tomorrow until 18:00
+        until_ms = read_moment(plain, now)
+        return None if until_ms is None else so_far._replace(until_ms=until_ms)
+    if first in FOR and so_far.lent_s is None and len(low) > 1:
+        is_span = LENGTHS.get(low[-1]) not in (None, "months", "years")  # toys for 2 years
+        end_ms = read_length(plain, now) if is_span else None
+        if end_ms is not None:
+            return so_far._replace(lent_s=(end_ms - now.ms + 500) // 1000)
+    if low[1:] and so_far.span is None and so_far.lent_s is None:
+        during = _during(low, now)
+        if during is not None:
+            lent_s = (during.until_ms - max(during.from_ms, now.ms) + 500) // 1000
+            return so_far._replace(span=during, lent_s=lent_s)
+    if so_far.span is not None or _is_open(low) or not _is_free(said, then):
+        return None
+    low, other_days = _one_day(low)
+    plain = " ".join(low)
+    so_far = so_far._replace(other_days=so_far.other_days or other_days)
+    if not _is_sure(low, strict=True):
+        return None
+    span = read_span(plain, now)
+    if span is not None:
+        return so_far._replace(span=span)
+    when = read_when(plain, now)
+    span = None if when is None else span_of(when, now)
+    is_moment = span is not None and span.is_moment
+    return so_far._replace(span=span, is_moment=True) if is_moment else None
+
+
+def _often(low: list[str]) -> list[str] | None:
+    """Return `low` from its "every" on, which may be left out; None if it does not come again."""
+    if low[0] in AT and low[1:] and low[1] in EACH_WEEK:
+        return low[1:]
+    day = next((at for at, word in enumerate(low) if word in WEEKDAYS), len(low))
+    if low[day + 1 :] and low[day + 1] in EACH_DAY and AT.issuperset(low[:day]):
+        return ["every", *low[day:]]  # on monday evenings
+    is_each_day = low[-1] in EACH_DAY and AT.issuperset(low[:-1])
+    if is_each_day or " ".join(low) in ("le matin", "le soir"):
+        return ["every", low[-1]]
+    return low if low[0] in EVERY | EACH_WEEK | OFTEN.keys() else None
+
+
+def _repeated(so_far: Times, low: list[str], now: Now) -> Times | None:
+    """Return the time that comes again: "every saturday", "jeden Samstag 10-12 Uhr", "weekly"."""
+    if low[0] in OFTEN:
+        return so_far._replace(every_s=OFTEN[low[0]] * _DAY_S) if len(low) == 1 else None
+    rest = low if low[0] in EACH_WEEK else low[1:]
+    if rest[:1] in (["les"], ["los"], ["las"]):
+        rest = rest[1:]
+    if not rest:
+        return None
+    if rest[0] in WEEKDAYS:
+        rest, other_days = _first_day(rest)
+        if not _is_sure(rest, strict=True) and rest[0] not in SHORT_WEEKDAYS:
+            return None  # every Saturday 6 rolls
+        plain = " ".join(rest)
+        when = read_when(plain, now)
+        span = read_span(plain, now) or (span_of(when, now) if when else None)
+        if span is None:
+            return None
+        so_far = so_far._replace(every_s=7 * _DAY_S, other_days=other_days)
+        return so_far._replace(span=span, is_moment=span.is_moment)
+    if rest[0] in HOURS:  # every morning
+        when = read_when(" ".join(rest), now)
+        span = None if when is None else span_of(when, now)
+        if span is None:
+            return None
+        return so_far._replace(every_s=_DAY_S, span=span, is_moment=span.is_moment)
+    is_counted = rest[0][0].isdecimal() or rest[0] in NUMBERS
+    often = " ".join(rest if is_counted else ["a", *rest])
+    if months := months_said(often):
+        return so_far._replace(every_s=months * MONTH_S)
+    length = read_length(often, now)
+    if length is None or LENGTHS.get(rest[-1]) not in ("days", "weeks", "fortnights"):
+        return None
+    return so_far._replace(every_s=(length - now.ms + 500) // 1000)
+
+
+def _first_day(low: list[str]) -> tuple[list[str], tuple[str, ...]]:
+    """Return "tuesdays 10-12" and the other days of "tuesdays and thursdays 10-12"."""
+    others = []
+    rest = low[1:]
+    while rest:
+        size = 2 if rest[0] in OR and len(rest) > 1 else 1
+        if rest[size - 1] not in WEEKDAYS:
+            break
+        others.append(rest[size - 1].capitalize())
+        rest = rest[size:]
+    return [low[0], *rest], tuple(others)
+
+
+# --- a time, or something else -----------------------------------------------------------
+
+
+def _during(low: list[str], now: Now) -> Span | None:
+    """Return the span of a loan in "over the weekend" and "for the afternoon"."""
+    is_loan = low[0] in OVER and (WEEKENDS | HOLIDAYS.keys()).intersection(low)
+    if not is_loan and not (low[0] in FOR and low[1] in _THE and _is_sure(low, strict=True)):
+        return None
+    return read_span(" ".join(low[2:] if low[1] in _THE else low[1:]), now)
+
+
+def _one_day(low: list[str]) -> tuple[list[str], tuple[str, ...]]:
+    """Return "tuesday" and the other days of "tuesday and thursday"; two in a row are a span."""
+    days = [word for word in low if word not in AT]
+    if len(days) < 3 or days[1] not in OR or not {days[0], days[2]} <= WEEKDAYS.keys():
+        return low, ()
+    if (WEEKDAYS[days[2]] - WEEKDAYS[days[0]]) % 7 == 1:
+        return low, ()
+    return _first_day(days)
+
+
+_THE: Final = frozenset({"the", "den", "das", "die", "de", "het", "le", "la", "el"})
+
+
+def _is_open(low: list[str]) -> bool:
+    """Tell whether a day or an hour must follow: "on", but not "5 am"."""
+    is_half = low[-1] == "am" and low[-2:-1] != [] and low[-2][-1].isdecimal()
+    return low[-1] in AT | FROM | TO | AFTER and not is_half
+
+
+def _is_free(said: list[SaidWord], then: SaidWord | None) -> bool:
+    """Tell "soup, Friday" from "Friday night lights" and "Christmas tree"."""
+    if then is None or said[-1].is_last or then.low in LOOSE:
+        return True
+    low = said[0].low
+    if low == "a" and said[1:] and said[1].low in HOLIDAYS | WEEKDAYS:
+        return False  # a Christmas tree; in Spanish the word stands before hours, too
+    return (
+        (low in AT and low != "the")
+        or low in FROM | THIS | NEXT
+        or low in DAYS_ON
+        or low in HOURS_TODAY
+        or any(":" in word.text for word in said)
+    )
+
+
+def _is_sure(low: list[str], *, strict: bool) -> bool:
+    """Tell whether `low` is a time and not the number or the word of a thing.
+
+    Where it is not `strict`, "until" or the like stands before it.
+    """
+    has_day = any(_is_day(low, at, strict=strict) for at in range(len(low)))
+    has_hour = False
+    for at, word in enumerate(low):
+        if not (word[0].isdecimal() or (word in NUMBERS and word not in ("a", "an"))):
+            continue
+        before, then = _beside(low, at)
+        if {before, then} & (MONTHS.keys() | {"of", "de"}) or then in LENGTHS:
+            continue
+        if then in _HOUR_SIGNS or before in BEFORE_HOURS or low[:at][-2:] == ["quarter", "to"]:
+            has_hour = True
+        elif _YEAR.fullmatch(word) or (word not in NUMBERS and not word.isdecimal()):
+            has_hour |= _is_hour(word, strict=strict and not has_day)
+        elif strict and before not in FROM | TO and then not in TO:
+            return False  # the 5 of a Golf
+    return has_day or has_hour or not strict
+
+
+_HOUR_SIGNS: Final = OCLOCK | {"am", "pm", "a.m", "p.m"}
+_YEAR: Final = re.compile("20[0-9]{2}")
+
+
+def _beside(low: list[str], at: int) -> tuple[str, str]:
+    """Return the words before and behind the one at `at`, without the point of "Dec."."""
+    before = low[at - 1] if at else ""
+    then = low[at + 1] if at + 1 < len(low) else ""
+    return before.rstrip("."), then.rstrip(".")
+
+
+def _is_day(low: list[str], at: int, *, strict: bool) -> bool:
+    """Tell whether the word at `at` names a day, or a part of one."""
+    word = low[at].rstrip(".")
+    before, then = _beside(low, at)
+    if word in WEEKDAYS:
+        return not strict or word not in SHORT_WEEKDAYS
+    if word in WEEKS | MONTH | {"night", "nacht"}:
+        return not strict or before in THIS | NEXT
+    if word in MONTHS:
+        return before[:1].isdecimal() or then[:1].isdecimal() or before in ("of", "de")
+    if re.fullmatch(r"[0-9]{1,2}/[0-9]{1,2}", word):
+        return before in AT  # on 24/12, but no model in 1/24
+    return (
+        word in _DAYS
+        or _DATE.fullmatch(low[at]) is not None
+        or ("-" in word and WEEKDAYS.keys() >= set(word.split("-")))  # fri-sun
+    )
+
+
+_DAYS: Final = frozenset().union(DAYS_ON, HOURS_TODAY, HOLIDAYS, WEEKENDS, HOURS)
+
+
+def _is_hour(word: str, *, strict: bool) -> bool:
+    """Tell 18:00, 7pm and 19:00-23:00 from the scale 1:18 and the size 3-6."""
+    hours = [_HOUR.fullmatch(part) for part in re.split("[-–]", word)]
+    if not all(hours) or len(hours) > 2:
+        return False
+    sure = [hour for hour in hours if hour and (hour[3] or (hour[2] and ":" in hour[0]))]
+    return bool(sure) and (not strict or any(hour[3] or hour[1] not in "123" for hour in sure))

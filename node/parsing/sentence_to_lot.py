@@ -1,0 +1,314 @@
+"""What a sentence says, in the fields of an offer or a request as the local API takes it."""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+
+from passby.node.parsing.amount_words import PACKS
+from passby.node.parsing.amounts import TypedAmount
+from passby.node.parsing.datetime_grammar import Span
+from passby.node.parsing.lot_fields import terms_json
+from passby.node.parsing.numbers import DIGITS
+from passby.node.parsing.offer_edits import LotFacts, TypedChange
+from passby.node.parsing.sentence_money import take_falling
+from passby.node.parsing.sentence_parts import Sentence
+from passby.node.parsing.times import show_span
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+from passby.protocol.loan_due_dates import DAY_S, is_due_with_window
+from passby.protocol.price import Price
+from passby.protocol.units import Unit
+
+NAME_MAX: Final = 120
+"""Characters; the same as in protocol/payloads.py, which takes too long to import here."""
+LENT_FOR_S: Final = 7 * 86_400
+"""How long a loan is for whoever does not say it."""
+CellOf = Callable[[str], str]
+"""Returns the cell of a place that was named."""
+
+
+def lot_name(said: Sentence, amount: TypedAmount) -> str:
+    """Return what a lot of `amount` is called.
+
+    Raises:
+        UsageError: it has no name, or one that is too long.
+    """
+    name = unicodedata.normalize("NFC", said.name).strip()
+    part = getattr(said.amount, "words", "") if amount is said.amount else ""
+    if part and amount.value == 1 and not part[0].isdecimal():
+        name = f"{name}, {part}"  # "half a bottle" is one piece, and others must know which
+    if not 1 <= len(name) <= NAME_MAX:
+        raise UsageError(
+            _(
+                "A name has 1 to {most} characters, this one {length}.",
+                most=NAME_MAX,
+                length=len(name),
+            ),
+            "Say the rest with --text." if name else "Say what it is in a few words.",
+        )
+    return name
+
+
+def name_for_all(said: Sentence, amount: TypedAmount) -> str:
+    """Return `lot_name` with the crates in which it is counted: neighbours see only pieces.
+
+    Raises:
+        UsageError: as `lot_name`.
+    """
+    name = lot_name(said, amount)
+    typed = getattr(said.amount, "words", "").split() if amount is said.amount else []
+    packs = typed[-1] if 1 <= len(typed) <= _NUMBER_AND_PACK and amount.unit is Unit.PIECE else ""
+    is_unsaid = packs.casefold() in PACKS and packs not in name
+    return f"{name}, {packs}"[:NAME_MAX] if is_unsaid else name
+
+
+_NUMBER_AND_PACK: Final = 2
+
+
+def said_besides(
+    side: str, said: Sentence, cell_of: CellOf, *, has_place: bool = False, has_way: bool = False
+) -> dict[str, Any]:
+    """Return the times, places and shares that a sentence names; None for each other.
+
+    Args:
+        side: `offer` or `request`.
+        said: the sentence.
+        cell_of: finds a place.
+        has_place: it is said elsewhere where the lot is.
+        has_way: it is said elsewhere where it goes.
+
+    Raises:
+        UsageError: a place that nobody knows.
+    """
+    found: dict[str, Any] = {"until_ms": said.until_ms}
+    is_wished_until = side != "offer" and said.is_lent and said.until_ms is not None
+    if said.window is not None and not (is_wished_until and said.window.until_ms == said.until_ms):
+        found["window"] = {"from_ms": said.window.from_ms, "until_ms": said.window.until_ms}
+    if said.place is not None and not has_place:
+        found["cell"] = cell_of(said.place)
+    if side == "offer":
+        found["lent_s"] = said.lent_s
+        found["trusted_until_ms"] = said.trusted_until_ms
+        found["per_person"] = said.per_person and said.per_person.value
+    return found | ({} if has_way else way_of(said, cell_of, has_place=has_place))
+
+
+def changed_fields(said: TypedChange, cell_of: CellOf) -> dict[str, Any]:
+    """Return the fields of an offer that a sentence changes.
+
+    Raises:
+        UsageError: a place that nobody knows.
+    """
+    changes: dict[str, Any] = {}
+    if said.name is not None:
+        changes["name"] = said.name
+    if said.amount is not None:
+        changes["amount"] = said.amount.value
+    if said.price is not None:
+        changes["price"] = {"knots": [], **terms_json(said.price)}
+    if said.until_ms is not None:
+        changes["until_ms"] = said.until_ms
+    if said.window is not None:
+        changes["window"] = {"from_ms": said.window.from_ms, "until_ms": said.window.until_ms}
+    if said.lent_s is not None:
+        changes["lent_s"] = said.lent_s
+    if said.per_person is not None:
+        changes["per_person"] = said.per_person
+    if said.trusted_until_ms is not None:
+        changes["trusted_until_ms"] = said.trusted_until_ms
+    if said.place is not None:
+        changes["cell"] = cell_of(said.place)
+    return changes
+
+
+def lent_until_ms(lot: dict[str, Any], now_ms: int) -> int | None:
+    """Return when a thing is due whenever it is fetched; None if it is lent for so long.
+
+    `lot` is one as the local API shows or takes it; one that is not yet offered is so at `now_ms`.
+    """
+    days, lent_s = lot.get("window"), lot.get("lent_s")
+    if not days or not lent_s:
+        return None
+    offered_ms = lot.get("at_ms") or now_ms
+    is_due = is_due_with_window(lent_s, days["from_ms"], days["until_ms"], offered_ms)
+    return int(days["until_ms"]) if is_due else None
+
+
+def loan_notes(side: str, said: Sentence) -> tuple[str, ...]:
+    """Return what holds for a loan "until six": a day or less counts from when it is fetched."""
+    lent_s = said.lent_s
+    if side != "offer" or said.until_ms is None or lent_s is None or lent_s > DAY_S:
+        return ()
+    return (
+        _(
+            "It is lent for {span} from when it is fetched, so it may come back after its last day "
+            "or hour on offer.",
+            span=show_span(lent_s * 1000),
+        ),
+    )
+
+
+def lot_facts(lot: dict[str, Any]) -> LotFacts:
+    """Return what a change counts from, of an offer as the local API shows it."""
+    price, window = lot["price"], lot["window"]
+    return LotFacts(
+        lot["name"] or "",
+        TypedAmount(lot["remaining"] or 1, Unit(lot["unit"])),
+        Price(price["minor"], price["per_amount"], price["currency"]),
+        lot["until_ms"],
+        Span(window["from_ms"], window["until_ms"]) if window else None,
+        is_lent=bool(lot["lent_s"]),
+    )
+
+
+# Where a lot goes that is said in words: "ride to the station", "take a sofa to Utrecht".
+
+
+_RIDE: Final = re.compile(
+    r"\b(?:ride|lift|seat|carpool|mitfahr\w*|fahrt|rit|meerijden|trajet|covoiturage|viaje)s?\b",
+    re.IGNORECASE,
+)
+_CARRIED: Final = re.compile(
+    r"(?:(?:somebody|someone|jemand|iemand),? (?:who|to|that|der|die) )?"
+    r"(?:(?:takes?|brings?|carry|carries|transports?|moves?|delivers?|drives?) .+? to (?P<en>.+)"
+    r"|.+? nach (?P<de>.+?) (?:bringt|mitnimmt|bringen|mitnehmen|fährt|transportiert)"
+    r"|.+? naar (?P<nl>.+?) (?:brengt|meeneemt|brengen|meenemen|rijdt|vervoert))",
+    re.IGNORECASE,
+)
+"""Who wants something brought, and to where."""
+_SPANISH: Final = re.compile(r"\b(?:viaje|trayecto|llevar|trajet|covoiturage)", re.IGNORECASE)
+"""Where "a" is a direction."""
+_HOUR: Final = re.compile(
+    r"(?<=[a-z])(?<! at)(?<! um)(?<! om)(?<! to) (?=\d{1,2}(?:[:.]\d\d)?(?: ?[ap]m)?(?:$|,| \d))",
+    re.IGNORECASE,
+)
+
+
+def with_hour(words: str) -> str:
+    """Return a sentence in which "friday 7" is an hour, which it is only for a ride."""
+    return _HOUR.sub(" at ", words, count=1) if _RIDE.search(words) else words
+
+
+def way_of(
+    said: Sentence, cell_of: Callable[[str], str], *, has_place: bool = False
+) -> dict[str, str]:
+    """Return the cells between which a lot goes, as its words say; none for what stays in place.
+
+    Args:
+        said: the words.
+        cell_of: finds a place.
+        has_place: it is said elsewhere where the way begins.
+
+    Raises:
+        UsageError: a ride to a place that nobody knows: it would fit no other.
+    """
+    goal, start = said.to, said.start
+    if carried := _CARRIED.fullmatch(said.name.strip()):
+        goal = next(filter(None, carried.groups()))
+    if goal is None:
+        return {}
+    if f" a {goal}" in said.name and not _SPANISH.search(said.name):
+        return {}  # a seat in *a car*
+    try:
+        found = {"carry_to": cell_of(goal)}
+    except UsageError:
+        if carried or _RIDE.search(said.name):
+            raise
+        return {}
+    if start is not None and not has_place:
+        found["cell"] = cell_of(start)
+    return found
+
+
+# Several things in one sentence, each with a price: "a toaster for 8 and a kettle for 6 euro".
+
+
+_CURRENCY: Final = r"(?:euros?|eur|€|dollars?|pounds?|£|\$|francs?|franken|chf)"
+_FOR: Final = r"(?:for|für|voor|pour|por|para|à)"
+_EACH: Final = (
+    r"(?:\s(?:each|apiece|a piece|per piece|for all|in all|pro stück|per stuk|pièce|chacune?"
+    r"|cada un[oa]))"
+)
+_NEXT: Final = r"(?:\s*[,;]\s*(?:(?:and|und|en|et|y|e)\s)?|\s(?:and|und|en|et|y|plus|\+|&)\s)"
+_WHEN: Final = (
+    r"(?:until|till|this|today|tonight|tomorrow|bis|heute|morgen|dieses|tot|vandaag|dit"
+    r"|jusqu|ce|hasta|hoy|este)"
+)
+_PRICED: Final = re.compile(
+    rf"(?P<thing>[^\W\d_][^\n]*?|[0-9]+\s[^\n]*?[^\W\d_][^\n]*?)[\s,:]+"
+    rf"(?:(?P<for>{_FOR})\s)?(?P<sign>[€$£]\s?)?(?P<number>{DIGITS})"
+    rf"(?:\s?(?P<currency>{_CURRENCY}))?"
+    rf"(?P<each>{_EACH})?(?P<end>{_NEXT}|\s*[.!]?$|(?=,?\s{_WHEN}\b[^,;]*$))",
+    re.IGNORECASE,
+)
+_NO_THING: Final = re.compile(
+    r"(?:(?:it|they|was|were|costs?|worth|originally|instead|minus|less|with|without|only|but|or"
+    r"|all|both|each|together|the (?:set|lot)|now|then|falls?|falling|at least|down to|until|for"
+    r"|es|kostete?|statt|mit|ohne|nur|aber|oder|alles?|beide|zusammen|das stück|für"
+    r"|kostte|met|zonder|maar|of|allemaal|samen|voor|il|avec|sans|mais|ou|tous|toutes|les deux"
+    r"|ensemble|pour|con|sin|pero|o|todos?|todas|juntos|por|para"
+    r"|[0-9]+ (?:for|für|voor|pour|por|para))\b.*"
+    r"|(?:one|two|three|four|five|six|eins|zwei|drei|vier|fünf|sechs|twee|drie|vijf|zes|deux|trois"
+    r"|quatre|cinq|dos|tres|cuatro|cinco)(?: (?:for|für|voor|pour|por|para))?"
+    r"|(?:new|neu|nieuw|neuf|nuevo)(?: price)?|size|model|ages?|größe|maat|taille|talla"
+    r"|(?:the |a )?(?:minimum|maximum|deposit|delivery|shipping|postage|pick-?up|neupreis|np|pfand"
+    r"|kaution|lieferung|versand|vb|nieuwprijs|borg|bezorgen|verzending|caution|livraison|fianza"
+    r"|envío))",
+    re.IGNORECASE | re.DOTALL,
+)
+"""What begins so says more about the thing before it."""
+
+
+def each_priced(text: str) -> list[str]:
+    """Return a sentence for each thing that has a price of its own; none if fewer than two have.
+
+    A currency that is said once is meant for all, and so is what stands behind the last price.
+    """
+    plain = _BRACKETS.sub(r" \1", " ".join(text.split()))
+    if _QUOTED.search(plain) or take_falling(plain)[1] is not None:
+        return []
+    found, at = [], 0
+    while one := _PRICED.match(plain, at):
+        found.append(one)
+        at = one.end()
+    if len(found) < _LEAST or any(_NO_THING.fullmatch(one["thing"]) for one in found):
+        return []
+    money = [(one["sign"] or one["currency"] or "").strip() for one in found]
+    rest = plain[at:].strip(" ,.")
+    if re.search(rf"[0-9]\s?{_CURRENCY}", rest, re.IGNORECASE) or not _are_prices(found, money):
+        return []
+    currency = next((said for said in money if said), "")
+    each: list[str] = []
+    for one, said in zip(found, money, strict=True):
+        thing = one["thing"]
+        if each and (more := _MORE.fullmatch(thing)):
+            each[-1] += f", {more['more']}"
+            thing = more["thing"]
+        price = f"{one['for'] or ''} {one['number']} {said or currency}{one['each'] or ''}"
+        each.append(" ".join(f"{thing} {price}".split()))
+    return [f"{one}, {rest}" if rest else one for one in each]
+
+
+def _are_prices(found: Sequence[re.Match[str]], money: Sequence[str]) -> bool:
+    """Tell whether all numbers are prices: in "iPhone 12, case and charger 200 euro" one is not."""
+    if all(one["for"] or said for one, said in zip(found, money, strict=True)):
+        return True
+    is_list = len(found) > _LEAST and not any("," in one["thing"] for one in found)
+    return is_list and bool(money[-1]) and not any(one["for"] for one in found)
+
+
+_ARTICLE: Final = r"(?:an?|the|my|eine?n?|der|die|das|mein\w*|een|de|het|mijn|une?|le|la|una)"
+_MORE: Final = re.compile(
+    rf"(?P<more>(?!{_ARTICLE}\s)[^,]+),\s(?:(?:and|und|en|et|y)\s)?(?P<thing>{_ARTICLE}\s.+)",
+    re.IGNORECASE,
+)
+"""What is said of the thing before, as in "bike 90 euro, pump included, and a helmet 9 euro"."""
+_BRACKETS: Final = re.compile(
+    rf"\s?\(\s?([€$£]?\s?{DIGITS}(?:\s?{_CURRENCY})?{_EACH}?)\s?\)", re.IGNORECASE
+)
+"""A price in brackets: "a kettle (6 euro), a toaster (8 euro)"."""
+_QUOTED: Final = re.compile(r"[“”„«»]|\".+\"")
+_LEAST: Final = 2

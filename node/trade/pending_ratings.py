@@ -1,0 +1,105 @@
+"""Ratings that were given after the hand-over, and wait at home until their trade is finished."""
+
+from __future__ import annotations
+
+import logging
+from pathlib import Path
+from typing import Annotated, Final
+
+import trio
+from msgspec import Meta
+
+from passby.ledger.audit import lent_in
+from passby.node.clock import Clock
+from passby.node.home.atomic_files import PrivateFile
+from passby.node.home.rollback_guard import RestoredError
+from passby.node.parsing.json_value import HexText, Json
+from passby.node.storage.chains import Chains
+from passby.node.storage.trade_queries import fold_of
+from passby.node.trust.reputation import is_fulfilled, rate, rating_draft
+from passby.protocol.entry_types import STARS_MAX
+from passby.protocol.errors import LocalError, RefusedError
+from passby.protocol.trade import Trade, TradeState
+
+RATINGS_KEPT_MAX: Final = 200
+"""More trades than anybody has unpaid at a time; the oldest is forgotten first."""
+RATINGS_AGAIN_S: Final = 60
+"""When to try again, if nothing could be signed just now."""
+
+log = logging.getLogger(__name__)
+_Kept = dict[HexText, tuple[Annotated[int, Meta(ge=1, le=STARS_MAX)], str | None]]
+
+
+class PendingRatings:
+    """Stars and words of this device that no neighbour has read yet.
+
+    Args:
+        path: the private file that keeps them; None keeps them in memory.
+    """
+
+    def __init__(self, path: Path | None, chains: Chains, clock: Clock) -> None:
+        self._file = PrivateFile[_Kept](path, _Kept, {})
+        self._chains = chains
+        self._clock = clock
+        self._moved = trio.Event()
+
+    async def give(self, trade_id: bytes, stars: int, text: str | None) -> None:
+        """Rate a trade; if only money or a receipt is missing, keep that instead of one before.
+
+        Raises:
+            RefusedError: nothing was handed over, the parties do not agree, or as `rate`.
+        """
+        trade = fold_of(self._chains, trade_id, self._clock())
+        if not self._is_early(trade) and self.shown(trade) is None:
+            await rate(self._chains, trade, stars, text)
+            return
+        rating_draft(self._chains, trade, stars, text)  # what is wrong with it is said now
+        kept = self._file.read() | {trade_id.hex(): (stars, text)}
+        self._file.write(dict(list(kept.items())[-RATINGS_KEPT_MAX:]))
+
+    def shown(self, trade: Trade) -> Json | None:
+        """Return the rating that waits for a trade, as the API has it."""
+        kept = self._file.read().get(trade.id.hex())
+        return {"stars": kept[0], "text": kept[1]} if kept and self._waits(trade) else None
+
+    def see_trade(self, trade: Trade) -> None:
+        if trade.id.hex() in self._file.read():
+            self._moved.set()
+
+    async def run(self) -> None:
+        """Publish each once its trade is finished, and drop it if that goes another way."""
+        while True:
+            self._moved, rest_s = trio.Event(), float("inf")
+            try:
+                for trade_id in list(self._file.read()):
+                    await self._look(trade_id)
+            except LocalError as error:
+                log.warning("a rating stays at home for now: %s", error)
+                rest_s = RATINGS_AGAIN_S
+            with trio.move_on_after(rest_s):
+                await self._moved.wait()
+
+    async def _look(self, trade_id: str) -> None:
+        try:
+            trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
+            if self._waits(trade) or trade_id not in self._file.read():
+                return
+            await rate(self._chains, trade, *self._file.read()[trade_id])
+        except RestoredError:
+            raise
+        except RefusedError as error:  # disputed, given back, forgotten, or rated already
+            log.info("a kept rating is dropped: %s", error.message)
+        # A crash here is safe: a trade is rated only once.
+        self._file.write({one: kept for one, kept in self._file.read().items() if one != trade_id})
+
+    def _waits(self, trade: Trade) -> bool:
+        """Tell whether a kept rating stays at home: a loan is settled before it comes back."""
+        lent = lent_in(trade, self._chains.reader.record)
+        is_out = any(leg.number in lent and leg.returned is None for leg in trade.legs)
+        return self._is_early(trade) or (trade.state is TradeState.SETTLED and is_out)
+
+    def _is_early(self, trade: Trade) -> bool:
+        """Tell whether goods have moved, and the trade is on its way to a good end."""
+        if trade.state is TradeState.RETURNED:
+            return not is_fulfilled(trade) and bool(lent_in(trade, self._chains.reader.record))
+        return trade.state in (TradeState.IN_CUSTODY, TradeState.DELIVERED)

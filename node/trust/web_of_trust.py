@@ -1,0 +1,328 @@
+"""Trusted people: who is vouched for, as seen from this device; and whom the person has blocked.
+
+`ledger.reputation` computes it from four sources: the person's own devices, the people they follow,
+those with whom a trade was settled, and the vouches of everybody reached so. How many entries of an
+author's chain are stored here (its share) depends on it.
+
+The parties of an open trade that binds this device have a full share until its end, whoever they
+are; nobody is trusted because of them.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Final
+
+import trio
+
+from passby.ledger.entry_drafts import Draft
+from passby.ledger.frame_ingest import Places
+from passby.ledger.limits import UNVOUCHED_ENTRIES, VOUCHED_ENTRIES
+from passby.ledger.reputation import shares
+from passby.node.callbacks import Callbacks
+from passby.node.network.blocklist import Block, Blocklist
+from passby.node.network.interface import PeerId
+from passby.node.storage.chains import Chains
+from passby.protocol.entry import Record
+from passby.protocol.entry_types import EntryType
+from passby.protocol.errors import DamagedError, LocalError
+from passby.protocol.keys import KEY_BYTES
+from passby.protocol.limits import SEQ_MAX
+from passby.protocol.payloads import Vouched, encode_payload
+from passby.protocol.trade import OPEN_STATES, Trade, TradeState
+
+TRUST_AGAIN_S: Final = 1.0
+"""The least time between two computations of who is vouched for: a few milliseconds each."""
+
+log = logging.getLogger(__name__)
+
+
+class WebOfTrust:
+    """The people this device trusts, and how much of each author's chain it stores.
+
+    Args:
+        chains: reads vouches, tells of new ones, appends own ones.
+        person: the root of this device's person. None on a trip: whoever asks neighbours for the
+            person's other devices, or for those they vouch for, shows whose device this is.
+        is_blocked: whether the person has blocked an author. Whoever changes what it returns calls
+            `blocked`.
+    """
+
+    def __init__(
+        self,
+        chains: Chains,
+        person: bytes | None,
+        is_blocked: Callable[[bytes], bool] = lambda _author: False,
+    ) -> None:
+        self._is_blocked = is_blocked
+        self._chains = chains
+        self._person = person
+        self._own = {chains.author}
+        self._others: set[bytes] = set()
+        """Authors known here to be devices of other people."""
+        self._followed: frozenset[bytes] = frozenset()
+        self._settled: dict[bytes, None] = {}
+        self._engaged: dict[bytes, frozenset[bytes]] = {}
+        """Open trade that binds this device -> its other parties."""
+        self._binding: frozenset[bytes] = frozenset()
+        """All those parties."""
+        self._shares: Mapping[bytes, int] = {}
+        self._wakeup = trio.Event()
+        self.on_changed = Callbacks[Callable[[Sequence[bytes]], None]]()
+        """Called with the authors whose share has changed."""
+        chains.on_records(self._heard)
+        chains.on_bulk(self._heard_bulk)
+        chains.on_frozen(self._stale)
+        chains.on_freed(self._stale)
+        chains.on_forgotten(lambda gone: self._others.difference_update(gone.authors))
+        self._compute()
+
+    # --- asking ----------------------------------------------------------------------
+
+    def share(self, author: bytes) -> int:
+        """Return how many entries of the author's chain are stored here, SEQ_MAX for all."""
+        if author in self._own or author in self._binding:
+            return SEQ_MAX
+        if self._is_blocked(author):
+            return 0
+        if author in self._followed:
+            return SEQ_MAX
+        return self._shares.get(author, UNVOUCHED_ENTRIES)
+
+    def has(self, author: bytes) -> bool:
+        """Tell whether an author is trusted: own, followed or vouched for, and not frozen."""
+        known = author in self._own or author in self._followed or author in self._shares
+        return known and not self._is_excluded(author)
+
+    def is_near(self, author: bytes) -> bool:
+        """Tell whether this person vouches for or follows an author, or has traded with it.
+
+        Authors that only others vouch for may all be keys of one and the same neighbour.
+        """
+        return self._shares.get(author) == VOUCHED_ENTRIES and not self._is_excluded(author)
+
+    def _is_excluded(self, author: bytes) -> bool:
+        return self._chains.is_frozen(author) or self._is_blocked(author)
+
+    def is_bound_to(self, author: bytes) -> bool:
+        """Tell whether an author is a party of an open trade that binds this device."""
+        return author in self._binding
+
+    def blocked(self, authors: Iterable[bytes]) -> None:
+        """Note that these authors are blocked now, or no longer."""
+        self._compute()
+        self._tell(authors)
+
+    def members(self) -> list[bytes]:
+        """Return the person's known devices, then all who are vouched for."""
+        return [*self._own, *self._shares]
+
+    def vouched_for(self) -> list[bytes]:
+        """Return for whom this device vouches, in the order of the vouches."""
+        return self._chains.reader.vouched_by(self._chains.author)
+
+    @property
+    def own(self) -> frozenset[bytes]:
+        """The person's devices that are known here."""
+        return frozenset(self._own)
+
+    @property
+    def shares(self) -> Mapping[bytes, int]:
+        """Author -> share, of all who are vouched for."""
+        return self._shares
+
+    # --- what trust is made of -------------------------------------------------------
+
+    async def vouch(self, author: bytes, *, stands: bool, token: bytes | None = None) -> None:
+        """Vouch for an author in the own chain, or take that back, unless it is so already.
+
+        With an invite's token the entry is written in any case: that marks the token as used.
+        """
+        if token is None and (author in self.vouched_for()) == stands:
+            return
+        payload = None if token is None else encode_payload(Vouched(token))
+        draft = Draft(EntryType.VOUCH, facts=(author, int(stands)), payload=payload)
+        await self._chains.say(lambda _at_ms: [draft])
+
+    def follow(self, authors: Iterable[bytes]) -> None:
+        """Note that these authors, and no others, are followed."""
+        before, self._followed = self._followed, frozenset(authors)
+        self._compute()
+        self._tell(before ^ self._followed)
+
+    def meet(self, author: bytes) -> None:
+        """Find out whether an author that is new here is one of the person's own devices."""
+        if self._person is None or author in self._own or author in self._others:
+            return
+        person = self._chains.reader.person_of(author)
+        if person not in (author, self._person):
+            # Whose device it is never changes, so this need not be asked again.
+            self._others.add(author)
+        elif person == self._person:
+            self._own.add(author)
+            self._compute()
+            self._tell([author])
+
+    def see_trade(self, trade: Trade) -> None:
+        me = self._chains.author
+        others = frozenset(trade.parties()) - {me}
+        written = trade.taker == me or any(leg.reserves for leg in trade.legs if leg.lister == me)
+        if trade.state is TradeState.SETTLED and not others <= self._settled.keys():
+            self._settled.update(dict.fromkeys(sorted(others)))
+            self._compute()
+        if written and trade.state in OPEN_STATES:
+            self._engaged[trade.id] = others
+        elif self._engaged.pop(trade.id, None) is None:
+            return
+        before = self._binding
+        self._binding = frozenset().union(*self._engaged.values())
+        self._tell(before ^ self._binding)
+
+    def _heard(self, records: Sequence[Record]) -> None:
+        vouches = [r.entry.author for r in records if r.entry.body.type == EntryType.VOUCH]
+        if self._own.intersection(vouches):
+            self._compute()
+        elif any(author in self._shares or author in self._followed for author in vouches):
+            self._wakeup.set()
+
+    async def _heard_bulk(self, _places: Places) -> None:
+        self._wakeup.set()
+
+    def _stale(self, _author: bytes) -> None:
+        self._wakeup.set()
+
+    async def run(self) -> None:
+        """Compute trust again after changes, at most every TRUST_AGAIN_S, until cancelled."""
+        while True:
+            await self._wakeup.wait()
+            self._wakeup = trio.Event()
+            try:
+                self._compute()
+            except DamagedError as error:
+                # The result of before counts until the chain is repaired.
+                log.warning("cannot find out who is vouched for: %s", error)
+            await trio.sleep(TRUST_AGAIN_S)
+
+    def _compute(self) -> None:
+        before = self._shares
+        self._shares = shares(
+            self._own,
+            [*self._followed, *self._settled],
+            self._chains.reader.vouched_by,
+            self._is_excluded,
+        )
+        self._tell(
+            author
+            for author in before.keys() | self._shares.keys()
+            if before.get(author) != self._shares.get(author)
+        )
+
+    def _tell(self, authors: Iterable[bytes]) -> None:
+        changed = sorted(authors)
+        if changed:
+            for tell in self.on_changed:
+                tell(changed)
+
+
+# Blocking: the person no longer sees somebody.
+#
+# No new entries of a blocked author are stored, its lots disappear from the books, its messages are
+# refused, and its nodes may not connect. Nobody is told. Neighbours that pass its entries on are
+# not punished: they may think otherwise. One exception: while a trade is open that binds this
+# device, the other parties are heard until its end, so that the person can keep a promise.
+
+
+class BlockedAuthors:
+    """The authors that are blocked: named devices, and all devices of named persons.
+
+    It must subscribe to `chains` before the market does, so that a new device of a blocked person
+    is blocked before its lots reach a book.
+    """
+
+    def __init__(self, chains: Chains, blocked: Blocklist) -> None:
+        self._chains = chains
+        self.blocked = blocked
+        self._roots: dict[bytes, Block] = {}
+        self._named: dict[bytes, Block] = {}
+        self._authors: dict[bytes, Block] = {}
+        self._neighbours: dict[PeerId, bytes] = {}
+        self.on_changed = Callbacks[Callable[[frozenset[bytes]], None]]()
+        """Called with authors that are blocked now and were not, or the other way round."""
+        self.is_needed: Callable[[bytes], bool] = lambda _author: False
+        """Whether a blocked author's node may stay connected, because of an open trade."""
+        self._compute()
+        blocked.on_changed(self._compute_and_tell)
+        chains.on_heads(self._block_new_devices)
+
+    def has(self, author: bytes) -> bool:
+        return author in self._authors
+
+    @property
+    def authors(self) -> frozenset[bytes]:
+        return frozenset(self._authors)
+
+    def introduced(self, peer: PeerId, author: bytes | None) -> None:
+        """Note whose node a neighbour says it is; None once it has gone."""
+        self._neighbours.pop(peer, None)
+        if author is not None:
+            self._neighbours[peer] = author
+            self._block_peers((author,))
+
+    def author_at(self, peer: PeerId) -> bytes | None:
+        """Return which chain a connected peer says is its own."""
+        return self._neighbours.get(peer)
+
+    def _block_peers(self, authors: Iterable[bytes]) -> None:
+        """Block the connected nodes of those of `authors` that are blocked."""
+        asked = set(authors)
+        for peer, author in list(self._neighbours.items()):
+            block = self._authors.get(author)
+            if author in asked and block is not None and not self.is_needed(author):
+                try:
+                    self.blocked.note_peer(block, peer)
+                except LocalError as error:
+                    log.warning("the node of somebody you blocked stays connected: %s", error)
+
+    def _compute(self) -> frozenset[bytes]:
+        """Find out who is blocked; return the authors for whom that has changed."""
+        before = self._authors.keys()
+        keys = {block: _key(block.value) for block in self.blocked.all()}
+        self._roots = {key: block for block, key in keys.items() if key and block.kind == "person"}
+        self._named = {key: block for block, key in keys.items() if key and block.kind == "author"}
+        self._authors = dict(self._named)
+        for root, block in self._roots.items():
+            for device in self._chains.reader.devices(root):
+                self._authors[device.key] = block
+        self._authors.pop(self._chains.author, None)
+        return frozenset(before ^ self._authors.keys())
+
+    def _compute_and_tell(self) -> None:
+        self._tell(self._compute())
+
+    def _block_new_devices(self, authors: Iterable[bytes]) -> None:
+        """Block those of `authors` that turn out to be devices of a blocked person."""
+        if not self._roots:
+            return
+        fresh: set[bytes] = set()
+        for author in authors:
+            if author not in self._authors and author != self._chains.author:
+                block = self._roots.get(self._chains.reader.person_of(author))
+                if block is not None:
+                    self._authors[author] = block
+                    fresh.add(author)
+        self._tell(frozenset(fresh))
+
+    def _tell(self, changed: frozenset[bytes]) -> None:
+        for tell in self.on_changed if changed else ():
+            tell(changed)
+        if changed:
+            self._block_peers(changed)
+
+
+def _key(text: str) -> bytes | None:
+    try:
+        key = bytes.fromhex(text)
+    except ValueError:
+        return None
+    return key if len(key) == KEY_BYTES else None

@@ -1,0 +1,167 @@
+"""What the fields of a form say about a thing, before neighbours hear of it.
+
+Browsers send the form while somebody types, and again with its button. Both read it here.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any, Final, NamedTuple
+
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.market.limits import LISTED_FOR_S
+from passby.node.market.listing import UNSAID
+from passby.node.parsing.amounts import parse_amount
+from passby.node.web import formatting
+from passby.node.web.lot_view import ThingView, facts_of, thing_view
+from passby.node.web.request_context import RequestContext, shown_error
+from passby.protocol.errors import LocalError, UsageError
+from passby.protocol.i18n import gettext as _
+
+_READ: Final = ("amount", "price", "until", "window", "place", "measure")
+"""Fields that the local API reads beside the words."""
+
+
+class Understood(NamedTuple):
+    """What a form says.
+
+    Attributes:
+        lot: for the local API, None where the words cannot be read or mean two things.
+        view: as a neighbour sees it.
+        said: the same in a few words.
+        much, price, until, meeting: what is taken where the field of that name is empty.
+        every_s: after how many seconds it comes again.
+        notes: what was guessed.
+        readings: what the words may mean, to choose from.
+        faults: what is wrong, by the name of the field.
+    """
+
+    lot: dict[str, Any] | None = None
+    view: ThingView | None = None
+    said: str = ""
+    much: str = ""
+    price: str = ""
+    until: str = ""
+    meeting: str = ""
+    every_s: int | None = None
+    notes: tuple[str, ...] = ()
+    readings: tuple[dict[str, Any], ...] = ()
+    faults: Mapping[str, dict[str, Any]] = {}
+
+
+async def understood(
+    visit: RequestContext, typed: Mapping[str, str], side: str, *, lend: bool | None = None
+) -> Understood:
+    """Return what the fields of a form say."""
+    body = {key: typed[key] for key in _READ if typed.get(key, "").strip()}
+    usual = formatting.until(visit.now_ms + LISTED_FOR_S * 1000, visit.now_ms, visit.zone)
+    if not (said := typed.get("what", "").strip()):
+        return Understood(until=usual)
+    try:
+        found = await visit.ask(visit.node.understood.lot, words=said, side=side, lend=lend, **body)
+    except LocalError as error:
+        return Understood(until=usual, faults={"what": shown_error(error)})
+    lot, faults = found["lot"], found.get("faults", {})
+    if lot is None:
+        return Understood(until=usual, readings=tuple(found["readings"]))
+    if text := typed.get("text", "").strip():
+        lot["text"] = text
+    if pictures := typed.get("pictures", "").split():
+        lot["pictures"] = pictures
+    if side == "offer":
+        faults = {**faults, **_bounded(lot, typed)}
+    if lot["name"].partition(" ")[0].islower():  # and no "iPhone"
+        lot["name"] = lot["name"][:1].upper() + lot["name"][1:]
+    return _shown(visit, typed, lot, found, faults, usual)
+
+
+def _bounded(lot: dict[str, Any], typed: Mapping[str, str]) -> dict[str, dict[str, Any]]:
+    """Put into an offer how much one person gets, and for how long; return what is wrong."""
+    faults = {}
+    if share := typed.get("share", "").strip():
+        lot["per_person"] = None
+        with suppress(UsageError):
+            found = parse_amount(share)
+            lot["per_person"] = found.value if found.unit.value == lot["unit"] else None
+        if not lot["per_person"]:
+            whole = formatting.amount(lot["amount"], lot["unit"])
+            faults["share"] = {"message": _("Say which part of {whole}.", whole=whole)}
+    if lot.get("lent_s") and (days := typed.get("days", "").strip()):
+        if re.fullmatch("[1-9][0-9]{0,2}", days):
+            lot["lent_s"] = int(days) * 24 * 3600
+        else:
+            faults["days"] = {"message": _("Give a number of days, from 1 to 999.")}
+    return faults
+
+
+def _shown(
+    visit: RequestContext,
+    typed: Mapping[str, str],
+    lot: dict[str, Any],
+    found: dict[str, Any],
+    faults: Mapping[str, dict[str, Any]],
+    usual: str,
+) -> Understood:
+    now_ms, zone = visit.now_ms, visit.zone
+    seen = seen_by_others(lot, now_ms) | {"category": found["category"]}
+    if "price" not in lot and typed.get("way") == "sell":
+        seen["price"] = {**seen["price"], "minor": ANY_PRICE_MINOR}  # not said yet
+    view = thing_view(seen, now_ms, zone)
+    much = "" if lot["amount"] == 1 else formatting.amount(lot["amount"], lot["unit"])
+    said = found["understood"][1]
+    if much and not typed.get("amount", "").strip() and said.startswith(f"{much} "):
+        much = said.removesuffix(" pc")  # "3 jars" says more than "3"
+    is_any = lot.get("price", {}).get("minor") == ANY_PRICE_MINOR
+    price = formatting.price_tag(seen, now_ms) if "price" in lot and not is_any else ""
+    until = formatting.until(lot["until_ms"], now_ms, zone) if "until_ms" in lot else usual
+    facts = [fact.text for fact in facts_of(seen, now_ms, zone)]
+    window = lot.get("window")
+    return Understood(
+        lot=lot,
+        view=view,
+        said=". ".join([", ".join(part for part in (view.name, much, price) if part), *facts]),
+        much=much or "1",
+        price=price,
+        until=until,
+        meeting=formatting.span(window["from_ms"], window["until_ms"], now_ms, zone)
+        if window
+        else "",
+        every_s=found["every_s"],
+        notes=tuple(found["notes"]),
+        faults={name: fault | {"hint": _hint(name)} for name, fault in faults.items()},
+    )
+
+
+def _hint(field: str) -> str:
+    """Return how to fill in a field that cannot be read."""
+    hints = {
+        "amount": _("Write it like this: 3, a dozen, 200 ml"),
+        "price": _("Write it like this: 4 euro, 2 euro each, 5 euro for all"),
+        "until": _("Write it like this: saturday, 2 weeks, 24 December"),
+        "window": _("Write it like this: today 18:00-20:00, saturday 9:00-12:00"),
+        "share": _("Write it like this: 3, a dozen, 200 ml"),
+        "place": _("Name a town, a quarter or a postcode."),
+    }
+    return hints.get(field, "")
+
+
+def seen_by_others(lot: dict[str, Any], now_ms: int) -> dict[str, Any]:
+    """Return a lot that is not listed yet as the local API shows one of a neighbour."""
+    free = {"minor": 0, "per_amount": lot["amount"] or 1, "currency": "EUR"}
+    return {
+        **UNSAID,
+        "way": None,
+        "id": "",
+        "own": False,
+        "other_device": False,
+        "author_name": "",
+        "distance_m": None,
+        "fits_yours": [],
+        "category": "",
+        "remaining": lot["amount"],
+        "price": free,
+        "until_ms": now_ms + LISTED_FOR_S * 1000,
+        **lot,
+    }

@@ -1,0 +1,270 @@
+"""Money, times and ways as a page says them: "€ 3", "tomorrow at 17:30", "3 minutes' walk"."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime, timedelta, tzinfo
+from typing import Any, Final
+
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.parsing.amounts import TypedAmount, show_amount
+from passby.node.parsing.prices import decimals_of
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import current_language, gettext_plural
+from passby.protocol.i18n import gettext as _
+from passby.protocol.price import price_from
+from passby.protocol.units import Unit
+
+_TABLES: Final = tables(__file__)
+
+_SIGNS: Final = {"EUR": "€", "USD": "$", "GBP": "£", "JPY": "¥"}
+_COMMA: Final = frozenset({"de", "nl", "fr", "es"})
+"""Languages that write 3,50."""
+_WEEKDAYS: Final = tuple(lines_of(_TABLES["weekdays"]).values())
+_MONTHS: Final = tuple(lines_of(_TABLES["months"]).values())
+_WALKED_M_PER_MIN: Final = 80
+_WALKED_MIN: Final = 30
+"""Whoever needs longer does not walk; kilometres say more then."""
+_WEEK_DAYS: Final = 7
+_YEAR_UNSAID_DAYS: Final = 90
+"""In December nobody asks which 4 January is meant."""
+_SHORT_DAY: Final = 2
+"""Letters by which a day of the week is known."""
+_CONDITIONS: Final = lines_of(_TABLES["conditions"])
+
+
+def money(minor: int, currency: str) -> str:
+    """Return money with its sign: "€ 3", "€ 3.50"; in German "3,50 €"."""
+    decimals = _decimals(currency)
+    whole, part = divmod(minor, 10**decimals)
+    number = f"{whole:,}".replace(",", "\N{NARROW NO-BREAK SPACE}")
+    language = current_language().split("-")[0]
+    if part:
+        number += ("," if language in _COMMA else ".") + f"{part:0{decimals}}"
+    sign = _SIGNS.get(currency, currency)
+    space = "\N{NO-BREAK SPACE}"
+    return f"{number}{space}{sign}" if language in _COMMA - {"nl"} else f"{sign}{space}{number}"
+
+
+def plain_money(minor: int, currency: str, point: str = "") -> str:
+    """Return money as a bank's form takes it: "1800.50"; `point` is the reader's unless given."""
+    decimals = _decimals(currency)
+    whole, part = divmod(minor, 10**decimals)
+    point = point or ("," if current_language().split("-")[0] in _COMMA else ".")
+    return f"{whole}{point}{part:0{decimals}}" if decimals else f"{whole}"
+
+
+def _decimals(currency: str) -> int:
+    try:
+        return decimals_of(currency)
+    except UsageError:  # a neighbour's currency may be any three letters
+        return 2
+
+
+def sum_of(debts: Iterable[Mapping[str, Any]]) -> str:
+    """Return what debts of the local API come to, each currency apart; "" for none."""
+    sums = Counter[str]()
+    for one in debts:
+        sums[one["currency"]] += one["minor"]
+    return _(" and ").join(money(minor, currency) for currency, minor in sums.items())
+
+
+def owing(debts: Sequence[Mapping[str, Any]]) -> str:
+    """Return who owes whom how much, of one or more debts that go the same way."""
+    names = dict.fromkeys(one["author_name"] or _("a neighbour") for one in debts)
+    who, owed = _(" and ").join(names), sum_of(debts)
+    is_paid = all(one["said_paid_ms"] for one in debts)
+    if debts[0]["to_you"]:
+        if is_paid:
+            return _("{who} says that {money} is paid", who=who, money=owed)
+        return _("{who} owes you {money}", who=who, money=owed)
+    if is_paid:
+        return _("You have paid {who} {money}", who=who, money=owed)
+    return _("You owe {who} {money}", who=who, money=owed)
+
+
+def amount(value: int, unit: str) -> str:
+    """Return an amount: "200 ml"; "4" for pieces."""
+    if unit == Unit.PIECE.value:
+        return f"{value:,}"
+    try:
+        return show_amount(TypedAmount(value, Unit(unit)))
+    except ValueError:
+        return f"{value:,} {unit}"
+
+
+def number(value: float, digits: int = 1) -> str:
+    """Return a number with so many digits after the point at most: "21.5", in German "21,5"."""
+    text = f"{value:,.{digits}f}"
+    text = text.rstrip("0").rstrip(".") if "." in text else text
+    if current_language().split("-")[0] in _COMMA:
+        text = text.translate(str.maketrans(",.", ".,"))
+    return text
+
+
+def price_tag(lot: dict[str, Any], now_ms: int) -> str:
+    """Return what stands on the price tag of an offer: "free", "€ 4", "€ 2 a piece", "€ 4 ↓"."""
+    terms, unit = lot["price"], lot["unit"]
+    curve = price_from(terms)
+    minor = curve.minor_at(now_ms)
+    falls = any(at_ms > now_ms and then < minor for at_ms, then in curve.knots)
+    if minor >= ANY_PRICE_MINOR:
+        return ""
+    if not minor:
+        return _("swap") if lot.get("swap") else _("free")
+    paid = money(minor, terms["currency"])
+    if lot["remaining"] != terms["per_amount"]:
+        per = terms["per_amount"]
+        if unit in {Unit.PIECE.value, Unit.SEAT.value} and per == 1:
+            paid = _("{price} each", price=paid)
+        elif unit != Unit.PIECE.value or per != 1:
+            paid = _("{price} for {amount}", price=paid, amount=amount(per, unit))
+    return paid + (" ↓" if falls else "")
+
+
+def clock(at: datetime) -> str:
+    """Return a time of day: "17:30"."""
+    return f"{at:%H:%M}"
+
+
+def day(at: datetime, now: datetime) -> str:
+    """Return a day as people name it: "today", "Saturday", "22 October"."""
+    days = (at.date() - now.date()).days
+    if -1 <= days <= 1:
+        return (_("yesterday"), _("today"), _("tomorrow"))[days + 1]
+    if 1 < days < _WEEK_DAYS or -_WEEK_DAYS < days < 0:
+        return _(_WEEKDAYS[at.weekday()])
+    named = _("{day} {month}", day=at.day, month=month(at.month))
+    return named if at.year == now.year or abs(days) < _YEAR_UNSAID_DAYS else f"{named} {at.year}"
+
+
+def month(number: int) -> str:
+    """Return the name of a month, 1 to 12."""
+    return _(_MONTHS[number - 1])
+
+
+def weekday(at: datetime) -> str:
+    """Return the day of the week: "Saturday"."""
+    return _(_WEEKDAYS[at.weekday()])
+
+
+def moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return a day and a time: "today at 17:30"; "later" for what no calendar has."""
+    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    if at is None or now is None:
+        return _("later")
+    return _("{day} at {time}", day=day(at, now), time=clock(at))
+
+
+def until(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return an end: "until 20:00" today, else "until Saturday"."""
+    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    if at is None or now is None:
+        return ""
+    if at.date() == now.date():
+        return _("until {time}", time=clock(at))
+    return _("until {day}", day=day(at - timedelta(minutes=1), now))
+
+
+def last_day(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return the last day before an end: "yesterday", "3 May"."""
+    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    return "" if at is None or now is None else day(at - timedelta(minutes=1), now)
+
+
+def back(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return when something lent is to be back: as `until`, or since when it is late."""
+    if at_ms >= now_ms:
+        return until(at_ms, now_ms, zone)
+    return _("late since {time}", time=ago(at_ms, now_ms, zone))
+
+
+def names_hour(at_ms: int, zone: tzinfo) -> bool:
+    """Tell whether somebody named the hour of an end: any other ends at no full minute."""
+    at = _local(at_ms, zone)
+    return at is not None and not at_ms % 60_000 and clock(at) not in {"00:00", "23:59"}
+
+
+def due(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return when people meet: "Sunday at 11:00" if somebody named the hour, else as `until`."""
+    return (moment if names_hour(at_ms, zone) else until)(at_ms, now_ms, zone)
+
+
+def ago(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return when something was said: "12:04" today, else the day."""
+    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    if at is None or now is None:
+        return ""
+    return clock(at) if at.date() == now.date() else day(at, now)
+
+
+def short_moment(at_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return a time to come in as few letters as can be: "17:30" today, else "Sat 17:30"."""
+    at, now = _local(at_ms, zone), _local(now_ms, zone)
+    if at is None or now is None:
+        return _("later")
+    if at.date() == now.date():
+        return clock(at)
+    if at - now < timedelta(days=_WEEK_DAYS):
+        named = _(_WEEKDAYS[at.weekday()])[:_SHORT_DAY]
+        return named if at.hour == 0 else f"{named} {clock(at)}"
+    return f"{at.day}.{at.month}."
+
+
+def offset_ms(at_ms: int, zone: tzinfo) -> int:
+    """Return how far the clock on the wall is ahead of UTC."""
+    at = _local(at_ms, zone)
+    offset = at.utcoffset() if at is not None else None
+    return 0 if offset is None else round(offset.total_seconds() * 1000)
+
+
+def length(seconds: int) -> str:
+    """Return a length of time: "2 days", "3 weeks"."""
+    hours = round(seconds / 3600)
+    days = round(hours / 24)
+    if days >= 2 * _WEEK_DAYS and not days % _WEEK_DAYS:
+        return gettext_plural(days // _WEEK_DAYS, "{number} week", "{number} weeks")
+    if days and not hours % 24:
+        return gettext_plural(days, "{number} day", "{number} days")
+    if hours:
+        return gettext_plural(hours, "{number} hour", "{number} hours")
+    return gettext_plural(max(1, round(seconds / 60)), "{number} minute", "{number} minutes")
+
+
+def condition(name: str | None) -> str:
+    """Return how good a thing still is; "" where that was not said."""
+    return _(_CONDITIONS[name]) if name in _CONDITIONS else ""
+
+
+def span(from_ms: int, until_ms: int, now_ms: int, zone: tzinfo) -> str:
+    """Return a span of time: "today, 18:00 to 20:00"."""
+    start, end, now = (_local(each, zone) for each in (from_ms, until_ms, now_ms))
+    if start is None or end is None or now is None:
+        return ""
+    if start.date() == end.date():
+        if clock(start) == "00:00" and clock(end) == "23:59":
+            return day(start, now)
+        return _("{day}, {start} to {end}", day=day(start, now), start=clock(start), end=clock(end))
+    return _("{start} to {end}", start=day(start, now), end=day(end, now))
+
+
+def walk(metres: int | None) -> str:
+    """Return how far away something is: "next door", "5 minutes' walk", "4 km"."""
+    if metres is None:
+        return ""
+    minutes = round(metres / _WALKED_M_PER_MIN)
+    if minutes <= 1:
+        return _("around the corner")
+    if minutes <= _WALKED_MIN:
+        return gettext_plural(minutes, "{number} minute’s walk", "{number} minutes’ walk")
+    return _("{kilometres} km", kilometres=f"{round(metres / 1000):,}")
+
+
+def _local(at_ms: int, zone: tzinfo) -> datetime | None:
+    """Return a moment on the clock on the wall; None beyond the year 9999."""
+    try:
+        return datetime.fromtimestamp(at_ms / 1000, zone)
+    except (OverflowError, OSError, ValueError):
+        return None

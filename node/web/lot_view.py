@@ -1,0 +1,484 @@
+"""An offer or a request as pages show it: on a shelf, in a list, and in detail on its own page."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from datetime import tzinfo
+from decimal import Decimal
+from functools import cache
+from typing import Any, Final, Literal, NamedTuple
+
+import trio
+
+from passby.node.idle_scheduling import in_pieces
+from passby.node.market.name_classifier import listed_names
+from passby.node.parsing.sentence_to_lot import lent_until_ms
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.web import formatting
+from passby.node.web.request_context import RequestContext
+from passby.protocol.i18n import gettext as _
+from passby.protocol.i18n import gettext_plural
+from passby.protocol.picture import HASH_BYTES
+from passby.protocol.price import price_from
+from passby.protocol.units import SYMBOL, Unit
+
+LAMP_WITHIN_S: Final = 0.5
+"""For so long a page waits for what neighbours say of somebody's book; then it looks again."""
+
+# The lamp beside a thing and a trade: whether neighbours have seen the same book of its owner.
+
+_THOUSAND: Final = {Unit.GRAM.value: "kg", Unit.MILLILITRE.value: "l"}
+LampState = Literal["lit", "dim", "asking", "false"]
+_ASKING: Final[dict[str, Any]] = {"proven_false": False, "seen_by": [], "asked": 0}
+
+
+class Onlooker(NamedTuple):
+    """A neighbour who has compared a book, and when."""
+
+    author: str
+    name: str
+    when: str
+
+
+class WitnessIndicator(NamedTuple):
+    """How the lamp shines, and what it means.
+
+    Attributes:
+        state: "false" if the owner is proven to keep two books, "asking" while nobody has answered.
+        says: the one sentence beside it.
+        means: what that means for whoever wants the thing, for a tap.
+        by: who has compared the book.
+        path: of the owner's page.
+    """
+
+    state: LampState
+    says: str
+    means: tuple[str, ...]
+    by: tuple[Onlooker, ...]
+    path: str
+
+
+async def lamp_for(visit: RequestContext, entry: str, author: str, name: str) -> WitnessIndicator:
+    """Return the lamp for whoever has written an entry, or gives the goods in a trade.
+
+    Neighbours are asked, and the page does not wait for them for long.
+
+    Args:
+        visit: the request.
+        entry: the id of an offer, or of a trade.
+        author: the key of its owner.
+        name: how the page calls them.
+    """
+    found: dict[str, Any] | None = None
+    with trio.move_on_after(LAMP_WITHIN_S):
+        found = await visit.node.witnesses.seen(entry)
+    return _lamp(visit, _ASKING if found is None else found, author, name, is_asking=found is None)
+
+
+def _lamp(
+    visit: RequestContext, found: dict[str, Any], author: str, name: str, *, is_asking: bool
+) -> WitnessIndicator:
+    by = tuple(
+        Onlooker(
+            one["author"],
+            one["name"] or _("a neighbour"),
+            formatting.ago(one["at_ms"], visit.now_ms, visit.zone),
+        )
+        for one in found["seen_by"]
+    )
+    state: LampState = (
+        "false" if found["proven_false"] else "asking" if is_asking else "lit" if by else "dim"
+    )
+    return WitnessIndicator(
+        state, _says(state, len(by), name), _means(state, name), by, f"/person/{author}"
+    )
+
+
+def _says(state: LampState, number: int, name: str) -> str:
+    """Return the sentence beside the lamp."""
+    match state:
+        case "false":
+            return _("{who}’s book is proven false.", who=name)
+        case "lit":
+            return gettext_plural(
+                number,
+                "{number} neighbour has seen the same book of {who}’s as you.",
+                "{number} neighbours have seen the same book of {who}’s as you.",
+                who=name,
+            )
+        case "asking" | "dim":  # no page shows such a lamp
+            return ""
+
+
+def _means(state: LampState, name: str) -> tuple[str, ...]:
+    """Return what a tap tells, a paragraph each."""
+    if state == "false":
+        return (
+            _("Two of its lines contradict each other, and {who} has signed both.", who=name),
+            _("Do not pay before you have the thing in your hands."),
+        )
+    return (
+        _("All that {who} promises and hands over stands in a signed book.", who=name),
+        _("To sell a thing twice takes two. These neighbours have the same one as you:"),
+    )
+
+
+_BARS: Final = 6
+"""Prices to pick from: as many as a phone shows beside each other."""
+_HOUR_MS: Final = 3_600_000
+_STEPS_MS: Final = tuple(
+    round(hours * _HOUR_MS) for hours in (0.25, 0.5, 1, 2, 3, 6, 12, 24, 48, 96, 168, 336)
+)
+_BAR_HEIGHT: Final = 80
+_LEAST_HEIGHT: Final = 6
+_DRAWN_LEFT: Final = 12
+"""Pieces that are drawn one by one; of more, the number says enough."""
+
+
+class Bar(NamedTuple):
+    """What a thing costs at a time at which one could come; the first is now, with `at_ms` 0."""
+
+    at_ms: int
+    price: str
+    time: str
+    height: int
+
+
+class Fact(NamedTuple):
+    """Something to know about a thing, and the sign before it."""
+
+    icon: str
+    text: str
+
+
+class House(NamedTuple):
+    """A person on the way of trust, and what joins them to the one before."""
+
+    author: str
+    name: str
+    joined: str
+
+
+class Left(NamedTuple):
+    """How much there is: in words, and drawn piece by piece where it is few."""
+
+    text: str
+    drawn: tuple[bool, ...]
+
+
+class HowMuch(NamedTuple):
+    """The field for an amount: its bounds, its unit, and what stands in it at first.
+
+    The numbers are of the lot's own unit; with `in_thousands` people type kg for g, and l for ml.
+    """
+
+    least: int
+    most: int
+    step: int
+    unit: str
+    usual: int
+    in_thousands: bool = False
+
+    def shown(self, amount: int) -> str:
+        """Return one of the numbers as it stands in the field."""
+        return f"{Decimal(amount) / 1000:f}" if self.in_thousands else str(amount)
+
+
+def bars_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> tuple[Bar, ...]:
+    """Return the prices to pick from, of an offer that gets cheaper; else none."""
+    price = price_from(lot["price"])
+    ends_ms = min(price.knots[-1][0], lot["until_ms"]) if price.knots else 0
+    if ends_ms <= now_ms or price.minor_at(ends_ms) >= price.minor_at(now_ms):
+        return ()
+    step = next((each for each in _STEPS_MS if (ends_ms - now_ms) / each < _BARS), None)
+    if step is None:
+        return ()
+    local_ms = formatting.offset_ms(now_ms, zone)
+    first = -(-(now_ms + local_ms + step // 4) // step) * step - local_ms
+    times = [now_ms, *range(first, ends_ms + 1, step)][:_BARS]
+    highest = price.minor_at(now_ms)
+    return tuple(
+        Bar(
+            at_ms=at_ms if number else 0,
+            price=formatting.money(price.minor_at(at_ms), price.currency)
+            if price.minor_at(at_ms)
+            else _("free"),
+            time=formatting.short_moment(at_ms, now_ms, zone) if number else _("now"),
+            height=max(_LEAST_HEIGHT, _BAR_HEIGHT * price.minor_at(at_ms) // highest),
+        )
+        for number, at_ms in enumerate(times)
+    )
+
+
+def total_at(lot: dict[str, Any], amount: int, at_ms: int) -> int:
+    """Return what so much of an offer costs at a time, in minor units."""
+    return price_from(lot["price"]).total_minor(amount, at_ms)
+
+
+def can_stay(lot: dict[str, Any], *, is_paused: bool) -> bool:
+    """Tell whether an own lot can be up for longer.
+
+    Not when it is good no longer, or all of it is promised. A pause leaves nothing to be had.
+    """
+    is_left = is_paused or lot["side"] == "request" or lot["remaining"] > 0
+    is_good = not lot["best_before_ms"] or lot["until_ms"] < lot["best_before_ms"]
+    return bool(is_left and is_good)
+
+
+def left_of(lot: dict[str, Any]) -> Left | None:
+    """Return how much of an offer can be had; None for a single thing."""
+    left, listed, is_counted = lot["remaining"], lot["listed"] or 0, lot["unit"] == Unit.PIECE.value
+    if is_counted and max(left, listed) == 1:
+        return None
+    much = formatting.amount(left, lot["unit"])
+    if left >= listed:
+        return Left(_("{amount} left", amount=much), (True,) * left if _is_few(lot) else ())
+    text = _("{amount} of {whole} left", amount=much, whole=formatting.amount(listed, lot["unit"]))
+    return Left(text, tuple(at < left for at in range(listed)) if _is_few(lot) else ())
+
+
+def _is_few(lot: dict[str, Any]) -> bool:
+    most: int = max(lot["remaining"], lot["listed"] or 0)
+    return lot["unit"] == Unit.PIECE.value and most <= _DRAWN_LEFT
+
+
+def how_much(lot: dict[str, Any]) -> HowMuch | None:
+    """Return what can be asked for of an offer; None where there is nothing to choose."""
+    most = min(lot["remaining"], lot["per_person"] or lot["remaining"])
+    least, step = min(lot["minimum"] or 1, most), lot["step"] or 1
+    if most <= least:
+        return None
+    is_counted = lot["unit"] in {Unit.PIECE.value, Unit.SEAT.value}
+    priced = lot["price"]["per_amount"]
+    usual = max(least, min(priced, most)) if is_counted or priced > 1 else most
+    if most >= 2000 and lot["unit"] in _THOUSAND:  # less is asked for in g or ml
+        return HowMuch(least, most, step, _THOUSAND[lot["unit"]], usual, in_thousands=True)
+    unit = "" if is_counted else SYMBOL.get(Unit(lot["unit"]), "")
+    return HowMuch(least, most, step, unit, usual)
+
+
+def facts_of(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[Fact]:
+    """Yield what there is to know about an offer or a request, the weightiest first."""
+    if lot["fits_yours"]:
+        yield Fact("check", _("Fits your {things}", things=", ".join(lot["fits_yours"])))
+    if lot["lent_s"]:
+        due_ms = lent_until_ms(lot, now_ms)
+        if due_ms is None:
+            yield Fact(
+                "rotate-cw", _("To borrow, for {span}", span=formatting.length(lot["lent_s"]))
+            )
+        else:
+            end = formatting.until(due_ms, now_ms, zone)
+            yield Fact("rotate-cw", _("To borrow, {until}", until=end))
+    if made := ", ".join(filter(None, (formatting.condition(lot["condition"]), lot["brand"]))):
+        yield Fact("scan-line", made)
+    if lot["window"]:
+        span = formatting.span(lot["window"]["from_ms"], lot["window"]["until_ms"], now_ms, zone)
+        yield Fact("door-open", _("When: {span}", span=span))
+    if lot["best_before_ms"]:
+        end = formatting.until(lot["best_before_ms"], now_ms, zone)
+        yield Fact("calendar-clock", _("Good {until}", until=end))
+    if lot["per_person"]:
+        much = formatting.amount(lot["per_person"], lot["unit"])
+        yield Fact("hand", _("{amount} a person", amount=much))
+    if lot["trusted_until_ms"] and lot["trusted_until_ms"] > now_ms:
+        yield Fact("lock", _("For now, only people whom its owner trusts can have it."))
+    if lot["swap"]:
+        wanted = (
+            f"{formatting.amount(one['amount'], one['unit'])} {one['category'].rpartition('/')[2]}"
+            for one in lot["swap"]
+        )
+        yield Fact("gift", _("For {things} in return", things=_(" or ").join(wanted)))
+
+
+def where_of(lot: dict[str, Any]) -> str:
+    """Return where about it is: "Near Amsterdam, 5 minutes' walk"."""
+    if way := lot["way"]:
+        ends = (way["from"] or _("here"), way["to"] or _("there"))
+        return _("From {start} to {end}", start=ends[0], end=ends[1])
+    place = _("In {place}", place=lot["near"]) if lot["near"] else ""
+    return ", ".join(part for part in (place, formatting.walk(lot["distance_m"])) if part)
+
+
+def trust_of(known: dict[str, Any], me: str) -> tuple[House, ...]:
+    """Return the houses from here to whom `known` describes, as /v1/reputation does.
+
+    Only who comes last may be joined by nothing: then nobody between here and there knows them.
+    """
+    you = House(me, _("You"), "")
+    target = House(known["author"], known["name"] or _("a neighbour"), "")
+    between = [one for one in known["through"] if one["author"] != known["author"]]
+    if not known["steps"]:
+        return (you, target)
+    partners = {one["author"]: one["trades"] for one in known["partners"]}
+    houses = [House(one["author"], one["name"] or _("a neighbour"), _("trust")) for one in between]
+    before = between[-1]["author"] if between else me
+    trades = partners.get(before, 0)
+    joined = gettext_plural(trades, "{number} trade", "{number} trades") if trades else _("trust")
+    return (you, *houses, target._replace(joined=joined))
+
+
+async def with_stars(visit: RequestContext, lots: Sequence[dict[str, Any]]) -> list[ThingView]:
+    """Return lots as lists show them, each with the stars of whoever has it."""
+    authors = {lot["author"] for lot in lots}
+    known = await in_pieces(visit.node.people.stars(one) for one in authors)
+    stars = {
+        author: f"{one['stars']:.1f}".removesuffix(".0") + f" ({one['ratings']})"
+        for author, one in zip(authors, known, strict=True)
+        if one["stars"] is not None
+    }
+    return [
+        thing_view(lot, visit.now_ms, visit.zone)._replace(stars=stars.get(lot["author"], ""))
+        for lot in lots
+    ]
+
+
+def judged(known: dict[str, Any]) -> str:
+    """Return what others say of a person, in a sentence."""
+    name = known["name"] or _("a neighbour")
+    if known["frozen"]:
+        return _("{name} is proven to have cheated.", name=name)
+    if known["stars"] is not None:
+        stars = f"{known['stars']:.1f}".removesuffix(".0")
+        return gettext_plural(
+            len(known["ratings"]),
+            "{number} neighbour gave {name} {stars} of 5 stars.",
+            "{number} neighbours gave {name} {stars} of 5 stars.",
+            name=name,
+            stars=stars,
+        )
+    if known["trades"]:
+        return gettext_plural(
+            known["trades"],
+            "{name} has made {number} trade, and nobody has rated it.",
+            "{name} has made {number} trades, and nobody has rated one.",
+            name=name,
+        )
+    if known["steps"]:
+        return _("{name} is new here and has not traded yet.", name=name)
+    return _("Nobody whom you trust knows {name} yet. Meet outside, and pay then.", name=name)
+
+
+# An offer or a request as pages show it: on a shelf, in a list, on its own page.
+
+# What a page shows of an offer: its photo, or a drawing if there is one of such a thing.
+
+_TABLES: Final = tables(__file__)
+
+_SHOWS: Final = tuple(
+    (name, re.compile(things)) for name, things in lines_of(_TABLES["shows"]).items()
+)
+NO_DRAWING: Final = "none"
+"""An empty place on the shelf, for what no drawing shows."""
+
+
+class ShownPhoto(NamedTuple):
+    """A photo: the addresses of both its sizes, and the four colours that stand for it."""
+
+    small: str
+    large: str
+    sketch: tuple[str, ...]
+
+
+def photos_of(lot: dict[str, Any]) -> tuple[ShownPhoto, ...]:
+    """Return a lot's photos."""
+    return tuple(
+        ShownPhoto(photo_path(one), photo_path(one, is_small=False), _colours(one))
+        for one in lot.get("pictures", ())
+    )
+
+
+def picture_of(lot: dict[str, Any]) -> str:
+    """Return the address of a lot's first photo, small, or of a drawing."""
+    pictures = lot.get("pictures")
+    return photo_path(pictures[0]) if pictures else f"/static/art/{drawing_of(lot)}.svg"
+
+
+def photo_path(picture: str, *, is_small: bool = True) -> str:
+    """Return the address of a photo, which the local API names in hex."""
+    return f"/pictures/{picture}.jpg{'?small' if is_small else ''}"
+
+
+def sketch_of(lot: dict[str, Any]) -> tuple[str, ...]:
+    """Return the four colours of a lot's first photo, row by row; none for a drawing."""
+    pictures = lot.get("pictures")
+    return _colours(pictures[0]) if pictures else ()
+
+
+def _colours(picture: str) -> tuple[str, ...]:
+    colours = picture[2 * HASH_BYTES :]
+    return tuple(f"#{colours[at : at + 6]}" for at in range(0, len(colours), 6))
+
+
+def drawing_of(lot: dict[str, Any]) -> str:
+    """Return the name of the drawing that shows a lot, whatever language it is called in."""
+    if (lot.get("category") or "").partition("/")[0] in {"rides", "carriage"}:
+        return "ride"
+    return _drawing(listed_names().meaning(lot.get("name") or "").thing or "")
+
+
+@cache  # the list of things is its bound
+def _drawing(thing: str) -> str:
+    return next((name for name, shown in _SHOWS if shown.fullmatch(thing)), NO_DRAWING)
+
+
+class ThingView(NamedTuple):
+    """What a list shows of an offer or a request.
+
+    Attributes:
+        id: hex, for its page.
+        name: as its lister says it.
+        path: of its page.
+        picture: the address of its photo, or of a drawing.
+        sketch: the colours of that photo, for as long as it has not come.
+        photos: all of them.
+        tag: the price, "free", "wanted" or "".
+        where: who has it and how far away, a sentence.
+        is_free: it costs nothing.
+        is_wanted: somebody asks for it.
+        is_own: of this person.
+        stars: of whoever has it, and how many have given them: "4.5 (2)"; or "".
+    """
+
+    id: str
+    name: str
+    path: str
+    picture: str
+    sketch: tuple[str, ...]
+    photos: tuple[ShownPhoto, ...]
+    tag: str
+    where: str
+    is_free: bool
+    is_wanted: bool
+    is_own: bool
+    stars: str = ""
+
+
+def thing_view(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> ThingView:
+    """Return what a list shows of a lot of the local API."""
+    is_wanted = lot["side"] == "request"
+    tag = _("wanted") if is_wanted else formatting.price_tag(lot, now_ms)
+    return ThingView(
+        id=lot["id"],
+        name=lot["name"] or _("Something"),
+        path=f"/thing/{lot['id']}",
+        picture=picture_of(lot),
+        sketch=sketch_of(lot),
+        photos=photos_of(lot),
+        tag=tag,
+        where=_where(lot, now_ms, zone),
+        is_free=not is_wanted and lot["price"]["minor"] == 0 and not lot["price"].get("knots"),
+        is_wanted=is_wanted,
+        is_own=lot["own"] or lot["other_device"],
+    )
+
+
+def _where(lot: dict[str, Any], now_ms: int, zone: tzinfo) -> str:
+    """Return who has it and how far away, or until when it is there."""
+    if lot["own"] or lot["other_device"]:
+        return formatting.until(lot["until_ms"], now_ms, zone)
+    parts = [lot.get("warning"), lot["author_name"], formatting.walk(lot["distance_m"])]
+    if lot.get("lent_s"):
+        parts.append(_("to borrow"))
+    return ", ".join(part for part in parts if part) or _("a neighbour")

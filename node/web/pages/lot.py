@@ -1,0 +1,206 @@
+"""A thing that somebody offers or asks for: what is left, what it costs when you come, who has it.
+
+One's own is shown by `own_thing`; here it is seen as by a stranger, if one wants to.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+from starlette.responses import Response
+
+from passby.geo.limits import ANY_PRICE_MINOR
+from passby.node.parsing.times import parse_until
+from passby.node.web import formatting
+from passby.node.web.forms import lot_in, shown_lot
+from passby.node.web.http_base import SHOWN_ENDED, SHOWN_NEW
+from passby.node.web.lot_timeline import tally_of
+from passby.node.web.lot_view import (
+    ThingView,
+    WitnessIndicator,
+    bars_of,
+    facts_of,
+    how_much,
+    judged,
+    lamp_for,
+    left_of,
+    thing_view,
+    total_at,
+    trust_of,
+    where_of,
+    with_stars,
+)
+from passby.node.web.pages import own_lot
+from passby.node.web.request_context import Path, RequestContext
+from passby.node.web.trade_view import trade_view
+from passby.protocol.errors import Exit, LocalError, UsageError
+from passby.protocol.i18n import gettext as _
+
+
+async def thing(visit: RequestContext) -> Response:
+    """Show a thing."""
+    try:
+        lot = visit.node.lots.lot(visit.part("id"))
+    except LocalError as error:
+        return await _gone(visit, error)
+    is_stranger = not visit.is_owner or visit.query.get("as") == "stranger"
+    if (lot["own"] or lot["other_device"]) and not is_stranger:
+        return await own_lot.shown(visit, lot)
+    return await _shown(visit, lot)
+
+
+async def _gone(visit: RequestContext, error: LocalError) -> Response:
+    """Say that a thing has ended, and what to do instead; one's own can be offered again."""
+    if error.exit_code != Exit.REFUSED:
+        raise error
+    found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    own = next((one for one in found if one["id"].startswith(visit.part("id").lower())), None)
+    lamp = None if own else await _warning(visit)
+    return await visit.page("gone", 410, own=own, lamp=lamp)
+
+
+async def _warning(visit: RequestContext) -> WitnessIndicator | None:
+    """Return the lamp of who had it, if it is gone since they are proven to have cheated."""
+    try:
+        entry = visit.node.entries.entry(visit.part("id"))
+    except LocalError:
+        return None  # nobody here has ever heard of it
+    known = visit.node.people.reputation(author=entry["author"])
+    if not known["frozen"]:
+        return None
+    name = known["name"] or _("a neighbour")
+    return await lamp_for(visit, entry["id"], entry["author"], name)
+
+
+async def ask(visit: RequestContext) -> Response:
+    """Ask for it: at its price now; or name the price of the time at which one would come."""
+    lot = visit.node.lots.lot(visit.part("id"))
+    amount, shown = _amount(visit, lot), lot_in(visit.form)
+    seen = {} if shown is None else {"seen": shown.seen(_typed_amount(visit))}
+    text = visit.form.get("text", "").strip() or None
+    come = visit.form.get("come", "")
+    come_ms = int(come) if re.fullmatch(r"[0-9]{1,15}", come) else 0
+    if come_ms > visit.now_ms:  # what was later when the page came may be now
+        at = formatting.moment(come_ms, visit.now_ms, visit.zone)
+        told = _("I would come {day}.", day=at)
+        bid = {
+            "lot": lot["id"],
+            "amount": amount,
+            "total_minor": total_at(lot if shown is None else shown.lot(), amount, come_ms),
+            "text": f"{told} {text or ''}".strip(),
+            **seen,
+        }
+        await visit.do(visit.node.talking.bid, **bid)
+        return visit.go(f"/thing/{lot['id']}?said=price")
+    body: dict[str, Any] = {"lot": lot["id"], "amount": amount, "text": text, **seen}
+    if when := visit.form.get("when", "").strip():
+        body["handover_until_ms"] = _until(visit, when)
+    trade = await visit.do(visit.node.trading.begin, **body)
+    return visit.go(f"/trade/{trade['id']}")
+
+
+async def question(visit: RequestContext) -> Response:
+    """Ask something about it, without wanting it yet."""
+    lot = visit.node.lots.lot(visit.part("id"))
+    body = {"lot": lot["id"], "text": visit.form.get("question", "")}
+    thread = await visit.do(visit.node.threads.ask, **body)
+    return visit.go(f"/messages/{thread['id']}")
+
+
+async def take(visit: RequestContext) -> Response:
+    """Take it at the price to which its owner has said yes."""
+    body = {"quote": visit.form.get("quote", "")}
+    trade = await visit.do(visit.node.trading.begin, **body)
+    return visit.go(f"/trade/{trade['id']}")
+
+
+def _amount(visit: RequestContext, lot: dict[str, Any]) -> int:
+    if (much := how_much(lot)) is None:
+        return int(lot["remaining"])
+    typed = _typed_amount(visit, str(much.usual))
+    if not typed.isascii() or not typed.isdigit() or not much.least <= int(typed[:16]) <= much.most:
+        least, most = (formatting.amount(each, lot["unit"]) for each in (much.least, much.most))
+        raise UsageError(_("You can have {least} to {most} of it.", least=least, most=most))
+    return int(typed)
+
+
+def _typed_amount(visit: RequestContext, otherwise: str = "") -> str:
+    """Return the amount in the form, in the lot's own unit: "1500" for 1.5 kg."""
+    if "thousands" not in visit.form:
+        return visit.form.get("amount", otherwise).strip()
+    found = re.fullmatch(r"([0-9]{0,12})(?:\.([0-9]{0,3}))?", visit.form["thousands"].strip())
+    return f"{found[1]}{found[2] or '':0<3}" if found else ""
+
+
+def _until(visit: RequestContext, typed: str) -> int:
+    return parse_until(typed, visit.now_ms, visit.zone)
+
+
+async def _beside(visit: RequestContext, lot: dict[str, Any]) -> list[ThingView]:
+    """Return what else there is in the same patch, for whoever goes there anyway."""
+    found = await visit.node.lots.book(own=False, cell=lot["cell"], limit=SHOWN_NEW + 1)
+    others = [one for one in found["lots"] if one["id"] != lot["id"]]
+    return await with_stars(visit, others[:SHOWN_NEW])
+
+
+def _takes(trade: dict[str, Any], lot: dict[str, Any]) -> bool:
+    """Tell whether this person has asked for a lot in a trade."""
+    return trade["role"] == "taker" and any(leg["first"] == lot["id"] for leg in trade["legs"])
+
+
+async def _shown(visit: RequestContext, lot: dict[str, Any]) -> Response:
+    view = thing_view(lot, visit.now_ms, visit.zone)
+    known = visit.node.people.reputation(author=lot["author"])
+    me = visit.node.health.identity()
+    quotes = visit.node.talking.quotes()["quotes"] if not view.is_own else []
+    minor = lot["price"]["minor"]
+    trades = visit.node.trading.trades(state="open")["trades"]
+    owner = known["name"] or _("a neighbour")
+    is_buying = not view.is_own and not view.is_wanted
+    return await visit.page(
+        "thing",
+        here=f"{view.path}?as=stranger" if view.is_own else view.path,
+        thing=view,
+        text=lot["text"],
+        owner=owner,
+        lamp=await lamp_for(visit, lot["entry"], lot["author"], owner) if is_buying else None,
+        owner_key=lot["author"],
+        pays=formatting.money(lot["total_minor"], lot["currency"])
+        if view.is_wanted and 0 < minor < ANY_PRICE_MINOR
+        else "",
+        wants=formatting.amount(lot["amount"], lot["unit"]) if (lot["amount"] or 1) > 1 else "",
+        left=None if view.is_wanted else left_of(lot),
+        is_left=view.is_wanted or lot["remaining"] > 0,
+        tally=await tally_of(visit, lot),
+        much=None if view.is_wanted else how_much(lot),
+        bars=() if view.is_wanted else bars_of(lot, visit.now_ms, visit.zone),
+        facts=list(facts_of(lot, visit.now_ms, visit.zone)),
+        until=formatting.until(lot["until_ms"], visit.now_ms, visit.zone),
+        where=where_of(lot),
+        houses=trust_of(known, me["author"]),
+        judged=judged(known),
+        quotes=[
+            own_lot.named_price(one, one["unit"])
+            for one in quotes
+            if one["lot"] in {lot["id"], lot["entry"]}
+        ],
+        asked=next(
+            (trade_view(one, visit.now_ms, visit.zone) for one in trades if _takes(one, lot)), None
+        ),
+        lives=list(filter(None, await visit.collect_slot("offer", lot=lot, owner=owner))),
+        warnings=await visit.render_slot("offer-warnings", lot=lot),
+        below=await visit.render_slot("offer-end", thing=view),
+        beside=await _beside(visit, lot),
+        seen="" if view.is_wanted else shown_lot(lot, visit.now_ms),
+        said=visit.query.get("said", ""),
+    )
+
+
+PATHS: Final[list[Path]] = [
+    ("GET", "/thing/{id}", thing),
+    ("POST", "/thing/{id}/ask", ask),
+    ("POST", "/thing/{id}/question", question),
+    ("POST", "/thing/{id}/take", take),
+    *own_lot.PATHS,
+]

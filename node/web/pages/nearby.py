@@ -1,0 +1,183 @@
+"""Near you: what there is around, by words, by kind, and on the map."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from itertools import product
+from typing import Any, Final
+from urllib.parse import urlencode
+
+from starlette.responses import Response
+
+from passby.geo.lexicon.name_index import KIND
+from passby.node.home.named_places import LANDMARK_NAME_MAX
+from passby.node.market.name_classifier import listed_names
+from passby.node.web.form_preview import Understood, understood
+from passby.node.web.http_base import SHOWN_NEAR
+from passby.node.web.lot_view import ThingView, with_stars
+from passby.node.web.map import every_patch, map_view
+from passby.node.web.request_context import Path, RequestContext
+from passby.protocol.i18n import gettext as _
+
+SHOWN_CLOSE: Final = 3
+"""What comes close to something looked for: enough to see that the words were understood."""
+FEW_FOUND: Final = 8
+"""A screen of things: where a search finds fewer, what is of that kind is shown after them."""
+SIFTED_NEAR: Final = 600
+"""The nearest things among which a chip looks for what is free, lent or ends: ten pages of them."""
+
+# Look for something: ask around, or only be told; and see what comes close already.
+
+
+async def look(visit: RequestContext) -> Response:
+    """Show the form, what is understood so far, and what is here already."""
+    read = await understood(visit, visit.typed, "request")
+    if visit.query.get("live"):
+        read = read._replace(faults={})  # nobody is corrected while typing
+    return await _shown(visit, visit.typed, read)
+
+
+async def look_for(visit: RequestContext) -> Response:
+    """Ask the neighbours, or only note the wish."""
+    typed = visit.form
+    read = await understood(visit, typed, "request")
+    lot = read.lot
+    if lot is None and not read.faults and not read.readings:
+        fault = {"message": _("What is it? One word is enough."), "hint": ""}
+        read = read._replace(faults={"what": fault})
+    if lot is None or read.faults:
+        return await _shown(visit, typed, read, status=422)
+    if typed.get("who") == "me":
+        (there,) = await visit.collect_slot("look_alone", lot=lot)
+        return visit.go(there)
+    return visit.go(f"/thing/{await visit.put_up(lot)}?done=asked")
+
+
+async def _shown(
+    visit: RequestContext,
+    typed: Mapping[str, str],
+    read: Understood,
+    status: int = 200,
+) -> Response:
+    peers = visit.node.peering.peers()["peers"]
+    return await visit.page(
+        "look",
+        status,
+        typed=typed,
+        read=read,
+        alone=await visit.render_slot("look", typed=typed),
+        close=await _close(visit, read),
+        neighbours=len({peer["author"] for peer in peers if peer["author"]}),
+    )
+
+
+async def _close(visit: RequestContext, read: Understood) -> list[ThingView]:
+    """Return what neighbours offer that may do."""
+    if read.lot is None:
+        return []
+    found = await visit.node.lots.book(
+        side="offer", own=False, text=read.lot["name"], limit=SHOWN_CLOSE
+    )
+    return await with_stars(visit, found["lots"])
+
+
+_CATEGORIES: Final = ("food", "tools", "rides")
+_KINDS: Final = ("free", "lent", *_CATEGORIES, "today")
+_DAY_MS: Final = 24 * 3600 * 1000
+
+
+async def near(visit: RequestContext) -> Response:
+    """Show the nearest things, or those that were looked for."""
+    text = visit.query.get("q", "").strip()
+    only = [kind for kind in _KINDS if kind in visit.request.query_params.getlist("only")]
+    categories: list[str | None] = [kind for kind in only if kind in _CATEGORIES]
+    cell = visit.query.get("cell") or None
+    found: dict[str, dict[str, Any]] = {}
+    for number, (side, category) in enumerate(product(("offer", "request"), categories or [None])):
+        book = await visit.node.lots.book(
+            side=side,
+            own=False,
+            text=text or None,
+            looks=not number,
+            category=category,
+            cell=cell,
+            limit=SIFTED_NEAR if len(only) > len(categories) else SHOWN_NEAR,
+        )
+        found |= {lot["id"]: lot for lot in book["lots"] if _fits(lot, only, visit.now_ms)}
+    if text and not categories and len(found) < FEW_FOUND:
+        for lot in await _of_that_kind(visit, text, cell):
+            if _fits(lot, only, visit.now_ms):
+                found.setdefault(lot["id"], lot)
+    lots = list(found.values())
+    if not text:
+        lots.sort(key=lambda lot: lot["distance_m"])
+    things = await with_stars(visit, lots[:SHOWN_NEAR])
+    map_around = await map_view(visit, cell, lots if text or only else None)
+    there = next((one.things for one in map_around.patches if one.is_chosen), 0)
+    asked = urlencode({"q": [text] if text else [], "only": only}, doseq=True)
+    return await visit.page(
+        "near",
+        beside="" if text or only or cell else await visit.render_slot("near"),
+        ways_to_find=await visit.render_slot("find"),
+        below=await visit.render_slot("near-end"),
+        things=things,
+        count=max(len(things), len(lots) if text or only else there if cell else map_around.things),
+        text=text,
+        only=only,
+        asked=asked and f"{asked}&",
+        cell=cell,
+        map=map_around,
+    )
+
+
+async def _of_that_kind(visit: RequestContext, text: str, cell: str | None) -> list[dict[str, Any]]:
+    """Return offers that are worth a look, though they are no match: racing bikes for "Fahrrad"."""
+    names = listed_names()
+    if (thing := names.meaning(text).thing) is None:
+        return []
+    category = thing.partition("/")[0]
+    book = await visit.node.lots.book(own=False, category=category, cell=cell, limit=SHOWN_NEAR)
+    return [lot for lot in book["lots"] if names.same(text, lot["name"]) >= KIND]
+
+
+def _fits(lot: dict[str, Any], only: Sequence[str], now_ms: int) -> bool:
+    if "free" in only and (lot["price"]["minor"] or lot["swap"] or lot["side"] == "request"):
+        return False
+    if "lent" in only and not lot["lent_s"]:
+        return False
+    return "today" not in only or lot["until_ms"] < now_ms + _DAY_MS
+
+
+async def places(visit: RequestContext) -> Response:
+    """Show the own places, and the map on which one more is chosen."""
+    cell = visit.query.get("cell") or None
+    return await visit.page(
+        "places",
+        places=(await visit.node.places.places())["places"][1:],
+        map=await every_patch(visit, cell),
+        cell=cell,
+        name_max=LANDMARK_NAME_MAX,
+    )
+
+
+async def add_place(visit: RequestContext) -> Response:
+    """Keep a name for a place."""
+    name, place = (visit.form.get(key, "") for key in ("name", "cell"))
+    await visit.ask(visit.node.places.add, name=name, place=place)
+    return visit.go("/places")
+
+
+async def forget_place(visit: RequestContext) -> Response:
+    """Forget one."""
+    await visit.ask(visit.node.places.remove, name=visit.form.get("name", ""))
+    return visit.go("/places")
+
+
+PATHS: Final[list[Path]] = [
+    ("GET", "/near", near),
+    ("GET", "/look", look),
+    ("POST", "/look", look_for),
+    ("GET", "/places", places),
+    ("POST", "/places", add_place),
+    ("POST", "/places/forget", forget_place),
+]

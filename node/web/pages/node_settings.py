@@ -1,0 +1,348 @@
+"""This node: what is wrong and its mend, phones and computers, copies, settings."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from random import sample
+from typing import Any, Final, NamedTuple
+
+import trio
+from starlette.responses import JSONResponse, Response
+
+from passby.node.home.initialize import WORDS
+from passby.node.parsing.table_loader import lines_of, tables
+from passby.node.trust.invite_link import seal_link, shown_seal
+from passby.node.web import formatting, qr_code
+from passby.node.web.pages import restore
+from passby.node.web.request_context import Path, RequestContext
+from passby.protocol.errors import Exit, LocalError, UsageError
+from passby.protocol.i18n import gettext as _
+
+DOCTOR_WITHIN_S: Final = 1.0
+"""For so long the page of the node waits for its check-up; then it is shown, and looks again."""
+
+# A person's other devices: leave a machine, and go on with what a lost one has left.
+# The 24 words are typed into the page, whose script signs with them; no form sends them.
+
+
+async def leave(visit: RequestContext) -> Response:
+    """Show how a guest leaves: the copy, the way in elsewhere, and the end of this device.
+
+    Of another device, which was left before, only the end.
+    """
+    device = visit.query.get("device") or None
+    (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
+    response = await visit.page("leave", last=last, is_old=device is not None)
+    response.headers["Cache-Control"] = "no-store"
+    return response
+
+
+async def left(visit: RequestContext) -> Response:
+    """Tell a script up to where another device of this person has written."""
+    device = visit.part("device")
+    found = visit.node.losses.left(device)
+    (last,) = visit.node.entries.log(author=device, limit=1)["entries"]
+    told = {"seq": last["seq"], "id": last["id"], "newest": found["newest"] or found["sealed"]}
+    return JSONResponse(told, headers={"Cache-Control": "no-store"})
+
+
+async def seal(visit: RequestContext) -> Response:
+    """Block a device of this person; if it is another one, go on with what it has left."""
+    told = shown_seal(visit.form.get("seal", ""))
+    device = told.device.hex()
+    await visit.ask(visit.node.entries.state, statement=told.raw.hex())
+    if device != visit.node.health.identity()["author"]:
+        await visit.ask(visit.node.losses.take_over, device)
+    return JSONResponse({})
+
+
+async def code(visit: RequestContext) -> Response:
+    """Draw the QR code of a seal."""
+    text = qr_code.as_svg(seal_link(shown_seal(visit.query.get("seal", ""))))
+    return Response(text, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
+
+
+_ASKED: Final = ("language", "page_language", "theme", "pay_to", "notify_quiet", "place", "name")
+"""The settings of the page, which are taken as they are typed."""
+_LANGUAGES: Final = {"en": "English", "de": "Deutsch"}
+"""Those that passby speaks, as each calls itself."""
+_HOUR_MS: Final = 3_600_000
+_PHONES_AT: Final = "0.0.0.0:4481"
+
+
+async def node(visit: RequestContext) -> Response:
+    """Show how the node is."""
+    checks: list[dict[str, Any]] | None = None
+    # Neighbours outside are asked to call back, which takes seconds: the page does not wait.
+    with trio.move_on_after(float("inf") if "whole" in visit.query else DOCTOR_WITHIN_S):
+        checks = (await visit.node.health.doctor())["checks"]
+    status = visit.node.health.status()
+    found = None if checks is None else findings(checks, status, visit.now_ms)
+    passes = visit.node.own_home.passes()["passes"]
+    devices = visit.node.own_home.devices()["devices"]
+    kept, copied_ms = status["backup"]["kept"], last_copy(status)
+    return await visit.page(
+        "node",
+        found=found,
+        well=[] if checks is None or found is None else all_well(checks, found),
+        checked=formatting.ago(visit.now_ms, visit.now_ms, visit.zone),
+        passes=[
+            {**one, "given": formatting.ago(one["given_ms"], visit.now_ms, visit.zone)}
+            for one in reversed(passes)
+        ],
+        this_pass=visit.holder.id,
+        devices=[one for one in devices if not one["here"]],
+        copy=formatting.ago(copied_ms, visit.now_ms, visit.zone) if copied_ms else "",
+        is_just_copied=not visit.is_hosted and visit.now_ms - (copied_ms or 0) < _HOUR_MS,
+        has_words=visit.node.own_home.words()["kept"],
+        keepers=[one["name"] or _("a neighbour") for one in kept],
+        settings=_settings(visit),
+        done=visit.query.get("done", ""),
+        rows=await visit.render_slot("node"),
+        languages=list(_LANGUAGES.items()),
+    )
+
+
+async def change(visit: RequestContext) -> Response:
+    """Change the settings that a form has. Only for another name or town the node begins anew."""
+    held = _settings(visit)
+    typed = {key: visit.form[key].strip() for key in _ASKED if key in visit.form}
+    if "language" in typed:
+        typed["page_language"] = "home"
+    if moved := visit.form.get("cell", "").strip():
+        typed["cell"] = moved
+    for key, value in typed.items():
+        try:
+            if value != held[key]:
+                await visit.ask(visit.node.own_home.change, key=key, value=value)
+        except LocalError as error:
+            if error.exit_code != Exit.USAGE:  # the disk, or a mistake in the file
+                raise
+            hint = _("Compare it with your bank card.") if key == "pay_to" else error.hint
+            raise UsageError(_will_not_do(key, value), hint) from None
+    part = "money" if "pay_to" in typed else "you" if "name" in typed else "settings"
+    path = f"/node?done={part}#{part}"
+    is_renamed = part == "you" and visit.node.settings.name != visit.node.health.identity()["name"]
+    return await _again(visit, path) if moved or is_renamed else visit.go(path)
+
+
+def _will_not_do(key: str, typed: str) -> str:
+    """Return which question of the page is not answered so; its reader knows no names of keys."""
+    questions = {
+        "name": _("What do neighbours call you?"),
+        "place": _("Where do they come to?"),
+        "pay_to": _("Where does money go?"),
+        "notify_quiet": _("When shall it be quiet?"),
+        "language": _("Which language does it speak?"),
+        "page_language": _("Which language does it speak?"),
+        "theme": _("Light or dark?"),
+        "cell": _("Moving house?"),
+    }
+    return _("{question} “{typed}” will not do.", question=questions[key], typed=typed)
+
+
+async def step(visit: RequestContext) -> Response:
+    """Do what a button of the page says."""
+    match visit.part("step"):
+        case "again":
+            return await _again(visit, "/node")
+        case "clock":
+            await visit.ask(visit.node.health.accept_clock)
+        case "phones" if not visit.is_hosted:
+            is_on = visit.form.get("on") == "yes"
+            value = _PHONES_AT if is_on else "off"
+            await visit.ask(visit.node.own_home.change, key="page_home", value=value)
+            if is_on:
+                return visit.go("/node/phone")
+        case "take-back":
+            await visit.ask(visit.node.own_home.take_back, visit.form.get("pass", ""))
+        case _:
+            raise UsageError(_("There is no such page here."))
+    return visit.go("/node")
+
+
+async def phone(visit: RequestContext) -> Response:
+    """Ask what a phone may do; or how phones reach this node, if they cannot yet."""
+    return await _phone(visit, None)
+
+
+async def let_in(visit: RequestContext) -> Response:
+    """Show the code that lets one phone in."""
+    wanted = visit.form.get("scope", "")
+    scope = wanted if wanted in {"look", "whole"} else "door"
+    name = visit.form.get("name", "").strip() or _("Phone")
+    if visit.host_origin is None:
+        made = await visit.ask(visit.node.own_home.give, scope=scope, name=name[:80])
+        return await _phone(visit, made["link"])
+    # A guest's other browsers may do everything, too.
+    key = visit.node.passes.link(name=name[:80], by_host=True).rpartition("/")[2]
+    author = visit.node.health.identity()["author"]
+    return await _phone(visit, f"{visit.host_origin}/enter/{author[:8]}-{key}")
+
+
+async def copy(visit: RequestContext) -> Response:
+    """Give a copy of the home to keep; nothing to a browser that has one of this hour."""
+    (last,) = visit.node.entries.log(limit=1)["entries"]
+    mark = f'"{last["id"]}-{visit.now_ms // _HOUR_MS}"'  # other files of the home change, too
+    if visit.request.headers.get("if-none-match") == mark:
+        return Response(status_code=304)
+    data = (await visit.node.own_home.backup()).body
+    name = f"passby-{time.strftime('%Y-%m-%d')}.backup"
+    headers = {
+        "Content-Disposition": f'attachment; filename="{name}"',
+        "Cache-Control": "no-store",
+        "ETag": mark,
+    }
+    return Response(data, 200, headers, "application/octet-stream")
+
+
+async def root_words(visit: RequestContext) -> Response:
+    """Show the 24 words, as long as they are here; or ask for two of them, from the paper."""
+    if visit.is_hosted:
+        # They are in the browser; which two are asked for does not matter.
+        return await visit.page("guest_words", asked=sorted(sample(range(1, WORDS + 1), 2)))
+    if not visit.node.own_home.words()["kept"]:
+        return visit.go("/node")
+    return await _root_words(visit, is_on_paper="written" in visit.query)
+
+
+async def on_paper(visit: RequestContext) -> Response:
+    """Have this home forget the 24 words, if the paper has them."""
+    typed = [visit.form.get(name, "") for name in ("word-1", "word-2")]
+    await visit.ask(visit.node.own_home.show_words, written=typed)
+    return visit.go("/node")
+
+
+async def _root_words(visit: RequestContext, *, is_on_paper: bool) -> Response:
+    shown = [] if is_on_paper else (await visit.ask(visit.node.own_home.show_words))["words"]
+    response = await visit.page(
+        "words",
+        words=shown,
+        asked=visit.node.own_home.words()["asked"],
+    )
+    # No browser keeps them either.
+    response.headers["Cache-Control"] = "no-store"
+    return response
+
+
+async def _again(visit: RequestContext, path: str) -> Response:
+    """Start the node again; the page asks for `path` until it answers."""
+    response = await visit.page("moving_in", path=path, note="")
+    await visit.ask(visit.node.start_again)
+    return response
+
+
+async def _phone(visit: RequestContext, link: str | None) -> Response:
+    passes = visit.node.own_home.passes()
+    return await visit.page(
+        "phone",
+        is_open=visit.node.settings.page_home != "off",
+        can_call=passes["home_link"] is not None,
+        is_secure=(passes["home_link"] or "").startswith("https:"),
+        link=link,
+        code=qr_code.drawn(link, error="l") if link else None,
+    )
+
+
+def _settings(visit: RequestContext) -> dict[str, str]:
+    rows = visit.node.own_home.settings()["settings"]
+    return {row["key"]: row["value"] for row in rows}
+
+
+PATHS: Final[list[Path]] = [
+    ("GET", "/node", node),
+    ("POST", "/node", change),
+    ("GET", "/node/phone", phone),
+    ("POST", "/node/phone", let_in),
+    ("GET", "/node/copy", copy),
+    ("GET", "/node/words", root_words),
+    ("POST", "/node/words", on_paper),
+    *restore.PATHS,
+    ("POST", "/node/{step}", step),
+    ("GET", "/node/leave", leave),
+    ("GET", "/node/seal.svg", code),
+    ("GET", "/node/devices/{device}", left),
+    ("POST", "/node/devices/seal", seal),
+]
+
+
+# What `passby doctor` finds, as a neighbour reads it: the gravest first, each with its mend.
+
+
+class Mend(NamedTuple):
+    """A button: its icon, its words, and the page that it opens or the form that it sends."""
+
+    icon: str
+    words: str
+    path: str
+    is_form: bool = False
+
+
+class Worry(NamedTuple):
+    """What is wrong.
+
+    Attributes:
+        icon: its sign.
+        heading: the fault in a few words.
+        means: what follows from it.
+        detail: for whoever mends it: what the check says, and what would help.
+        mend: what the person may do at once, if there is anything.
+    """
+
+    icon: str
+    heading: str
+    means: str
+    detail: str
+    mend: Mend | None = None
+
+
+def _begin_anew() -> Mend:
+    return Mend("rotate-cw", _("Start it again"), "/node/again", is_form=True)
+
+
+_TABLES: Final = tables(__file__)
+_ICONS: Final = lines_of(_TABLES["icons"])
+_FAULTS: Final = lines_of(_TABLES["faults"])
+_MENDS: Final[Mapping[str, Callable[[], Mend]]] = {
+    "own chain": _begin_anew,
+    "ledger": _begin_anew,
+    "clock": lambda: Mend("check", _("The clock is right"), "/node/clock", is_form=True),
+    "backup": lambda: Mend("save", _("Save a copy now"), "/node/copy"),
+    "peers": lambda: Mend("user-plus", _("Bring a neighbour in"), "/invite"),
+    "files": lambda: Mend("eye", _("See what helps"), "/repairs"),
+}
+
+_COPY_OLD_MS: Final = 21 * 24 * 3600 * 1000
+"""A copy of three weeks ago lacks a trade or two, but not the neighbours."""
+_WELL: Final = lines_of(_TABLES["well"])
+
+
+def findings(checks: list[dict[str, Any]], status: dict[str, Any], now_ms: int) -> list[Worry]:
+    """Return what is wrong, of the checks of `/v1/doctor`, the gravest first."""
+    faults = {one["name"]: one for one in checks if not one["ok"]}
+    if status["chains"] > 1 and last_copy(status) < now_ms - _COPY_OLD_MS:
+        faults["backup"] = {"detail": "", "mend": ""}
+    return [_worry(name, faults[name]) for name in _FAULTS if name in faults]
+
+
+def _worry(name: str, fault: dict[str, Any]) -> Worry:
+    heading, means = _FAULTS[name].split(" | ")
+    detail = " · ".join(part for part in (fault["detail"], fault["mend"]) if part)
+    mend = _MENDS[name]() if name in _MENDS else None
+    return Worry(_ICONS[name], _(heading), _(means), detail, mend)
+
+
+def last_copy(status: dict[str, Any]) -> int:
+    """Return when the newest copy of the home was made that somebody has; 0 if nobody does."""
+    backup = status["backup"]
+    made: list[int] = [one["made_at_ms"] for one in backup["kept"]]
+    return max([backup["copied_ms"] or 0, *made])
+
+
+def all_well(checks: list[dict[str, Any]], found: list[Worry]) -> list[str]:
+    """Return the names of what is in order."""
+    headings = {one.heading for one in found}
+    wrong = {name for name, said in _FAULTS.items() if _(said.split(" | ")[0]) in headings}
+    names = [one["name"] for one in checks if one["ok"] and one["name"] not in wrong]
+    return [_(_WELL[name]) for name in names if name in _WELL]

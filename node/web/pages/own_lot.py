@@ -1,0 +1,314 @@
+"""An own offer or request: who asks for it, where it went, and what can be changed about it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Any, Final
+
+from starlette.responses import Response
+
+from passby.node.web import formatting
+from passby.node.web.form_preview import seen_by_others
+from passby.node.web.http_base import SHOWN_ENDED, SHOWN_OWN
+from passby.node.web.lot_timeline import asking, shares_of, stages_of, tally_of
+from passby.node.web.lot_view import can_stay, facts_of, left_of, thing_view
+from passby.node.web.request_context import Path, RequestContext
+from passby.node.web.trade_view import trade_view
+from passby.protocol.errors import UsageError
+from passby.protocol.i18n import gettext as _
+
+# My things: what is at home, what is on offer, what I look for, and what all of it brought.
+
+_SOON_MS: Final = 7 * 24 * 3600 * 1000
+"""What ends within a week can be made to stay from the list itself."""
+
+
+async def things(visit: RequestContext) -> Response:
+    """Show what one has at home, and what is one's own on the market."""
+    now_ms, zone = visit.now_ms, visit.zone
+    book = await visit.node.lots.book(own=True, limit=SHOWN_OWN)
+    wanted = await visit.node.lots.book(own=True, side="request", limit=SHOWN_OWN)
+    resting = {one["id"]: one["paused_until_ms"] or 0 for one in book["paused"]}
+    paused = [visit.node.lots.lot(one) for one in resting]
+    offers = [lot for lot in book["lots"] if lot["id"] not in resting]
+    ahead = {one["id"]: one["paused_from_ms"] for one in book["paused_ahead"]}
+    ended = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    return await visit.page(
+        "things",
+        at_home=await visit.render_slot("things-home"),
+        below_shelves=await visit.render_slot("things"),
+        up=[
+            *(
+                _line(visit, lot, paused_from_ms=ahead.get(lot["id"]))
+                for lot in sorted(offers, key=lambda lot: int(lot["until_ms"]))
+            ),
+            *(_line(visit, lot, paused_until_ms=resting[lot["id"]]) for lot in paused),
+        ],
+        wanted=[_line(visit, lot) for lot in wanted["lots"]],
+        alone=await visit.render_slot("wanted"),
+        ended=[
+            {
+                "id": one["id"],
+                "view": thing_view(seen_by_others(one["lot"], now_ms), now_ms, zone),
+                "why": _why(one),
+                # It stands on the shelf again when it is back, and must not stand there twice.
+                "is_out": one["why"] == "gone" and bool(one["lot"].get("lent_s")),
+            }
+            for one in ended
+        ],
+        below_offers=await visit.render_slot("things-below-offers"),
+        above_offers=await visit.render_slot("things-offers"),
+        brought=await visit.render_slot("things-brought"),
+        done=visit.query.get("done", ""),
+    )
+
+
+async def again(visit: RequestContext) -> Response:
+    """List again what has ended."""
+    found = visit.node.lots.ended(limit=SHOWN_ENDED)["ended"]
+    one = next((one for one in found if one["id"] == visit.part("id")), None)
+    if one is None:
+        raise UsageError(_("This is too long ago: offer it anew."))
+    return visit.go(f"/thing/{await visit.put_up(one['lot'])}?done=up")
+
+
+def _line(
+    visit: RequestContext,
+    lot: dict[str, Any],
+    *,
+    paused_until_ms: int | None = None,
+    paused_from_ms: int | None = None,
+) -> dict[str, Any]:
+    is_paused = paused_until_ms is not None
+    left = left_of(lot) if lot["side"] == "offer" else None
+    ends = formatting.until(lot["until_ms"], visit.now_ms, visit.zone)
+    if paused_from_ms:
+        ends = _("paused from {moment}", moment=_moment(visit, paused_from_ms))
+    elif paused_until_ms:
+        ends = _(
+            "paused {until}", until=formatting.until(paused_until_ms, visit.now_ms, visit.zone)
+        )
+    elif is_paused:
+        ends = _("paused")
+    parts = [left.text if left and not is_paused else "", ends]
+    return {
+        "view": thing_view(lot, visit.now_ms, visit.zone),
+        "state": ", ".join(part for part in parts if part),
+        "is_paused": is_paused,
+        "ends_soon": not is_paused
+        and lot["until_ms"] - visit.now_ms < _SOON_MS
+        and can_stay(lot, is_paused=False),
+    }
+
+
+def _moment(visit: RequestContext, at_ms: int) -> str:
+    if formatting.names_hour(at_ms, visit.zone):
+        return formatting.moment(at_ms, visit.now_ms, visit.zone)
+    return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone)
+
+
+def _why(one: dict[str, Any]) -> str:
+    if one["why"] == "gone":
+        return _("lent out") if one["lot"].get("lent_s") else _("all of it has gone")
+    return _("its time was over") if one["why"] == "over" else _("taken back")
+
+
+_MORE_MS: Final = 30 * 24 * 3600 * 1000
+_NAME: Final = re.compile(r"[^\W\d_]+(?:[ '’-][^\W\d_]+){0,4}")
+"""What may be meant as a name if it is no change: a few words without a number."""
+
+
+async def change(visit: RequestContext) -> Response:
+    """Change what the words say is new; or ask which of two things they mean."""
+    lot_id = visit.part("id")
+    typed = visit.form.get("words", "")
+    try:
+        said = await visit.ask(visit.node.understood.news, lot_id, words=typed)
+    except UsageError:
+        if not _NAME.fullmatch(name := " ".join(typed.split())):
+            raise
+        asked = _("Is “{name}” its new name?", name=name)
+        return await shown(visit, _lot(visit), asked=asked, new_name=name)
+    if readings := said.get("readings"):
+        return await shown(visit, _lot(visit), readings=readings, asked=said["question"])
+    if said["gone"]:
+        return await end(visit)
+    if said["changes"]:
+        changed = {"changes": said["changes"]}
+        await visit.do(visit.node.lots.edit, lot_id, **changed)
+    if said["every_s"]:
+        await visit.ask(visit.node.lots.repeat, lot_id, every_s=said["every_s"])
+    return visit.go(f"/thing/{lot_id}?done=changed")
+
+
+async def rename(visit: RequestContext) -> Response:
+    """Call it something else, or say something else about it."""
+    lot, name = _lot(visit), " ".join(visit.form.get("name", "").split())
+    if not name:
+        raise UsageError(_("Say what it is called."))
+    said = {"name": name, "text": visit.form.get("text", lot["text"] or "").strip() or None}
+    if changes := {key: value for key, value in said.items() if value != lot[key]}:
+        await visit.do(visit.node.lots.edit, lot["id"], changes=changes)
+    return visit.go(f"/thing/{lot['id']}?done=changed")
+
+
+async def longer(visit: RequestContext) -> Response:
+    """Leave it on the market for 30 days more, as long as it is good; or put it up again."""
+    lot = _lot(visit)
+    until_ms = max(lot["until_ms"], visit.now_ms) + _MORE_MS
+    if (good_ms := lot["best_before_ms"]) and lot["until_ms"] < good_ms:
+        until_ms = min(until_ms, good_ms)
+    changes: dict[str, Any] = {"until_ms": until_ms}
+    if lot["window"] and lot["window"]["until_ms"] < until_ms:
+        changes["window"] = None  # it would end with the day on which to meet
+    return await _step(visit, "longer", visit.node.lots.edit, changes=changes)
+
+
+async def pause(visit: RequestContext) -> Response:
+    """Have nobody ask for it, until it is offered again."""
+    return await _step(visit, "paused", visit.node.lots.pause)
+
+
+async def resume(visit: RequestContext) -> Response:
+    """Offer it again."""
+    return await _step(visit, "resumed", visit.node.lots.resume)
+
+
+async def end(visit: RequestContext) -> Response:
+    """Take it off the market for good."""
+    await visit.do(visit.node.lots.close, visit.part("id"))
+    return visit.go("/things?done=ended")
+
+
+async def agree(visit: RequestContext) -> Response:
+    """Say yes to the price that somebody has named."""
+    lot = _lot(visit)
+    bid = next((one for one in _bids(visit, lot) if one["id"] == visit.form.get("bid")), None)
+    if bid is None:
+        raise UsageError(_("This price is no longer asked for."))
+    answer = {
+        "about": lot["entry"],
+        "lot": lot["entry"],
+        "total_minor": bid["total_minor"],
+        "amount": bid["amount"],
+        "to": bid["author"],
+        "seen": [{"total_minor": bid["total_minor"], "amount": bid["amount"]}],
+    }
+    await visit.do(visit.node.talking.quote, **answer)
+    return visit.go(f"/thing/{lot['id']}?done=agreed")
+
+
+def _lot(visit: RequestContext) -> dict[str, Any]:
+    return visit.node.lots.lot(visit.part("id"))
+
+
+def _bids(visit: RequestContext, lot: dict[str, Any]) -> list[dict[str, Any]]:
+    found = visit.node.talking.quotes()["bids"]
+    return [one for one in found if one["about"] == lot["entry"]]
+
+
+async def _step(
+    visit: RequestContext, done: str, ability: Callable[..., Any], **said: Any
+) -> Response:
+    await visit.do(ability, visit.part("id"), **said)
+    return visit.go(f"/thing/{visit.part('id')}?done={done}")
+
+
+def named_price(one: dict[str, Any], unit: str) -> dict[str, str]:
+    """Return a bid or a quote as a page shows it: how much for how much."""
+    return {
+        "id": one["id"],
+        "price": formatting.money(one["total_minor"], one["currency"]),
+        "much": formatting.amount(one["amount"], unit) if one["amount"] > 1 else "",
+        "text": one.get("text") or "",
+    }
+
+
+async def shown(
+    visit: RequestContext,
+    lot: dict[str, Any],
+    *,
+    readings: list[dict[str, Any]] | None = None,
+    asked: str = "",
+    new_name: str = "",
+) -> Response:
+    """Show an own thing, with what was refused or is asked."""
+    now_ms, zone = visit.now_ms, visit.zone
+    view = thing_view(lot, now_ms, zone)
+    trades = visit.node.trading.trades()["trades"]
+    entry = visit.node.entries.entry(lot["id"])
+    book = await visit.node.lots.book(own=True, limit=1)
+    paused = next((one for one in book.get("paused", ()) if one["id"] == lot["id"]), None)
+    ahead = next((one for one in book.get("paused_ahead", ()) if one["id"] == lot["id"]), None)
+    standing = _state(lot, paused, now_ms, zone)
+    if ahead:
+        from_then = _moment(visit, ahead["paused_from_ms"])
+        standing += " " + _("It will be paused from {moment}.", moment=from_then)
+    asked_for = [trade_view(one, now_ms, zone) for one in asking(trades, lot["id"])]
+    turn = next((one for one in asked_for if one.turn and one.turn.is_awaited), None)
+    is_on_offer = not (view.is_wanted or paused) and lot["until_ms"] > now_ms
+    stages = [] if view.is_wanted else stages_of(lot, trades, entry["at_ms"], now_ms, zone)
+    return await visit.page(
+        "own_thing",
+        422 if new_name else 200,  # nothing is changed yet
+        here=view.path,
+        thing=view,
+        text=lot["text"],
+        standing=standing,
+        is_over=lot["until_ms"] <= now_ms,
+        can_stay=can_stay(lot, is_paused=bool(paused)),
+        paused=paused,
+        left=None if view.is_wanted or paused else left_of(lot),
+        tally=await tally_of(visit, lot),
+        steps=await visit.render_slot("own-steps", lot=lot, is_on_offer=is_on_offer),
+        at_home=await visit.render_slot("own-offer", lot=lot),
+        facts=list(facts_of(lot, now_ms, zone)),
+        turn=turn,
+        asking=[one for one in asked_for if one is not turn],
+        bids=[
+            {
+                **named_price(one, lot["unit"]),
+                "who": one["author_name"] or _("a neighbour"),
+                "author": one["author"],
+            }
+            for one in _bids(visit, lot)
+            if not one["answered"]
+        ],
+        shares=() if view.is_wanted else shares_of(lot, trades),
+        stages=list(stages),
+        readings=readings or [],
+        asked=asked,
+        new_name=new_name,
+        done=visit.query.get("done", ""),
+    )
+
+
+def _state(lot: dict[str, Any], paused: dict[str, Any] | None, now_ms: int, zone: Any) -> str:
+    """Return how it stands: on offer, asked for, paused or over."""
+    if paused is not None:
+        until_ms = paused["paused_until_ms"]
+        if until_ms:
+            return _("Paused {until}.", until=formatting.until(until_ms, now_ms, zone))
+        return _("Paused, until you offer it again.")
+    if lot["until_ms"] <= now_ms:
+        return _("It is no longer on offer.")
+    until = formatting.until(lot["until_ms"], now_ms, zone)
+    if lot["side"] == "request":
+        return _("You ask for it {until}.", until=until)
+    if lot["lent_s"]:
+        return _("Neighbours can borrow it {until}.", until=until)
+    return _("Neighbours can have it {until}.", until=until)
+
+
+PATHS: Final[list[Path]] = [
+    ("POST", "/thing/{id}/change", change),
+    ("POST", "/thing/{id}/name", rename),
+    ("POST", "/thing/{id}/longer", longer),
+    ("POST", "/thing/{id}/pause", pause),
+    ("POST", "/thing/{id}/resume", resume),
+    ("POST", "/thing/{id}/end", end),
+    ("POST", "/thing/{id}/agree", agree),
+    ("GET", "/things", things),
+    ("POST", "/things/{id}/again", again),
+]

@@ -1,0 +1,197 @@
+"""Access control for browser sessions with a limited scope.
+
+A "look" session can browse listings. A "door" session can also complete a handover and send
+messages. A "whole" session can do everything.
+
+The allowlists below, extended by each feature's manifest, decide which pages open, which forms are
+accepted, which live updates arrive and which API calls return data. Pages therefore need no checks
+of their own, and anything new is denied to limited sessions until it is listed.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Awaitable, Callable
+from functools import cache, wraps
+from inspect import isawaitable
+from typing import Any, Final, cast
+
+from passby.node.api.service import Service
+from passby.node.home.browser_sessions import Scope
+from passby.node.manifest import Access, manifests
+from passby.protocol.errors import RefusedError
+from passby.protocol.i18n import gettext as _
+
+_LOOK: Final = Access(
+    pages=(
+        "/",
+        "/near",
+        "/people",
+        "/person/{author}",
+        "/thing/{id}",
+        "/state",
+        "/live",
+        "/missed",
+        "/pictures/{id}.jpg",
+        "/houses/{key}.svg",
+        "/streets/{keys}.svg",
+    ),
+    events=("offers", "neighbours"),
+    api_methods=(
+        "health.identity",
+        "people.reputation",
+        "people.vouches",
+        "people.stars",
+        "peering.peers",
+        "own_home.devices",
+        "lots.lot",
+        "lots.book",
+        "lots.on_map",
+        "entries.heads",
+        "entries.entry",
+        "witnesses.seen",
+        "recounting.count",
+    ),
+)
+_DOOR: Final = Access(
+    pages=(
+        "/trade/{id}",
+        "/trade/{id}/words",
+        "/trade/{id}/return-words",
+        "/messages",
+        "/messages/{id}",
+        "/person/{author}/said",
+    ),
+    forms=(
+        "/trade/{id}/hand-over",
+        "/trade/{id}/bring-back",
+        "/trade/{id}/received",
+        "/trade/{id}/paid",
+        "/trade/{id}/pay",
+        "/trade/{id}/say",
+        "/trade/{id}/another-day",
+        "/messages/{id}",
+    ),
+    events=("trades", "messages", "news"),
+    api_methods=(
+        "trading.trades",
+        "trading.agreed_trade",
+        "trading.step",
+        "talking.quotes",
+        "health.status",
+        "entries.log",
+        "threads.unread",
+        "threads.all",
+        "threads.one",
+        "threads.read",
+        "threads.say",
+    ),
+)
+_WHOLE: Final = Access(events=("things",))
+_OWNERS: Final = frozenset({"blocked", "fits_yours", "keep"})
+"""Response fields that are set to None for limited sessions."""
+
+
+@cache
+def rights(scope: Scope, table: str) -> frozenset[str]:
+    """Return one allowlist of a scope.
+
+    Args:
+        scope: the session's scope. "whole" gets the union of all scopes.
+        table: "opens" for pages, "sends" for forms, "hears" for live updates, "asks" for API
+            methods, or "owners" for the private response fields.
+    """
+    grants = [_LOOK, *(manifest.look_access for manifest in manifests())]
+    if scope != "look":
+        grants += [_DOOR, *(manifest.door_access for manifest in manifests())]
+    if scope == "whole":
+        grants.append(_WHOLE)
+    allowlists = {
+        "opens": [path for grant in grants for path in grant.pages],
+        "sends": [path for grant in grants for path in grant.forms],
+        "hears": [event for grant in grants for event in grant.events],
+        "asks": [method for grant in grants for method in grant.api_methods],
+        "owners": list(_OWNERS) if scope == "whole" else [],
+    }
+    return frozenset(allowlists[table])
+
+
+@cache
+def _paths(scope: Scope, table: str) -> re.Pattern[str]:
+    named = "|".join(re.escape(path) for path in rights(scope, table))
+    return re.compile(re.sub(r"\\{\w+\\}", "[^/]+", named))
+
+
+def may(scope: Scope, method: str, path: str) -> bool:
+    """Tell whether a pass of this scope opens a page, or sends its form."""
+    if scope == "whole":
+        return True
+    return _paths(scope, "sends" if method == "POST" else "opens").fullmatch(path) is not None
+
+
+def node_for(scope: Scope, node: Service) -> Service:
+    """Return the node as the pages of a browser with this pass may ask it."""
+    return node if scope == "whole" else cast("Service", _NodeForPhone(node, scope))
+
+
+class _NodeForPhone:
+    """Hands on the questions that the table names."""
+
+    def __init__(self, node: Service, scope: Scope) -> None:
+        self._node = node
+        self._scope = scope
+
+    def __getattr__(self, name: str) -> _PartForPhone:
+        return _PartForPhone(getattr(self._node, name), name, rights(self._scope, "asks"))
+
+    def feature(self, kind: type[Any]) -> _PartForPhone:
+        return _PartForPhone(self._node.feature(kind), kind.__name__, rights(self._scope, "asks"))
+
+
+class _PartForPhone:
+    """A part of the node, or a feature."""
+
+    def __init__(self, part: object, name: str, allowed: frozenset[str]) -> None:
+        self._part = part
+        self._name = name
+        self._allowed = allowed
+
+    def __getattr__(self, name: str) -> Callable[..., Any]:
+        ability = getattr(self._part, name)
+        if f"{self._name}.{name}" in self._allowed:
+            return _with(ability, _without_owners)
+        if getattr(ability, "route", "GET").startswith("GET"):
+            return _with(ability, _nothing_of)
+        raise RefusedError(_("This phone may not do that"))
+
+
+def _with(ability: Callable[..., Any], change: Callable[[Any], Any]) -> Callable[..., Any]:
+    """Return an ability whose answer is changed."""
+
+    async def later(answer: Awaitable[Any]) -> Any:
+        return change(await answer)
+
+    @wraps(ability)
+    def ask(*asked: Any, **said: Any) -> Any:
+        answer = ability(*asked, **said)
+        return later(answer) if isawaitable(answer) else change(answer)
+
+    return ask
+
+
+def _without_owners(answer: Any) -> Any:
+    """Return an answer without the fields that are the owner's, however deep they lie."""
+    if isinstance(answer, list):
+        return [_without_owners(one) for one in answer]
+    if isinstance(answer, dict):
+        return {
+            key: None if key in _OWNERS else _without_owners(one) for key, one in answer.items()
+        }
+    return answer
+
+
+def _nothing_of(answer: Any) -> Any:
+    """Return an answer of the same form in which nothing stands."""
+    if isinstance(answer, dict):
+        return {key: type(one)() for key, one in answer.items()}
+    return type(answer)()

@@ -1,0 +1,330 @@
+"""Begin: three questions in a browser, and there is a home.
+
+The page stands where the node's own pages will be. Once the home is made, its node takes over the
+port, and the browser goes on there with its pass.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import secrets
+import socket
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Final, cast
+
+import msgspec
+import trio
+from hypercorn.config import Config
+from hypercorn.trio import serve
+from hypercorn.typing import ASGIFramework
+from starlette.applications import Starlette
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, PlainTextResponse, RedirectResponse, Response
+from starlette.routing import Mount, Route
+from starlette.types import ASGIApp
+
+from passby.geo.places.geocode import country_name, search_places, told_apart
+from passby.geo.places.reverse_geocode import Place, Point
+from passby.node.api.routing import language_in
+from passby.node.clock import machine_clock
+from passby.node.home.browser_sessions import BrowserSessions, remove_opening_page
+from passby.node.home.config import PAGE, first_config
+from passby.node.home.config import Config as Settings
+from passby.node.home.data_directory import SEED_BYTES, Home
+from passby.node.home.initialize import create_home
+from passby.node.home.named_places import OwnPlaces, around_zone, home_cell
+from passby.node.i18n.catalogue import catalogue
+from passby.node.parsing.times import local_zone, zone_name
+from passby.node.trust.invite_link import Invite
+from passby.node.web import avatars
+from passby.node.web.backup_upload import opened
+from passby.node.web.http_base import (
+    PLACES_SHOWN,
+    RESTORE,
+    STATIC,
+    SentForm,
+    WithHeaders,
+    make_environment,
+    read_form,
+)
+from passby.node.web.request_context import shown_error, status_of
+from passby.node.web.security import hosts_of, is_foreign, keep_pass, only_looks, user_of
+from passby.node.web.server import listen
+from passby.protocol.errors import LocalError, RefusedError, UsageError
+from passby.protocol.i18n import current_language, use_catalogue
+from passby.protocol.i18n import gettext as _
+from passby.protocol.keys import root_words
+
+BEGIN_WITHIN_S: Final = 3600
+"""Until a new home is made: time to look for pen and paper."""
+
+_COOKIE: Final = "passby-begin"
+_OTHERS: Final = 14
+"""Houses beside the new one, while its node starts."""
+_LEAVE_AFTER_S: Final = 1.5
+"""The last page has its look by then. It asks for the node two seconds after it came."""
+_LEAVE_WITHIN_S: Final = 0.2
+
+
+class SetupWizard:
+    """What answers browsers while there is no home.
+
+    Args:
+        path: where the home is to be.
+        given: settings that are not asked for, as `listen`.
+        passes: who may answer the questions.
+        keep: hears the link for whoever comes again, each time that one is used up.
+    """
+
+    def __init__(
+        self,
+        path: Path,
+        given: Mapping[str, object],
+        passes: BrowserSessions,
+        keep: Callable[[str], None],
+    ) -> None:
+        self._path = path
+        self._given = given
+        self._passes = passes
+        self._keep = keep
+        self._entropy = secrets.token_bytes(SEED_BYTES)
+        self._templates = make_environment()
+        self.home: Home | None = None
+        self._first_pass = ""
+        self.invite = ""
+        """The link of a neighbour, whom the new node joins."""
+        self._note = ""
+        """How the place was understood, where that needs saying."""
+        self._made, self._goes_on = trio.Event(), trio.Event()
+        self._back: dict[str, str] = {}
+        """What is told of the copy that the home was made of, if it was."""
+
+    def app(self) -> ASGIApp:
+        return WithHeaders(
+            Starlette(
+                routes=[
+                    Mount("/static", STATIC),
+                    Route("/enter/{key}", self._answer),
+                    Route("/{path:path}", self._answer, methods=["GET", "POST"]),
+                ]
+            )
+        )
+
+    async def made(self) -> None:
+        """Return once there is a home, and the browser has been told."""
+        await self._made.wait()
+        with trio.move_on_after(_LEAVE_AFTER_S):
+            await self._goes_on.wait()
+
+    async def _answer(self, request: Request) -> Response:
+        if is_foreign(request.method, request.headers, hosts_of(request.scope["server"])):
+            return PlainTextResponse("This page is for the browser of this computer.\n", 403)
+        with use_catalogue(catalogue(language_in(request.headers))):
+            if self.home is not None:
+                if request.url.path == "/street.svg":
+                    return _street_with(self.home)
+                if request.url.path.startswith("/node/lost/"):  # that is for the node to answer
+                    self._goes_on.set()
+                    return RedirectResponse(request.url.path, 307, {"Connection": "close"})
+                # Of two taps on the button, a browser heeds the answer to the second alone.
+                return self._moving_in(self.home, request)
+            if "key" in request.path_params:
+                return self._enter(request)
+            if not self._is_let_in(request):
+                return self._page("no_pass", 401)
+            if request.url.path == RESTORE:
+                return await self._restore(request)
+            if request.method == "GET":
+                return self._questions({})
+            return await self._move_in(request)
+
+    def _enter(self, request: Request) -> Response:
+        if (answer := only_looks(request)) is not None:
+            return answer
+        key = request.path_params["key"]
+        remove_opening_page(self._path, key)
+        if self._is_let_in(request):  # the link was clicked twice
+            return RedirectResponse("/", 303)
+        value = self._passes.enter(key, user=user_of(request.scope))
+        if value is None:
+            return self._page("no_pass", 401)
+        self._keep(self._passes.link())
+        response = RedirectResponse("/", 303)
+        response.set_cookie(_COOKIE, value, httponly=True, samesite="strict")
+        return response
+
+    async def _move_in(self, request: Request) -> Response:
+        form: dict[str, str] = {}
+        try:
+            form = (await read_form(request)).fields
+            if self.home is not None:  # another tap came first, while this form was read
+                return self._moving_in(self.home, request)
+            return self._begin_with(self._make(form), request)
+        except LocalError as error:
+            return self._questions(form, error)
+
+    async def _restore(self, request: Request) -> Response:
+        """Ask for a copy and its words; or make the home of them."""
+        if request.method == "GET":
+            return self._page("begin_restore", typed={}, error=None)
+        sent = SentForm({})
+        try:
+            sent = await read_form(request)
+            brought = await opened(sent.copy, sent.fields)
+            if self.home is not None:
+                return self._moving_in(self.home, request)
+            settings = {**msgspec.to_builtins(brought.backup.config), "page": PAGE, **self._given}
+            backup = replace(brought.backup, config=msgspec.convert(settings, Settings))
+            home, _ = backup.restore(self._path, brought.root, machine_clock(), brought.unwritten)
+            self._back = brought.told(machine_clock())
+            return self._begin_with(home, request)
+        except LocalError as error:
+            said = shown_error(error)
+            return self._page("begin_restore", status_of(error), typed=sent.fields, error=said)
+
+    def _begin_with(self, home: Home, request: Request) -> Response:
+        passes = BrowserSessions(home.passes_path, machine_clock)
+        self._first_pass = passes.give(user=user_of(request.scope))
+        self.home = home
+        self._made.set()
+        return self._moving_in(home, request)
+
+    def _moving_in(self, home: Home, request: Request) -> Response:
+        """Answer that the node starts; whoever was let in here gets the pass to its pages."""
+        response = self._page("moving_in", path="/", note=self._note)
+        if self._is_let_in(request):
+            if self._back and request.url.path == RESTORE:
+                response = self._page("restored", back=self._back)
+            keep_pass(response, home.ledger_key().public, self._first_pass)
+        return response
+
+    def _is_let_in(self, request: Request) -> bool:
+        user = user_of(request.scope)
+        held = self._passes.holder(request.cookies.get(_COOKIE, ""), user=user)
+        return held is not None and bool(self._passes.open_page(held, user))
+
+    def _make(self, form: Mapping[str, str]) -> Home:
+        name, place = form.get("name", "").strip(), form.get("place", "").strip()
+        if not name:
+            raise UsageError(_("What do neighbours call you?"), _("A first name is enough."))
+        chosen = form.get("at") if form.get("asked") == place else None
+        try:
+            found = OwnPlaces(None, None, _around_here()).find(chosen or place)
+        except UsageError as error:
+            raise _UnclearPlaceError(place, error) from None
+        if invite := Invite.link_in(form.get("invite", "")):
+            Invite.parse(invite)
+        if "written" not in form:
+            raise RefusedError(
+                _("Are the 24 words on paper?"),
+                _("They are shown only now, and kept nowhere, unless you say “Later”."),
+            )
+        config = first_config(
+            {
+                "name": name,
+                "cell": home_cell(found.cell),
+                "language": current_language(),
+                **self._given,
+            }
+        )
+        home, _words = create_home(
+            self._path,
+            config,
+            now_ms=machine_clock(),
+            entropy=self._entropy,
+            later=form["written"] == "later",
+        )
+        self.invite, self._note = invite, found.note
+        return home
+
+    def _questions(self, form: Mapping[str, str], error: LocalError | None = None) -> Response:
+        choices: list[Place] = []
+        if isinstance(error, _UnclearPlaceError) and error.place:
+            choices = search_places(error.place, _around_here(), PLACES_SHOWN)
+        return self._page(
+            "begin",
+            200 if error is None else status_of(error),
+            words=root_words(self._entropy).split(),
+            typed=form,
+            is_place_unclear=isinstance(error, _UnclearPlaceError),
+            choices=[*zip(_with_country(choices), choices, strict=True)],
+            error=None if error is None else shown_error(error),
+        )
+
+    def _page(self, template: str, status: int = 200, **values: object) -> HTMLResponse:
+        text = self._templates.get_template(f"{template}.html").render(**values)
+        return HTMLResponse(text, status, {"Cache-Control": "no-store"})
+
+
+def _with_country(places: Sequence[Place]) -> list[str]:
+    """Return what tells the places apart, each with its country."""
+    named = zip(told_apart(places), map(country_name, (one.country for one in places)), strict=True)
+    return [name if name.endswith(country) else f"{name}, {country}" for name, country in named]
+
+
+def _street_with(home: Home) -> Response:
+    """Draw the new house, which is the only one with light, among others."""
+    key = home.ledger_key().public.hex()[:16].encode()
+    others = [bytes([number]) for number in range(_OTHERS)]
+    row = [*others[: _OTHERS // 2], key, *others[_OTHERS // 2 :]]
+    return Response(avatars.street(row, lit={key}), media_type="image/svg+xml")
+
+
+def _around_here() -> Point | None:
+    return around_zone(zone_name(local_zone()))
+
+
+class _UnclearPlaceError(UsageError):
+    """A place that nobody knows, or that several are called."""
+
+    def __init__(self, place: str, error: UsageError) -> None:
+        super().__init__(
+            error.message if place else _("Where do you live, roughly?"),
+            _("Name the town, or a larger one beside it; or a postcode."),
+        )
+        self.place = place
+
+
+async def ask_in_browser(
+    path: Path,
+    address: str,
+    given: Mapping[str, object],
+    tell: Callable[[str], None],
+    keep: Callable[[str], None],
+) -> tuple[Home, socket.socket, str]:
+    """Have the person make a home in a browser.
+
+    Return it, the port that it shall take over, and the link of a neighbour to join, or "".
+
+    Args:
+        path: where the home is to be.
+        address: of the page, "127.0.0.1:4480"; if the port is taken, one of the next ones.
+        given: settings that are not asked for.
+        tell: hears the link that opens the page.
+        keep: hears the link that opens it again; each time a new one, as each works once.
+    """
+    found = listen(address)
+    if found is None:
+        raise LocalError(_("No port from {address} on is free.", address=address))
+    # Its links last as long as the questions do, for whoever comes back to them within the hour.
+    passes = BrowserSessions(None, lambda: 0)
+    passes.address = f"{address.rpartition(':')[0]}:{found.getsockname()[1]}"
+    begin = SetupWizard(path, given, passes, keep)
+    config = Config()
+    # The copy is closed with the server; who calls the port then waits for the node.
+    config.bind = [f"fd://{os.dup(found.fileno())}"]
+    config.graceful_timeout = _LEAVE_WITHIN_S
+    config.accesslog = None
+    config.errorlog = logging.getLogger("hypercorn.error")
+    keep(passes.link())
+    tell(passes.link())
+    with trio.move_on_after(BEGIN_WITHIN_S):
+        app = cast("ASGIFramework", begin.app())
+        await serve(app, config, mode="asgi", shutdown_trigger=begin.made)
+    if begin.home is None:
+        found.close()
+        raise LocalError(_("Nobody has answered the questions."), "Begin again: `passby start`")
+    return begin.home, found, begin.invite
