@@ -1,4 +1,4 @@
-"""The ledger of attacks: each number has a test, and each test that it names is there."""
+"""Checks README.md: every numbered attack has a test, and every test that it names exists."""
 
 from __future__ import annotations
 
@@ -8,23 +8,23 @@ from pathlib import Path
 import pytest
 
 FOLDER = Path(__file__).parent
-NUMBERS = frozenset(range(1, 34)) - {25}
+NUMBERS = frozenset(range(1, 34))
 OVER_TCP = frozenset({2, 5, 15, 17, 18, 22, 31})
-_ROW = re.compile(r"^\| (\d+) \|.*$", re.MULTILINE)
+_SECTION = re.compile(r"^### (\d+)\. .*\n(?:(?!#).*\n)*", re.MULTILINE)
 _TEST = re.compile(r"`([\w./]+\.py)::(\w+)`")
 README = (FOLDER / "README.md").read_text(encoding="utf-8")
-ROWS = {int(row[1]): row[0] for row in _ROW.finditer(README)}
+SECTIONS = {int(section[1]): section[0] for section in _SECTION.finditer(README)}
 
 
 def test_every_attack_has_a_test_and_no_number_stands_twice() -> None:
-    assert set(ROWS) == NUMBERS
-    assert len(_ROW.findall(README)) == len(NUMBERS)
-    assert all(_TEST.search(row) for row in ROWS.values())
+    assert set(SECTIONS) == NUMBERS
+    assert len(_SECTION.findall(README)) == len(NUMBERS)
+    assert all(_TEST.search(section) for section in SECTIONS.values())
 
 
 @pytest.mark.parametrize("number", sorted(OVER_TCP))
 def test_what_touches_the_network_is_played_over_tcp_too(number: int) -> None:
-    found = [file for file, _ in _TEST.findall(ROWS[number])]
+    found = [file for file, _ in _TEST.findall(SECTIONS[number])]
     assert any(file.startswith("test_over_tcp") for file in found)
 
 

@@ -64,9 +64,9 @@ def test_every_key_of_a_scenario_is_explained() -> None:
 
 
 def test_every_shipped_scenario_is_in_the_documentation() -> None:
-    text = (Path(__file__).parents[4] / "docs" / "ARCHITECTURE.md").read_text(encoding="utf-8")
-    about = text.split("\n## Simulate\n")[1].split("\n## ")[0]
-    assert all(f"`{name}`" in about for name in (*SHIPPED, *KEYS))
+    page = Path(__file__).parents[4] / "docs" / "reference" / "simulator.md"
+    text = page.read_text(encoding="utf-8")
+    assert [name for name in (*SHIPPED, *KEYS) if f"\n| `{name}` " not in text] == []
 
 
 def test_the_same_seed_gives_the_same_run_and_another_seed_another() -> None:
