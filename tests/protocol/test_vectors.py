@@ -1,4 +1,4 @@
-"""The vectors of docs/PROTOCOL.md, held against the code byte by byte."""
+"""Check the test vectors of docs/reference/protocol/ against the code, byte by byte."""
 
 from __future__ import annotations
 
@@ -71,6 +71,14 @@ def read(name: str) -> Any:
     return json.loads((FOLDER / f"{name}.json").read_text(encoding="ascii"))
 
 
+def valid(name: str) -> list[dict[str, Any]]:
+    return [case for case in read(name) if "reject" not in case]
+
+
+def invalid(name: str) -> list[dict[str, Any]]:
+    return [case for case in read(name) if "reject" in case]
+
+
 def test_the_vectors_are_made_again_to_the_byte() -> None:
     made = {name: text(content) for name, content in build().items()}
     kept = {path.stem: path.read_text(encoding="ascii") for path in FOLDER.glob("*.json")}
@@ -79,10 +87,17 @@ def test_the_vectors_are_made_again_to_the_byte() -> None:
 
 
 def test_canonical_values_have_these_bytes() -> None:
-    for case in read("canonical"):
+    for case in valid("canonical"):
         data = bytes.fromhex(case["bytes"])
         assert encode(case["value"]) == data
         assert decode(data, 4096) == case["value"]
+
+
+@pytest.mark.parametrize("case", invalid("canonical"), ids=lambda case: case["name"])
+def test_non_canonical_bytes_are_rejected(case: dict[str, Any]) -> None:
+    with pytest.raises(RemoteError) as raised:
+        decode(bytes.fromhex(case["bytes"]), 4096)
+    assert raised.value.code == case["reject"]
 
 
 def test_keys_certificates_and_the_genesis_fact_are_these() -> None:
@@ -271,7 +286,7 @@ def test_a_seal_opens_the_genesis_that_commits_to_what_it_carries() -> None:
 
 def test_records_are_read_field_by_field() -> None:
     prev = None
-    for case in read("records"):
+    for case in valid("records"):
         data = bytes.fromhex(case["record"])
         record, end = read_record(data, 0)
         assert end == len(data)
@@ -293,6 +308,18 @@ def test_records_are_read_field_by_field() -> None:
         prev = case["id"]
     offer = bytes.fromhex(read("records")[1]["payload"])
     assert decode_payload(offer, Offer).name == "DOT 4 brake fluid"
+
+
+@pytest.mark.parametrize("case", invalid("records"), ids=lambda case: case["name"])
+def test_invalid_records_are_rejected(case: dict[str, Any]) -> None:
+    def validate(data: bytes) -> None:
+        record, _ = read_record(data, 0)
+        check_record(record)
+        check_signature(record.entry)
+
+    with pytest.raises(RemoteError) as raised:
+        validate(bytes.fromhex(case["record"]))
+    assert raised.value.code == case["reject"]
 
 
 @pytest.mark.parametrize("case", read("gossip"), ids=lambda case: case["name"])

@@ -1,4 +1,4 @@
-"""Make the vectors of docs/PROTOCOL.md, by `python -m tests.vectors.make`.
+"""Generate the test vectors of docs/reference/protocol/: `python -m tests.vectors.make`.
 
 Everything is made from fixed seeds, so the same code makes the same bytes; a test holds the
 files against a fresh run.
@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import assert_never
 
+import msgpack
 import msgspec
 from tests.protocol.chains import CELL, CONFIRM_BY, DAY, HANDOVER_UNTIL, HOUR, T0, Deal, Party
 from tests.vectors.checkpoints import checkpoints
@@ -323,6 +324,115 @@ def records() -> list[Json]:
     return chain
 
 
+def invalid_records() -> list[Json]:
+    """Return records that a reader must reject, each with one defect and its error code.
+
+    The signature is valid unless it is the defect, so a reader cannot pass by checking it alone.
+    """
+    genesis = bytes.fromhex(str(records()[0]["id"]))
+    salt, payload = b"\x01" * 16, encode({"text": "hi"})
+    fields: Json = {
+        "author": DEVICE.public,
+        "seq": 2,
+        "prev": genesis,
+        "at_ms": T0 + 2000,
+        "type": 200,
+        "refs": [],
+        "stock": [],
+        "facts": [],
+        "payload_len": 0,
+        "payload_hash": None,
+    }
+
+    def body(**changes: object) -> bytes:
+        return PREFIX + bytes(msgpack.packb(list({**fields, **changes}.values())))
+
+    def framed(entry: bytes, carried: bytes = b"") -> bytes:
+        return encode_uvarint(len(entry)) + entry + encode_uvarint(len(carried)) + carried
+
+    def signed(message: bytes, carried: bytes = b"") -> bytes:
+        return framed(DEVICE.sign(message) + message, carried)
+
+    def changed(**changes: object) -> bytes:
+        return signed(body(**changes))
+
+    def carrying(data: bytes, hashed: bytes | None = None) -> bytes:
+        digest = payload_hash(salt, hashed or data)
+        return signed(body(payload_len=len(data), payload_hash=digest), salt + data)
+
+    valid = body()
+    signature = DEVICE.sign(valid)
+    seq_at = len(PREFIX) + 1 + 34  # behind the array header and the author
+    group_order = 2**252 + 27742317777372353535851937790883648493
+    large_s = (int.from_bytes(signature[32:], "little") + group_order).to_bytes(32, "little")
+    identity = b"\x01" + bytes(31)
+    lots = [b"\x10" * 32, b"\x11" * 32]
+    stock = [2, 0, 0, 1, 1, 0]
+    cases = [
+        ("truncated entry", "malformed", signed(valid)[:-2]),
+        ("truncated payload", "malformed", carrying(payload)[:-1]),
+        ("missing payload length", "malformed", signed(valid)[:-1]),
+        ("uvarint not in shortest form", "not-canonical", signed(valid)[:-1] + b"\x80\x00"),
+        ("entry over 1,088 bytes", "too-large", signed(valid + bytes(1025 - len(valid)))),
+        ("unknown body prefix", "malformed", signed(b"\x00PB2" + valid[len(PREFIX) :])),
+        ("byte after the body", "malformed", signed(valid + b"\x00")),
+        (
+            "seq not in shortest form",
+            "not-canonical",
+            signed(valid[:seq_at] + b"\xcc" + valid[seq_at:]),
+        ),
+        (
+            "body of nine fields",
+            "not-canonical",
+            signed(PREFIX + msgpack.packb(list(fields.values())[:-1])),
+        ),
+        ("body of eleven fields", "malformed", changed(extra=0)),
+        ("seq 0", "malformed", changed(seq=0)),
+        ("at_ms above 2^48", "malformed", changed(at_ms=2**48 + 1)),
+        ("type 0", "malformed", changed(type=0)),
+        ("stock is nil instead of []", "malformed", changed(stock=None)),
+        ("nine refs", "malformed", changed(refs=[bytes([n]) * 32 for n in range(9)])),
+        ("duplicate ref", "bad-field", changed(refs=[genesis, genesis])),
+        ("fact of 20 bytes", "bad-field", changed(facts=[bytes(20)])),
+        ("prev is nil at seq 2", "bad-field", changed(prev=None)),
+        ("seq 1 is not a genesis", "bad-field", changed(seq=1, prev=None)),
+        ("genesis at seq 2", "bad-field", changed(type=1, facts=[bytes(32)])),
+        ("payload_len without payload_hash", "bad-field", changed(payload_len=1)),
+        ("offer without stock", "bad-field", changed(type=2, facts=[CELL, T0 + DAY])),
+        (
+            "offer with five stock fields",
+            "bad-field",
+            changed(type=2, stock=stock[:5], facts=[CELL, T0 + DAY]),
+        ),
+        (
+            "offer whose topic cell has resolution 8",
+            "bad-field",
+            changed(type=2, stock=stock, facts=[FINE_CELL, T0 + DAY]),
+        ),
+        (
+            "propose whose lots go to each other",
+            "bad-field",
+            changed(type=6, refs=lots, facts=[bytes(32), T0, 1, 2, T0, 1, 1, T0]),
+        ),
+        ("payload does not match its hash", "bad-payload", carrying(payload, hashed=b"other")),
+        ("payload is not a map", "bad-payload", carrying(encode(["hi"]))),
+        ("payload keys out of order", "not-canonical", carrying(b"\x82\xa1b\x01\xa1a\x02")),
+        ("signature of another body", "bad-signature", framed(signature + body(type=201))),
+        (
+            "signature with S above the group order",
+            "bad-signature",
+            framed(signature[:32] + large_s + valid),
+        ),
+        # R = identity and S = 0 satisfy the verification equation for this key and any message.
+        (
+            "author is the identity point",
+            "bad-key",
+            framed(identity + bytes(32) + body(author=identity)),
+        ),
+    ]
+    return [{"name": name, "record": data.hex(), "reject": code} for name, code, data in cases]
+
+
 def refused() -> list[Json]:
     """Return messages under one topic with what a judge says of them."""
     offer = str(records()[1]["record"])
@@ -429,6 +539,38 @@ def canonical() -> list[Json]:
     offer = to_value(OFFER)
     made.append({"value": offer, "bytes": encode_payload(OFFER).hex()})
     return made
+
+
+def non_canonical() -> list[Json]:
+    """Return byte strings that a decoder must reject, each with its error code."""
+    cases = [
+        ("integer not in shortest form", "not-canonical", "cc01"),
+        ("positive integer in a signed format", "not-canonical", "d10100"),
+        ("negative integer not in shortest form", "not-canonical", "d0ff"),
+        ("string header not in shortest form", "not-canonical", "d90161"),
+        ("bin header not in shortest form", "not-canonical", "c5000100"),
+        ("array header not in shortest form", "not-canonical", "dc000101"),
+        ("map header not in shortest form", "not-canonical", "de0001a16101"),
+        ("map keys out of order", "not-canonical", "82a16201a16102"),
+        ("map keys ordered by length first", "not-canonical", "82a16201a2616102"),
+        ("duplicate map key", "not-canonical", "82a16101a16101"),
+        ("integer as map key", "malformed", "810101"),
+        ("bin as map key", "malformed", "81c4016101"),
+        ("text not in NFC", "malformed", "a365cc81"),
+        ("map key not in NFC", "malformed", "81a365cc8101"),
+        ("invalid UTF-8", "malformed", "a1ff"),
+        ("float 32", "malformed", "ca3f800000"),
+        ("float 64", "malformed", "cb3ff0000000000000"),
+        ("extension type", "malformed", "d40100"),
+        ("timestamp extension", "malformed", "d6ff00000000"),
+        ("unused format byte", "malformed", "c1"),
+        ("empty input", "malformed", ""),
+        ("truncated array", "malformed", "9201"),
+        ("byte after the value", "malformed", "0100"),
+        ("nine nested arrays", "malformed", "91" * 8 + "90"),
+        ("array of 513 members", "malformed", "dc0201" + "00" * 513),
+    ]
+    return [{"name": name, "bytes": data, "reject": code} for name, code, data in cases]
 
 
 def trades() -> list[Json]:
@@ -588,7 +730,7 @@ def build() -> dict[str, object]:
     """Return every file's content by its name."""
     return {
         "bundles": bundles(),
-        "canonical": canonical(),
+        "canonical": [*canonical(), *non_canonical()],
         "checkpoints": checkpoints(),
         "frames": frames(),
         "gossip": refused(),
@@ -599,7 +741,7 @@ def build() -> dict[str, object]:
         "things": things(),
         "prices": prices(),
         "proofs": proofs(),
-        "records": records(),
+        "records": [*records(), *invalid_records()],
         "sealed": sealed(),
         "secrets": secrets(),
         "statements": statements(),
