@@ -1,4 +1,4 @@
-# One node, which begins again with the machine: see docs/OPERATORS.md, "In a container".
+# Runs one node and restarts it at boot. See docs/guides/daemon.md, "Running in a container".
 services:
   passby:
     build: .

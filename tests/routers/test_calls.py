@@ -24,11 +24,12 @@ while True:
         print("tcp" if kind == socket.IPPROTO_TCP else "udp", port, flush=True)
 """
 """Prints to which port each packet goes that leaves a machine."""
-MANUAL = Path(__file__).parents[2] / "docs" / "OPERATING.md"
+MANUAL = Path(__file__).parents[2] / "docs" / "guides" / "networking.md"
 
 
 def test_a_new_node_calls_whom_the_manual_says_and_nobody_else(tmp_path: Path) -> None:
-    table = MANUAL.read_text("utf-8").partition("| it calls |")[2].partition("\n\n")[0]
+    section = MANUAL.read_text("utf-8").partition("### Default traffic\n")[2]
+    table = section.partition("| Destination |")[2].partition("\n\n")[0]
     told = set(re.findall(r"`((?:udp|tcp) \d+)`", table))
     with lab(tmp_path) as net:
         house = net.house(ipv6="closed")
