@@ -1,4 +1,5 @@
-// The bytes of docs/PROTOCOL.md, sections 1 to 4, 8, 9 and 11, written after that text alone.
+// The wire formats, implemented from the specification in docs/reference/protocol/ alone.
+// The comments below name the page that each part follows.
 import { createHash, createPrivateKey, createPublicKey, randomBytes, sign, verify } from 'node:crypto'
 import { decode, encode } from '@msgpack/msgpack'
 
@@ -6,7 +7,8 @@ export const concat = (...parts) => Buffer.concat(parts.map((part) => Buffer.fro
 const sha256 = (...parts) => createHash('sha256').update(concat(...parts)).digest()
 const tagged = (tag, ...parts) => sha256(Uint8Array.of(tag), ...parts)
 
-// Section 1. This encoder makes floats of numbers from 2^32 on, and 9 bytes of every BigInt: right
+// encoding.md.
+// This encoder makes floats of numbers from 2^32 on, and 9 bytes of every BigInt: right
 // for such integers, and for no others.
 function shaped (value) {
   if (Number.isInteger(value) && Math.abs(value) >= 2 ** 32) return BigInt(value)
@@ -56,7 +58,7 @@ export class Reader {
   }
 }
 
-// Section 2. Node wants Ed25519 keys wrapped in DER; these are the fixed bytes before them.
+// keys.md. Node wants Ed25519 keys wrapped in DER; these are the fixed bytes before them.
 const SEED_IN_DER = Buffer.from('302e020100300506032b657004220420', 'hex')
 const KEY_IN_DER = Buffer.from('302a300506032b6570032100', 'hex')
 
@@ -81,7 +83,7 @@ function certificateOf (root, device, atMs) {
   return concat(root.sign(message), message)
 }
 
-// Section 3.
+// entries.md.
 const BODY_PREFIX = concat([0], Buffer.from('PB1'))
 export const GENESIS = 1
 export const OFFER = 2
@@ -135,17 +137,17 @@ export class Author {
     return this.records.at(-1)
   }
 
-  // Section 5: an offer opens its lot with all of it free.
+  // An offer starts with its whole amount available and nothing reserved.
   offer (topicCell, untilMs, amount, payload) {
     const stock = [this.seq + 1, 0, 0, amount, amount, 0]
     return this.append(OFFER, { stock, facts: [topicCell, untilMs], payload })
   }
 }
 
-// Section 8.
+// gossip.md.
 export const topicOf = (cell) => `passby/1/${cell.toString(16)}`
 
-// Section 9.
+// sync.md.
 export const Kind = { HELLO: 1, HEADS: 2, LISTED: 3, WANT: 4, ENTRIES: 5, END: 6, CREDIT: 7, DONE: 8, FOLLOW: 9, CHANGES: 17 }
 export const NETWORK = sha256(Buffer.from('passby main network 1'))
 export const OPEN_END = 2 ** 32 - 1
@@ -168,7 +170,7 @@ export function hello () {
   return frame(Kind.HELLO, [0, 1], u32(0), NETWORK, atMs, nothingHeard)
 }
 
-// Section 11.
+// discovery.md and transport.md.
 export function readInvite (text) {
   const [addresses, cell, name, author, token] =
     read(Buffer.from(text.replace('passby://join/', ''), 'base64url'))

@@ -1,4 +1,4 @@
-"""js-libp2p, following docs/PROTOCOL.md alone, takes part: `make interop`."""
+"""Test against a js-libp2p peer written from docs/reference/protocol/ alone: `make interop`."""
 
 from __future__ import annotations
 

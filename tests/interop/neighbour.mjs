@@ -49,7 +49,7 @@ async function * framesOf (stream) {
   }
 }
 
-// --- sync (section 9): all chains of the other side are wanted, own ones are given --------------
+// --- sync (sync.md): all chains of the other side are wanted, own ones are given --------------
 let pour = () => {}
 
 async function sync (stream) {
@@ -119,7 +119,7 @@ async function sync (stream) {
 const syncOver = (stream) => sync(stream).then(() => say('done'), (error) => say('failed', { why: String(error) }))
 await node.handle('/passby/sync/1', (stream) => { syncOver(stream) })
 
-// --- joining (section 11) ------------------------------------------------------------------------
+// --- joining (discovery.md) ----------------------------------------------------------------------
 const connection = await node.dial(invite.addresses.map((address) => multiaddr(address)))
 const joining = await connection.newStream('/passby/join/1')
 joining.send(concat(author.key.public, invite.token))
@@ -131,7 +131,7 @@ if (node.peerId.toString() < connection.remotePeer.toString()) {
   syncOver(await connection.newStream('/passby/sync/1'))
 }
 
-// --- gossip (section 8) --------------------------------------------------------------------------
+// --- gossip (gossip.md) --------------------------------------------------------------------------
 const topic = topicOf(invite.cell)
 node.services.pubsub.addEventListener('message', ({ detail }) => {
   if (detail.topic !== topic) return

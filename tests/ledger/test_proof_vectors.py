@@ -1,4 +1,4 @@
-"""The vectors of proofs and bundles in docs/PROTOCOL.md, held against the code."""
+"""Check the code against the test vectors for docs/reference/protocol/proofs.md."""
 
 from __future__ import annotations
 
