@@ -12,10 +12,10 @@ from pathlib import Path
 import click
 import pytest
 
-from passby.node.cli import COMMANDS, DAILY, MEANT, Commands, passby, run
+from passby.node.cli import COMMANDS, DAILY, MEANT, UNLISTED, Commands, passby, run
 from passby.node.cli.command import Command, CommandGroup, Session
 
-DOCS = Path(__file__).parents[3] / "docs" / "COMMANDS.md"
+CLI_REFERENCE = Path(__file__).parents[3] / "docs" / "reference" / "cli.md"
 WANTED = (
     "init up down status id peers join invite vouch follow unfollow reputation doctor config "
     "device backup restore offer request give import watch export book matches wish garage "
@@ -95,13 +95,33 @@ def test_every_commands_help_shows_its_example(
     assert f"passby {name}" in shown.split("Example")[1] or name == "init"
 
 
-def test_every_command_has_a_section_that_shows_how_it_is_typed() -> None:
-    """The commands of a group are in its help."""
-    sections = re.split(r"(?m)^## ", DOCS.read_text(encoding="utf-8"))[1:]
-    about = {name: one for one in sections for name in one.partition("\n")[0].split(", ")}
-    assert set(COMMANDS) <= about.keys()
-    typed = {name for name in COMMANDS if re.search(rf"(`|passby ){name}\b", about[name])}
-    assert typed == set(COMMANDS)
+def command_index() -> list[tuple[str, str, bool]]:
+    """Return the name, link target and "unlisted" marker of each row of the command index."""
+    text = CLI_REFERENCE.read_text(encoding="utf-8")
+    rows = re.findall(r"(?m)^\| \[`([a-z]+)`\]\(([^)]+)\)( \*)? \| \w.* \|$", text)
+    return [(name, target, bool(marker)) for name, target, marker in rows]
+
+
+def test_the_command_index_lists_every_command_once_and_marks_the_unlisted_ones() -> None:
+    index = command_index()
+    assert sorted(name for name, _, _ in index) == sorted({*COMMANDS, *UNLISTED})
+    assert {name for name, _, is_unlisted in index if is_unlisted} == set(UNLISTED)
+
+
+@pytest.mark.parametrize("name", [*COMMANDS, *UNLISTED])
+def test_the_page_linked_from_the_command_index_shows_how_to_type_the_command(name: str) -> None:
+    """Subcommands are documented in the help of their group."""
+    (target,) = (target for indexed, target, _ in command_index() if indexed == name)
+    file, _, anchor = target.partition("#")
+    text = (CLI_REFERENCE.parent / (file or CLI_REFERENCE.name)).read_text(encoding="utf-8")
+    if anchor:
+        (text,) = (
+            section
+            for section in re.split(r"(?m)^## ", text)
+            if section.partition("\n")[0].lower().replace(" ", "-") == anchor
+        )
+    visible = re.sub(r"(?s)<!--.*?-->", "", text)
+    assert re.search(rf"passby\s+{name}\b", visible), f"{target} lacks `passby {name}`"
 
 
 @pytest.mark.parametrize("columns", [80, 96, 200])
