@@ -13,6 +13,7 @@ from libp2p.peer.id import ID
 from libp2p.transport.tcp import tcp
 from multiaddr import Multiaddr
 
+from passby.node.home.port_owner import explain_listen_port_in_use
 from passby.node.net_libp2p import limits
 from passby.node.network.interface import PortTakenError
 from passby.node.network.subnets import passing_addresses
@@ -119,12 +120,9 @@ def without_missing_ipv6(listen: list[Multiaddr]) -> list[Multiaddr]:
 
 
 def taken(address: Multiaddr) -> LocalError:
-    """Return what is said of a port that another program has."""
-    _, _, port = _host_and_port(address)
-    return PortTakenError(
-        f"Port {port} is taken by another program.",
-        "stop that program, or choose another port to listen on (0 lets the system choose)",
-    )
+    """Return the error for a listen address whose port is in use, naming its owner if known."""
+    _, host, port = _host_and_port(address)
+    return PortTakenError(*explain_listen_port_in_use(host, port))
 
 
 def reachable(listening: str) -> list[str]:

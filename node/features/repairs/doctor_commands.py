@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import shutil
 import socket
 import time
@@ -14,6 +15,7 @@ from passby.node.cli import show
 from passby.node.cli.command import Session, clean, command
 from passby.node.home.damaged_file import all_aside
 from passby.node.home.head_guard import own_loss
+from passby.node.home.port_owner import explain_listen_port_in_use
 from passby.protocol.errors import (
     ConfigError,
     DamagedError,
@@ -438,6 +440,9 @@ def _port(session: Session, address: str) -> CheckResult:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((parts[2], int(parts[4])))
     except (OSError, ValueError, OverflowError) as error:
+        if isinstance(error, OSError) and error.errno == errno.EADDRINUSE:
+            message, hint = explain_listen_port_in_use(parts[2], int(parts[4]))
+            return _found(name, message, session.addressed(hint))
         return _found(
             name,
             say("your node cannot listen at {address}: {error}", address=address, error=error),
