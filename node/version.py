@@ -3,7 +3,7 @@
 A commit with the tag `v1.2.3` is 1.2.3. Any other is the last release, the time of the commit in
 UTC and its id, as in `0.1.0+20261225182749.g5594911`: pip and dpkg put these in the right order,
 and it needs neither tags nor history, which a clone may lack. An installed package says what it
-was built from.
+was built from. An unpacked sdist has no git data, so its version comes from PKG-INFO.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ _GIT_WITHIN_S: Final = 10
 def own_version() -> str:
     """Return the version of the code that this process began with."""
     found = of_checkout(Path(__file__).resolve().parent.parent) or _of_commit(_ARCHIVED)
+    found = found or _of_sdist()
     with suppress(metadata.PackageNotFoundError):
         return found or metadata.version("passby")
     return RELEASE
@@ -49,6 +50,17 @@ def of_checkout(folder: Path) -> str | None:
     except (OSError, subprocess.SubprocessError):
         return None
     return _of_commit(said.stdout.decode(errors="replace"))
+
+
+def _of_sdist() -> str | None:
+    """Return the version of the unpacked sdist that contains this file, if there is one."""
+    # This file is ROOT/src/passby/node/version.py, or ROOT/node/version.py if links are preserved.
+    for root in Path(__file__).resolve().parents[1:4]:
+        if (root / "PKG-INFO").is_file():
+            sdist = metadata.PathDistribution(root)
+            if sdist.name == "passby":
+                return sdist.version
+    return None
 
 
 def _of_commit(said: str) -> str | None:

@@ -78,3 +78,16 @@ def test_the_command_line_says_it(capsys: pytest.CaptureFixture[str]) -> None:
     for words in (["--version"], ["version"]):
         assert run(words) == 0
         assert capsys.readouterr().out.splitlines()[0] == f"passby {own_version()}"
+
+
+@pytest.mark.parametrize("package", ["node", "src/passby/node"])
+def test_an_unpacked_sdist_has_the_version_in_its_pkg_info(
+    clone: Path, tmp_path: Path, package: str
+) -> None:
+    sdist = tmp_path / "sdist"
+    shutil.copytree(clone / "node", sdist / package)
+    built = "0.1.0+20270102030405.gabcdef0"
+    (sdist / "PKG-INFO").write_text(f"Metadata-Version: 2.4\nName: passby\nVersion: {built}\n")
+    assert said_by((sdist / package).parent) == built
+    (sdist / "PKG-INFO").write_text("Metadata-Version: 2.4\nName: other\nVersion: 7.0\n")
+    assert said_by((sdist / package).parent) == metadata.version("passby")
