@@ -1,14 +1,14 @@
-# `make help` lists what there is. PYTHON=python3.12 chooses the interpreter of .venv,
-# ARGS="..." goes on to passby, T="..." to pytest.
+# `make help` lists the targets. PYTHON=python3.12 selects the interpreter for .venv.
+# ARGS="..." is passed to passby and T="..." to pytest.
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo test browser quick fuzz check format bench cover interop package release image clean FORCE
+.PHONY: help install demo test test-deps browser quick fuzz check format bench cover interop package release image clean FORCE
 
 ARGS ?=
 T ?=
 BIN := .venv/bin
 
-# A moved checkout, a removed interpreter or another PYTHON= make .venv anew.
+# Rebuild .venv if the checkout has moved, its interpreter is gone or PYTHON= has changed.
 STALE := $(shell [ "$$(cat .venv/.made-in 2>/dev/null)" = "$$(pwd -P)" ] && $(BIN)/python -c '' \
 	2>/dev/null || echo stale)
 ifneq ($(PYTHON),)
@@ -18,25 +18,27 @@ endif
 endif
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-install: .venv/.installed ## make .venv from constraints.txt, with passby and its tools in it
+install: .venv/.installed ## create .venv with passby and the development tools
 
 .venv/.installed: pyproject.toml constraints.txt scripts/install.sh $(if $(STALE),FORCE)
 	@PYTHON='$(PYTHON)' sh scripts/install.sh
 
-demo: .venv/.installed ## a page on which a neighbour asks, and five nodes that trade; ARGS="--exit" ends after it
+demo: .venv/.installed ## run five local nodes that trade; ARGS="--exit" stops afterwards
 	@$(BIN)/passby demo $(ARGS)
 
-test: .venv/.installed ## run the tests; T="tests/ledger -k fork" runs some
-	@sh scripts/mosquitto.sh
-	@sh scripts/routers.sh
+test: .venv/.installed ## run the tests; T="tests/ledger -k fork" selects some
+	@sh scripts/test-deps.sh --check
 	@$(BIN)/python -m pytest $(or $(T),-n 4 --dist loadfile --no-loadscope-reorder)
 
-browser: .venv/.installed ## try the pages in Chromium, which it installs if it may
+test-deps: ## install system packages for the optional tests (needs root; enables no service)
+	@sh scripts/test-deps.sh
+
+browser: .venv/.installed ## test the web app in Chromium (see test-deps)
 	@sh scripts/browser.sh $(T)
 
-# The core, without the files that take seconds each: about 100 s of a core in all.
+# `make quick` runs the core tests except these slow files: about 100 s of CPU time in total.
 SLOW := protocol/trade_model protocol/trade_order protocol/stock_replay ledger/audit ledger/bundle \
 	ledger/checkpoint ledger/claims ledger/proof ledger/proof_model ledger/retention \
 	ledger/store_checkpoints ledger/stores_agree ledger/sync_order ledger/witness geo/book \
@@ -45,47 +47,47 @@ QUICK := tests/protocol tests/ledger tests/geo tests/test_house.py tests/test_fo
 	tests/node/formats tests/node/home \
 	$(foreach one,$(SLOW),--ignore=tests/$(dir $(one))test_$(notdir $(one)).py)
 
-quick: .venv/.installed ## answer within a minute: the quick tests of the core
+quick: .venv/.installed ## run the fast core tests (about a minute)
 	@HYPOTHESIS_PROFILE=quick $(BIN)/python -m pytest -n 2 $(QUICK)
 
-check: .venv/.installed ## lint, format, types, import contracts; lines that came and went
+check: .venv/.installed ## check lint, formatting, types and import contracts; count changed lines
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
 	$(BIN)/lint-imports --no-logo
 	@sh scripts/lines.sh
 
-format: .venv/.installed ## mend what the linter can mend by itself
+format: .venv/.installed ## apply automatic lint fixes and format the code
 	$(BIN)/ruff check --fix
 	$(BIN)/ruff format
 
-cover: .venv/.installed ## run the tests and show the lines they miss
+cover: .venv/.installed ## run the tests and report uncovered lines
 	@$(BIN)/coverage erase
 	@$(BIN)/coverage run -m pytest $(T)
 	@$(BIN)/coverage combine --quiet
 	@$(BIN)/coverage report
 
-fuzz: .venv/.installed ## fuzz decoders and parsers; T="entry proof" chooses, ARGS="--seconds 60"
+fuzz: .venv/.installed ## fuzz decoders and parsers; for example T="entry proof" ARGS="--seconds 60"
 	@$(BIN)/python -m tests.fuzz $(or $(T),all) $(ARGS)
 
-bench: .venv/.installed ## measure on this machine; ARGS="ledger --json"
+bench: .venv/.installed ## run a benchmark; for example ARGS="ledger --json"
 	@$(BIN)/passby bench $(ARGS)
 
-interop: .venv/.installed ## let a participant in JavaScript join; needs Node 20 or newer, and npm
+interop: .venv/.installed ## test against the JavaScript peer (needs Node.js 20 or newer and npm)
 	@npm ci --prefix tests/interop --no-audit --no-fund --silent
 	@$(BIN)/python -m pytest tests/interop/interop_js.py
 
-package: .venv/.installed ## one Debian package in dist/, with all that passby needs
+package: .venv/.installed ## build a self-contained Debian package in dist/
 	@$(BIN)/python scripts/release.py --here
 
-release: .venv/.installed ## ready packages for Debian, Ubuntu, other Linux and macOS, in dist/
+release: .venv/.installed ## build packages for Debian, Ubuntu, other Linux and macOS in dist/
 	@$(BIN)/python scripts/release.py
 
-# Making the image is one fixture, which takes longer than any test may hang.
-image: .venv/.installed ## try the container's image without an engine; as root, with debootstrap
+# A fixture builds the image, which takes longer than the default timeout for a hung test.
+image: .venv/.installed ## test the container image without a container engine (needs root and debootstrap)
 	@$(BIN)/python -m pytest -s -o faulthandler_timeout=3600 tests/container/container_runs.py
 
-clean: ## remove .venv and whatever the tools left
+clean: ## remove .venv, build output and caches
 	rm -rf .venv build dist htmlcov .coverage .coverage.* src/passby.egg-info
 	rm -rf tests/interop/node_modules
 	rm -rf .mypy_cache .pytest_cache .ruff_cache .hypothesis .import_linter_cache

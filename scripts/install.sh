@@ -1,9 +1,10 @@
 #!/bin/sh
-# Make .venv from constraints.txt and install passby in it, editable, with the tools of `make check`.
+# Create .venv from constraints.txt, with an editable install of passby and the development tools.
 #
-# Called by make, which knows when it is due. Needs Python 3.11 or newer and the registries;
-# what pip cannot bring is installed where that is allowed, and otherwise named in one line.
-# PYTHON=... chooses the interpreter.
+# Called by make when .venv is missing or outdated. Needs Python 3.11 or newer and access to PyPI.
+# Missing build dependencies (C compiler, headers, venv) are installed when running as root with
+# apt-get. Otherwise the script prints the command that installs them.
+# PYTHON=... selects the interpreter.
 set -eu
 cd "$(dirname "$0")/.."
 root=$(pwd -P)
@@ -17,13 +18,13 @@ trap 'rm -rf "$scratch"' EXIT
 trap 'exit 130' INT TERM
 
 # --- the interpreter -------------------------------------------------------------------
-# It is run rather than looked up: a version manager's shim may exist for a Python that doesn't.
+# Run each candidate: a version manager's shim can exist for a Python that is not installed.
 fits() { "$1" -c 'import sys; sys.exit(sys.version_info < (3, 11))' >/dev/null 2>&1; }
 is_whole() {
     "$1" -c 'import ensurepip, os, sys, sysconfig, venv
 sys.exit(not os.path.exists(sysconfig.get_path("include") + "/Python.h"))' >/dev/null 2>&1
 }
-# What constraints.txt pins may have no wheels for one that came later: those are the last resort.
+# The pinned packages may have no wheels for a newer Python, so those versions are tried last.
 is_known() { "$1" -c 'import sys; sys.exit(sys.version_info >= (3, 14))' >/dev/null 2>&1; }
 identity() { "$1" -c 'import sys; print(sys.base_prefix, sys.version.split()[0])' 2>/dev/null; }
 
@@ -34,14 +35,14 @@ fi
 
 python=
 if [ -n "${PYTHON:-}" ]; then
-    fits "$PYTHON" || die "PYTHON=$PYTHON is no Python 3.11 or newer"
+    fits "$PYTHON" || die "PYTHON=$PYTHON is not Python 3.11 or newer"
     python=$PYTHON
     [ "$(identity "$python")" = "$(identity $venv/bin/python)" ] || made_here=no
 elif [ $made_here = yes ]; then
     python=$venv/bin/python
 elif fits /usr/bin/python3 && is_known /usr/bin/python3 && is_whole /usr/bin/python3; then
-    # Distributions compile theirs by profile. What version managers compile is plain, and passby
-    # on it takes up to half as long again.
+    # Distributions build Python with profile-guided optimisation and version managers do not.
+    # passby takes up to 50% longer on an unoptimised build.
     python=/usr/bin/python3
 else
     for candidate in python3.13 python3.12 python3.11 python3; do
@@ -50,24 +51,24 @@ else
             break
         fi
     done
-    [ -n "$python" ] || die "passby needs Python 3.11 or newer, and finds none;" \
-        "install one, or name it: make install PYTHON=/path/to/python3.13"
+    [ -n "$python" ] || die "passby needs Python 3.11 or newer, but none was found." \
+        "Install it, or give its path: make install PYTHON=/path/to/python3.13"
 fi
 version=$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')
-# The distribution's Python takes its headers from the distribution; any other brings its own.
+# The system Python gets its headers from a system package. Other builds include their own.
 if [ "$("$python" -c 'import sys; print(sys.base_prefix)')" = /usr ]; then
     of_system=yes
 else
     of_system=no
 fi
 
-# --- what pip cannot bring -------------------------------------------------------------
+# --- build dependencies ----------------------------------------------------------------
 # fastecdsa, which libp2p imports, has no wheel: pip compiles it against Python.h and gmp.h.
-# Compiling a few lines here first spares the newcomer a page of compiler output.
+# Compiling a small probe first gives a clear message instead of a page of compiler errors.
 CC=${CC:-$("$python" -c 'import sysconfig; print(sysconfig.get_config_var("CC") or "cc")')}
 include=$("$python" -c 'import sysconfig; print(sysconfig.get_path("include"))')
 
-compiles() { # lines of C, libraries
+compiles() { # arguments: C source, linker flags
     printf '%b\n' "$1" >"$scratch/probe.c"
     # Unquoted on purpose: these hold several words each.
     # shellcheck disable=SC2086
@@ -82,7 +83,7 @@ look_for_gaps() {
         compiles '#include <gmp.h>\nvoid probe(void) { mpz_t n; mpz_init(n); mpz_clear(n); }' \
             -lgmp || lacks_gmp=yes
     else
-        # Without a compiler the others cannot be tried; asking for what is there costs nothing.
+        # The headers cannot be probed without a compiler. Requesting an installed package is harmless.
         lacks_compiler=yes lacks_gmp=yes lacks_headers=$of_system
     fi
     "$python" -c 'import ensurepip, venv' >/dev/null 2>&1 || lacks_venv=yes
@@ -91,7 +92,7 @@ look_for_gaps() {
     esac
 }
 
-packages() { # what a compiler, Python's headers, GMP's and venv are called here
+packages() { # arguments: package names for the compiler, Python headers, GMP headers and venv
     list=
     [ $lacks_compiler = no ] || list="$list $1"
     [ $lacks_headers = no ] || list="$list $2"
@@ -104,18 +105,15 @@ packages() { # what a compiler, Python's headers, GMP's and venv are called here
 
 fill_by_apt() {
     names=$(packages build-essential "python$version-dev" libgmp-dev "python$version-venv")
-    say "installing what pip cannot bring: $names"
-    export DEBIAN_FRONTEND=noninteractive
+    say "build dependencies are missing; installing system packages: $names"
+    # The caller probes again and reports anything that is still missing.
     # shellcheck disable=SC2086
-    if ! { apt-get -qq update && apt-get -qq install -y --no-install-recommends $names; } \
-        >"$scratch/apt.log" 2>&1 </dev/null; then
-        tail -n 5 "$scratch/apt.log" >&2
-    fi
+    sh scripts/test-deps.sh --install $names || true
 }
 
 name_the_line() {
     if [ $of_system = no ] && [ "$lacks_headers$lacks_venv" != nono ]; then
-        die "$python lacks its headers or the venv module; choose another: make install PYTHON=..."
+        die "$python has no headers or no venv module. Choose another Python: make install PYTHON=..."
     fi
     if command -v apt-get >/dev/null; then
         names=$(packages build-essential "python$version-dev" libgmp-dev "python$version-venv")
@@ -127,13 +125,13 @@ name_the_line() {
     elif command -v apk >/dev/null; then
         line="sudo apk add $(packages build-base python3-dev gmp-dev python3)"
     elif command -v brew >/dev/null; then
-        # Homebrew's folder is in no compiler's search path.
+        # Homebrew's prefix is not in the compiler's search path.
         line="brew install gmp && export CPATH=\$(brew --prefix)/include LIBRARY_PATH=\$(brew --prefix)/lib"
     else
-        die "install with your system's packages, then try again:" \
-            "$(packages 'a C compiler,' "the headers of Python $version," "GMP's headers," 'venv')"
+        die "install these with your package manager, then try again:" \
+            "$(packages 'a C compiler,' "the Python $version headers," 'the GMP headers,' 'venv')"
     fi
-    die "something is missing that pip cannot bring; this installs it, then try again: $line"
+    die "build dependencies are missing. Run this command, then try again: $line"
 }
 
 if look_for_gaps; then
@@ -147,29 +145,29 @@ if look_for_gaps; then
 fi
 
 # --- .venv -----------------------------------------------------------------------------
-# Git for Windows, and some programs that unpack archives, write links as text.
+# Git for Windows and some archive tools write symlinks as text files.
 for part in protocol ledger geo node; do
     [ -d src/passby/$part ] || ln -sf ../../$part src/passby/$part
 done
 rm -f $venv/.installed
 if [ $made_here = no ]; then
-    say "making $venv with $("$python" --version) ($python)"
+    say "creating $venv with $("$python" --version) ($python)"
     "$python" -m venv --clear $venv
 fi
-say "fetching the versions of constraints.txt (a few minutes the first time)"
+say "installing the Python packages pinned in constraints.txt (takes a few minutes the first time)"
 pip="$venv/bin/python -m pip --quiet --disable-pip-version-check --no-input"
-# pip itself is pinned too, since what it prints and refuses changes between versions.
+# pip is pinned too, because its output and checks change between versions.
 $pip install --constraint constraints.txt pip
 $pip install --constraint constraints.txt --build-constraint constraints.txt --editable '.[dev]'
 
-# Stubs years older than the types that trio and outcome bring themselves; see pyproject.toml.
+# These outdated stubs shadow the types that trio and outcome ship. See pyproject.toml.
 rm -rf $venv/lib/python*/site-packages/trio-stubs $venv/lib/python*/site-packages/outcome-stubs
 
-# Half of the first start, and of every start where Python is told to write no bytecode.
+# Compiling takes half the time of the first start, and of every start if bytecode is not cached.
 $venv/bin/python -m compileall -q -j 0 protocol ledger geo node
-$venv/bin/python -c 'import libp2p, passby' || die "installed, but it does not import; see above"
+$venv/bin/python -c 'import libp2p, passby' || die "passby was installed but cannot be imported (see above)"
 printf '%s\n' "$root" >$venv/.made-in
 printf '%s\n' "${PYTHON:-}" >$venv/.made-with
 touch $venv/.installed
 say "done: $venv, Python $("$venv/bin/python" -c 'import platform; print(platform.python_version())')"
-say "begin with $venv/bin/passby start"
+say "to get started, run: $venv/bin/passby start"

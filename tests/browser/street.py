@@ -24,7 +24,7 @@ def chromium(playwright: Playwright) -> Browser:
     """Start the browser of the system."""
     names = ("chromium", "chromium-browser", "google-chrome")
     found = next((path for name in names if (path := shutil.which(name))), None)
-    assert found, "install Chromium: apt-get install chromium"
+    assert found, "Chromium is missing; `make test-deps` installs it"
     expect.set_options(timeout=PATIENCE_MS)
     # As root, in a container, its own sandbox cannot start; it sees these pages only.
     return playwright.chromium.launch(executable_path=found, args=["--no-sandbox"])

@@ -324,7 +324,7 @@ def what_is_missing() -> str:
     wanted = ("unshare", "nsenter", "ip", "ss", "nft", "miniupnpd")
     missing = [name for name in wanted if shutil.which(name) is None]
     if missing:
-        return f"without {', '.join(missing)} (scripts/routers.sh installs them)"
+        return f"without {', '.join(missing)} (`make test-deps` installs them)"
     probe = (
         "ip link add type veth && nft add table inet probe && echo 1 >/proc/sys/net/ipv4/ip_forward"
     )

@@ -18,7 +18,7 @@ __all__ = ["Mosquitto", "mosquitto"]
 def mosquitto(folder: Path, settings: str = "") -> Iterator[Mosquitto]:
     """Have a broker until the end; `settings` are more lines of its configuration."""
     if mosquitto_program() is None and "CI" not in os.environ:
-        pytest.skip("there is no Mosquitto here; on Debian: sudo apt-get install mosquitto")
+        pytest.skip("Mosquitto is missing; `make test-deps` installs it")
     folder.mkdir(exist_ok=True)
     broker = Mosquitto(folder)
     with (folder / "mosquitto.conf").open("a") as file:

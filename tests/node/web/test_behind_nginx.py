@@ -87,7 +87,7 @@ def _listens(port: int) -> bool:
 def led(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Led]:
     program = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
     if program is None:
-        pytest.skip("there is no nginx here; on Debian: sudo apt-get install nginx")
+        pytest.skip("nginx is missing; `make test-deps` installs it")
     led = Led(tmp_path_factory.mktemp("n"))
     words = [program, "-p", str(led.folder), "-c", "nginx.conf", "-e", "log"]
     with subprocess.Popen(words) as nginx:

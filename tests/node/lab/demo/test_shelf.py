@@ -69,7 +69,7 @@ def test_a_shelf_is_filled_also_where_no_broker_is_installed(
 @pytest.mark.skipif(not Path("/proc/self/stat").exists(), reason="looks processes up in /proc")
 def test_the_demo_s_broker_ends_with_a_demo_that_is_killed(tmp_path: Path) -> None:
     if mosquitto_program() is None and "CI" not in os.environ:
-        pytest.skip("there is no Mosquitto here; on Debian: sudo apt-get install mosquitto")
+        pytest.skip("Mosquitto is missing; `make test-deps` installs it")
     folder = tmp_path / "demo"
     folder.mkdir()
     demo = subprocess.Popen(
