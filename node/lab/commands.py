@@ -13,6 +13,7 @@ from passby.node.cli import show
 from passby.node.cli.command import Session, clean, command
 from passby.node.cli.files import EXISTING_FILE, FOLDER
 from passby.node.cli.show import count
+from passby.node.lab.signal_cleanup import with_cleanup
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -110,6 +111,7 @@ def demo_command(session: Session, *, end: bool, data: Path | None, track: Path 
     help="For `mesh`: only so many entries a second, once.",
 )
 @click.option("--churn", is_flag=True, help="For `mesh`: stop and freeze nodes, for five minutes.")
+@with_cleanup
 def bench_command(
     session: Session,
     *,
@@ -211,6 +213,7 @@ def _figure(value: object) -> str:
     help="Instead, draw how the load grows with nodes (up to --nodes), areas and rate. This takes"
     " many minutes.",
 )
+@with_cleanup
 def simulate_command(
     session: Session,
     *,

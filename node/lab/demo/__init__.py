@@ -12,7 +12,6 @@ import time
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from types import FrameType
 from typing import Any, Final
 
 from passby.geo.cells import cell_at, cell_text
@@ -21,6 +20,7 @@ from passby.node.clock import machine_clock
 from passby.node.lab.demo.deals import offer_with_photos
 from passby.node.lab.demo.story import AMSTERDAM, DemoGuard, Story
 from passby.node.lab.demo.street import Household, Tell, free_ports
+from passby.node.lab.signal_cleanup import cleanup_on_signal, spare_new_children
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.trade_legs import OPEN_STATES
 
@@ -42,6 +42,11 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
         LocalError: something did not happen as it should; the homes are kept for a look.
     """
     folder = Path(tempfile.mkdtemp(prefix="passby-demo-"))
+    with cleanup_on_signal(folder):
+        return _play(folder, stay=stay, as_json=as_json, data=data, track=track)
+
+
+def _play(folder: Path, *, stay: bool, as_json: bool, data: Path | None, track: Path | None) -> int:
     started_s = time.monotonic()
     out = sys.stderr if as_json else sys.stdout
 
@@ -50,8 +55,6 @@ def play(*, stay: bool, as_json: bool, data: Path | None, track: Path | None) ->
 
     guard = DemoGuard(folder)
     story = Story(folder, tell, guard, data, track)
-    # The nodes have sessions of their own: whoever ends the demo must not leave them behind.
-    signal.signal(signal.SIGTERM, _interrupt)
     keep, stay = False, stay and sys.stdin.isatty()
     newcomer = Newcomer(folder, tell) if stay and not as_json and has_browser() else None
     try:
@@ -96,14 +99,11 @@ def _welcome(story: Story, newcomer: Newcomer, tell: Tell) -> None:
     story.start_beside(newcomer.nodes)
     newcomer.ask()
     robin = newcomer.robin
-    show_page(robin.post("/v1/page")["link"], robin.home.path)
+    with spare_new_children():
+        show_page(robin.post("/v1/page")["link"], robin.home.path)
     tell("In your browser you are Robin, and Bo asks for a jar of your jam. Say yes!")
     tell(f"If no page has opened: {robin.post('/v1/page')['link']}")
     time.sleep(_PAGE_FIRST_S)
-
-
-def _interrupt(_signal: int, _frame: FrameType | None) -> None:
-    raise KeyboardInterrupt
 
 
 def _stay(story: Story) -> None:
