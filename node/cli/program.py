@@ -359,8 +359,6 @@ def _show_version(ctx: click.Context, _option: click.Parameter, is_asked: object
 def passby(ctx: click.Context, home_path: Path | None) -> None:
     """Buy, sell, lend and give in your neighbourhood, with nobody in the middle."""
     ctx.obj = home_path
-    if os.environ.get("NO_COLOR"):
-        ctx.color = False
 
 
 def run(args: list[str]) -> int:
@@ -428,7 +426,9 @@ def complain(error: LocalError, *, as_json: bool) -> int:
             fault["now"] = error.now
         click.echo(json.dumps({"error": fault}), err=True)
         return error.exit_code
-    click.echo(click.style("passby: ", fg="red") + clean(message), err=True)
+    # The click context, which applies NO_COLOR to all other output, is closed by now.
+    prefix = "passby: " if os.environ.get("NO_COLOR") else click.style("passby: ", fg="red")
+    click.echo(prefix + clean(message), err=True)
     if hint:
         for line in hint.splitlines():
             click.echo(f"  {clean(line)}", err=True)

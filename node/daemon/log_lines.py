@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import os
 import sys
 from typing import Final
 
@@ -15,7 +16,7 @@ _OFTEN_HARMLESS: Final = ("hypercorn.error", "libp2p")
 def log_to_stderr(level: str) -> None:
     """Write one line for each event: for people on a terminal, JSON elsewhere."""
     renderer: structlog.typing.Processor = (
-        structlog.dev.ConsoleRenderer()
+        structlog.dev.ConsoleRenderer(colors=not os.environ.get("NO_COLOR"))
         if sys.stderr.isatty()
         else structlog.processors.JSONRenderer()
     )
