@@ -1,23 +1,41 @@
-"""README's pictures.
+"""Take the screenshots for the README and the web app tutorial.
 
-To make them anew:
+An ordinary test run leaves the repository unchanged. To update the images in the manual:
 
-    PICTURES=docs make browser T=tests/browser/browser_pictures.py
+    PICTURES=docs/images make browser T=tests/browser/browser_pictures.py
 """
 
 from __future__ import annotations
 
 import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from importlib.resources import files
+from io import BytesIO
 from pathlib import Path
-from typing import Any
+from typing import Any, Final
 
-from playwright.sync_api import Browser, expect
-from tests.browser.street import browsing, neighbours
+import pytest
+from PIL import Image
+from playwright.sync_api import Browser, Page, expect
+from tests.browser.street import PATIENCE_MS, browsing, neighbours
+from tests.node.web.test_begin import passby
+from tests.shell import run_passby
 
 from passby.node.lab.demo.deals import leave_half_done, offer_with_photos
 from passby.node.lab.demo.street import Household, wait_for
 
-DRAWN = "document.fonts.ready && [...document.images].every((one) => one.complete)"
+RENDERED: Final = """document.fonts.status == "loaded"
+    && [...document.images].every((image) => image.complete
+        || !image.checkVisibility() || image.getBoundingClientRect().top > innerHeight)"""
+LOOPBACK_ONLY: Final = ("--page", "127.0.0.1:0", "--listen", "/ip4/127.0.0.1/tcp/0", "--no-mdns")
+TUTORIAL_WIDTH_PX: Final = 1100
+
+
+@pytest.fixture
+def images(tmp_path: Path) -> Path:
+    return Path(os.environ.get("PICTURES", tmp_path))
 
 
 def offer(home: Household, lot: dict[str, Any]) -> str:
@@ -25,20 +43,129 @@ def offer(home: Household, lot: dict[str, Any]) -> str:
     return str(listed["id"])
 
 
-def test_a_home_and_a_thing_look_as_the_readme_shows_them(browser: Browser, tmp_path: Path) -> None:
-    folder = Path(os.environ.get("PICTURES", tmp_path))
+def test_readme_screenshots(browser: Browser, tmp_path: Path, images: Path) -> None:
     with neighbours(tmp_path, "Anna", "Bo") as (anna, bo):
         leave_half_done(anna, bo, offer)
         *others, shown = offer_with_photos([bo], offer)
         wait_for("all", lambda: len(anna.get("/v1/book", own=0)["lots"]) == len(others) + 1)
-        with browsing(browser, anna, viewport={"width": 1280, "height": 1000}) as page:
+        with browsing(browser, anna, viewport={"width": 1280, "height": 755}) as page:
             expect(page.get_by_text("Wooden ladder").first).to_be_visible()
-            page.wait_for_function(DRAWN)
-            page.screenshot(path=folder / "home.png")
-            page.set_viewport_size({"width": 390, "height": 996})
+            page.wait_for_function(RENDERED)
+            page.screenshot(path=images / "home.png")
+            page.set_viewport_size({"width": 390, "height": 750})
             page.goto(f"{page.url}thing/{shown}")
             expect(page.get_by_role("button", name="Ask for it")).to_be_visible()
-            page.wait_for_function(DRAWN)
-            page.screenshot(path=folder / "thing.png")
-        for name in ("home.png", "thing.png"):
-            assert (folder / name).stat().st_size > 20_000
+            page.wait_for_function(RENDERED)
+            page.screenshot(path=images / "listing.png")
+        for name in ("home.png", "listing.png"):
+            assert (images / name).stat().st_size > 20_000
+
+
+@contextmanager
+def setup_page(browser: Browser, data_dir: Path) -> Iterator[Page]:
+    """Run `passby start` on a new data directory and yield its setup page."""
+    with (
+        passby(data_dir, "start", *LOOPBACK_ONLY) as start,
+        browser.new_context(locale="en-GB") as context,
+    ):
+        context.set_default_timeout(PATIENCE_MS)
+        page = context.new_page()
+        try:
+            assert start.stdout
+            page.goto(re.findall(r"http://\S+", start.stdout.readline())[0])
+            yield page
+        finally:
+            start.terminate()
+            run_passby("--home", str(data_dir), "down")
+
+
+def fill_in_setup(page: Page, name: str) -> None:
+    page.get_by_label("What do neighbours call you?").fill(name)
+    page.get_by_label("Where do you live, roughly?").fill("Amsterdam")
+    page.get_by_text("They are on paper").click()
+
+
+def click(page: Page, label: str) -> None:
+    """Click the first link or button with this label."""
+    page.get_by_role("link", name=label).or_(page.get_by_role("button", name=label)).first.click()
+
+
+def capture(page: Page, path: Path, height_px: int) -> None:
+    """Save the top of the page as a 256-colour PNG, which keeps the repository small."""
+    page.set_viewport_size({"width": TUTORIAL_WIDTH_PX, "height": height_px})
+    page.evaluate("scrollTo(0, 0)")
+    page.wait_for_function(RENDERED)
+    if "PICTURES" not in os.environ:
+        return  # Compression is slow, and an ordinary test run only checks the steps.
+    screenshot = Image.open(BytesIO(page.screenshot(animations="disabled"))).convert("RGB")
+    screenshot.quantize(method=Image.Quantize.MAXCOVERAGE, kmeans=1).save(path, optimize=True)
+
+
+def test_tutorial_screenshots(browser: Browser, tmp_path: Path, images: Path) -> None:
+    """Follow docs/tutorial/web-app.md step by step, using the labels that it quotes."""
+    photo = (files("passby.node.lab.demo") / "photos" / "frying-pan.jpg").read_bytes()
+    with setup_page(browser, tmp_path / "anna") as anna, setup_page(browser, tmp_path / "bo") as bo:
+        fill_in_setup(anna, "Anna")
+        capture(anna, images / "setup.png", 1310)
+        click(anna, "Move in")
+
+        click(anna, "Bring a neighbour in")
+        invite = anna.get_by_label("Or copy it, with what it is").input_value()
+        capture(anna, images / "invite.png", 940)
+
+        fill_in_setup(bo, "Bo")
+        bo.get_by_text("I have a link from a neighbour").click()
+        bo.get_by_label("The link").fill(invite)
+        click(bo, "Move in")
+        expect(anna.get_by_text("Bo is there.")).to_be_visible()
+
+        click(anna, "Offer")
+        anna.get_by_label("Take or choose a photo").set_input_files(
+            {"name": "pan.jpg", "mimeType": "image/jpeg", "buffer": photo}
+        )
+        anna.get_by_label("What is it?").fill("Cast-iron frying pan for 12 euro")
+        expect(anna.locator("aside h3")).to_have_text("Cast-iron frying pan")
+        expect(anna.locator("aside canvas")).to_be_visible()
+        capture(anna, images / "offer.png", 1360)
+        click(anna, "Offer it")
+        expect(anna.get_by_text("It is up.")).to_be_visible()
+
+        click(bo, "Near you")
+        # The list updates live, so this waits until the offer has reached Bo's node.
+        expect(bo.get_by_role("link", name="Cast-iron frying pan").first).to_be_visible()
+        bo.get_by_label("What are you looking for?").fill("frying pan")
+        click(bo, "Find")
+        expect(bo.get_by_role("heading", name="“frying pan” near you")).to_be_visible()
+        capture(bo, images / "search.png", 700)
+        click(bo, "Cast-iron frying pan")
+        expect(bo.get_by_role("button", name="Ask for it")).to_be_visible()
+        capture(bo, images / "request.png", 812)
+        click(anna, "Home")
+        click(bo, "Ask for it")
+
+        anna.get_by_label("Where do they come to?").fill("12 Elm Street, top bell")
+        anna.get_by_label("Where do they come to?").blur()
+        capture(anna, images / "accept.png", 750)
+        click(anna, "Say yes")
+
+        expect(bo.get_by_text("12 Elm Street, top bell").first).to_be_visible()
+        bo.set_viewport_size({"width": TUTORIAL_WIDTH_PX, "height": 830})
+        bo.get_by_role("link", name="Hold to show the words").hover()
+        bo.mouse.down()
+        expect(bo.locator("#slip")).to_contain_text(re.compile(r"\w+ \w+ \w+ \w+"))
+        code = bo.locator("#slip").inner_text().split()
+        capture(bo, images / "handover-code.png", 830)
+        bo.mouse.up()
+
+        anna.get_by_role("textbox", name="four words").fill(" ".join(word[:4] for word in code))
+        capture(anna, images / "handover.png", 750)
+        click(anna, "Hand it over")
+
+        click(bo, "Yes, thank you")
+        click(bo, "I have paid")
+        expect(anna.get_by_role("button", name="Yes, the money is here")).to_be_visible()
+        expect(anna.get_by_text("I have paid").first).to_be_visible()
+        capture(anna, images / "payment.png", 600)
+        click(anna, "Yes, the money is here")
+        expect(bo.get_by_text("How was it with Anna?")).to_be_visible()
+        expect(bo.get_by_role("button", name="Leave it for others")).to_be_visible()
