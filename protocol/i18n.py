@@ -1,7 +1,8 @@
 """Texts for people: a template with values, said in the language of whoever asks.
 
 Code writes English. Whoever answers a person (the command line, the API, the pages) names the
-catalogue once, with `use_catalogue`; all that is said below it, errors too, comes in that language. A
+catalogue once, with `use_catalogue`; all that is said below it, errors too, comes in that language.
+A
 task started meanwhile goes on in it.
 """
 

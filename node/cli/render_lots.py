@@ -117,7 +117,8 @@ def _to_give(session: Session, swap: list[dict[str, Any]]) -> str:
             is_here = not lot.get("other_device")
             fits = is_here and lot["minimum"] <= wanted["amount"] <= lot["remaining"]
             if fits and lot["unit"] == wanted["unit"]:
-                return f"{formatting.short(lot['id'])}={formatting.amount(wanted['amount'], wanted['unit'])}"
+                amount = formatting.amount(wanted["amount"], wanted["unit"])
+                return f"{formatting.short(lot['id'])}={amount}"
     return f"YOURS={formatting.amount(swap[0]['amount'], swap[0]['unit'])}"
 
 

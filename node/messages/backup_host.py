@@ -169,7 +169,8 @@ async def _answer(stream: Stream, status: KeepStatus) -> None:
 #
 #     BACKUPS/DEVICE         uvarint length ‖ KEEP ‖ sealed backup
 #
-# The KEEP says whose it is; see `passby.protocol.backup_messages`. Only its person can open the backup.
+# The KEEP says whose it is; see `passby.protocol.backup_messages`.
+# Only its person can open the backup.
 
 BACKUPS_OF_PERSON_MAX: Final = 8
 """Devices of one person whose backups are kept; beyond, the oldest goes."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import shutil
 import socket
 import time
@@ -13,6 +14,7 @@ import click
 from passby.node.cli import formatting
 from passby.node.cli.framework import Session, clean, command
 from passby.node.home.corrupt_files import all_aside
+from passby.node.home.port_owner import explain_listen_port_in_use
 from passby.node.home.rollback_guard import own_loss
 from passby.protocol.errors import (
     ConfigError,
@@ -438,6 +440,9 @@ def _port(session: Session, address: str) -> CheckResult:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind((parts[2], int(parts[4])))
     except (OSError, ValueError, OverflowError) as error:
+        if isinstance(error, OSError) and error.errno == errno.EADDRINUSE:
+            message, hint = explain_listen_port_in_use(parts[2], int(parts[4]))
+            return _found(name, message, session.addressed(hint))
         return _found(
             name,
             _("your node cannot listen at {address}: {error}", address=address, error=error),

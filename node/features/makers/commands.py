@@ -423,7 +423,8 @@ def _answers(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     lines = []
     for one in notices:
         lines.append(
-            f"{formatting.short(one['id'])}  {formatting.moment(one['at_ms'])}  {clean(one['text'])}"
+            f"{formatting.short(one['id'])}  {formatting.moment(one['at_ms'])}  "
+            f"{clean(one['text'])}"
         )
         lines.append("  " + _counted(one))
         for got in one["answers"]:

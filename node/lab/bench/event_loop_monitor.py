@@ -1,6 +1,7 @@
 """A node whose event loop is watched.
 
-`python -m passby.node.lab.bench.event_loop_monitor FILE COMMAND ...` runs a command of passby. Whatever
+`python -m passby.node.lab.bench.event_loop_monitor FILE COMMAND ...` runs a command of passby.
+Whatever
 keeps the loop from everybody else for HELD_MIN_S is a line in FILE: a `Hold` as JSON.
 """
 

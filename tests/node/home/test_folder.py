@@ -208,7 +208,8 @@ def test_looking_whether_a_daemon_runs_does_not_keep_one_from_starting(home: Hom
     with home.lock():
         pass
     looking = (
-        "import sys; from pathlib import Path; from passby.node.home.data_directory import Home\n"
+        "import sys; from pathlib import Path\n"
+        "from passby.node.home.data_directory import Home\n"
         "print('go', flush=True)\nwhile True: Home(Path(sys.argv[1])).daemon_pid()"
     )
     with subprocess.Popen(
@@ -224,7 +225,8 @@ def test_looking_whether_a_daemon_runs_does_not_keep_one_from_starting(home: Hom
 
 def test_a_killed_daemon_leaves_the_home_free(home: Home) -> None:
     holding = (
-        "import sys, signal; from pathlib import Path; from passby.node.home.data_directory import Home\n"
+        "import sys, signal; from pathlib import Path\n"
+        "from passby.node.home.data_directory import Home\n"
         "with Home(Path(sys.argv[1])).lock(): print('held', flush=True); signal.pause()"
     )
     with subprocess.Popen(
