@@ -17,7 +17,7 @@ from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
     from importlib.abc import Loader
     from types import ModuleType
 else:
@@ -176,11 +176,16 @@ class _ModuleThatLostNames(SourceFileLoader):
 def _hand_on(module: ModuleType) -> None:
     # Written into the module's own file, it would have a type checker take any name for a good one.
     old = module.__name__.partition(".")[2]
-    vars(module)["__getattr__"] = partial(_former, old)
+    vars(module)["__getattr__"] = partial(_former, old, vars(module).get("__getattr__"))
 
 
-def _former(old: str, name: str) -> Any:
-    module, now = _today(old, name)
+def _former(old: str, own_getattr: Callable[[str], Any] | None, name: str) -> Any:
+    try:
+        module, now = _today(old, name)
+    except AttributeError:
+        if own_getattr is None:
+            raise
+        return own_getattr(name)
     found = getattr(import_module(f"passby.{module}"), now)
     message = f"passby.{old}.{name} is passby.{module}.{now} now"
     warnings.warn(message, DeprecationWarning, stacklevel=2)
