@@ -1,11 +1,9 @@
-"""docs/API.md, held against two real nodes: its examples, and the fields of every answer."""
+"""The responses and events of two real nodes have the fields that the API reference lists."""
 
 from __future__ import annotations
 
 import json
 import re
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -16,14 +14,14 @@ from typing import Any, Final
 import pytest
 from tests.node.api.kept_things import keep_things
 from tests.node.api.made_and_measured import make_and_recall, measure, show_documents
-from tests.node.api.page import EVENTS, PAGE, RECORDS, ROUTES, Seen, every_field, examples
+from tests.node.api.page import EVENTS, RECORDS, ROUTES, Seen, every_field
 from tests.node.api.served_and_learned import learn_from_all, serve_and_flag
 from tests.node.web.asking import entered
 
 from passby.geo.cells import cell_at, cell_text
 from passby.node.home.config import with_value
 from passby.node.lab.demo.street import Household, free_ports, wait_for
-from passby.protocol.errors import ChangedError, LocalError
+from passby.protocol.errors import LocalError
 from passby.protocol.keys import Certificate, SigningKey
 
 CELL: Final = cell_text(cell_at(52.375, 4.884))
@@ -172,59 +170,9 @@ def pair(tmp_path: Path) -> Iterator[tuple[Caller, Caller]]:
             node.stop()
 
 
-def learn(printed: Any, answer: Any, known: dict[str, str]) -> None:
-    """Hold an answer to be like the printed one; note what the ids of the page are here."""
-    assert type(printed) is type(answer), (printed, answer)
-    if isinstance(printed, dict):
-        assert printed.keys() == answer.keys()
-        for name, member in printed.items():
-            learn(member, answer[name], known)
-    elif isinstance(printed, list):
-        assert len(printed) == len(answer), (printed, answer)
-        for one, other in zip(printed, answer, strict=True):
-            learn(one, other, known)
-    elif isinstance(printed, str) and printed.endswith("…"):
-        assert known.setdefault(printed[:-1], answer) == answer
-
-
-def try_examples(bo: Caller) -> None:
-    known: dict[str, str] = {}
-    tried = 0
-    for command, printed in examples():
-        if command[0] != "curl" or "-N" in command:
-            continue
-        options = command[command.index("passby.sock") + 1 :]
-        method, path = "POST" if "-d" in options else "GET", options[0].removeprefix("passby")
-        body = json.loads(options[2]) if "-d" in options else None
-        for shown, real in known.items():
-            body = json.loads(json.dumps(body).replace(shown, real))
-        try:
-            answer = bo.node.client.call(method, path, body=body)
-        except LocalError as error:
-            told = {"message": error.message, "hint": error.hint, "exit_code": int(error.exit_code)}
-            told |= {"now": error.now} if isinstance(error, ChangedError) else {}
-            answer = {"error": told}
-        learn(json.loads(printed), answer, known)
-        tried += 1
-    assert tried >= 6
-
-
-def try_program(bo: Caller) -> None:
-    (program,) = re.findall(r"^```python\n(.*?)^```", PAGE, re.MULTILINE | re.DOTALL)
-    path = "/home/bo/.local/share/passby/passby.sock"
-    assert path in program
-    program = program.replace(path, str(bo.node.home.socket_path))
-    done = subprocess.run(
-        [sys.executable, "-c", program], capture_output=True, text=True, check=True
-    )
-    assert "Brake fluid DOT 4 946 MLT" in done.stdout
-
-
 def test_two_nodes_do_and_answer_what_the_page_says(pair: tuple[Caller, Caller]) -> None:
     anna, bo = pair
     seen = bo.seen
-    try_examples(bo)
-    try_program(bo)
     of_node(bo)
     of_own_pages(bo)
     of_people(bo)

@@ -1,4 +1,4 @@
-"""docs/API.md, held against the routes, the bodies that they take, and the events."""
+"""The API reference matches the routes, request bodies and events in the code."""
 
 from __future__ import annotations
 
@@ -10,15 +10,13 @@ import msgspec
 import pytest
 from tests.node.api.page import (
     EVENTS,
-    PAGE,
     RECORDS,
     ROOT,
     ROUTES,
     Field,
     Shape,
+    read_trade_steps,
     resolved,
-    rows,
-    spans,
 )
 
 from passby.node.api.asked import BodyHandler, routes
@@ -89,8 +87,7 @@ def test_the_page_says_what_a_listing_may_have() -> None:
 
 
 async def test_the_page_has_every_step_of_a_trade() -> None:
-    part = PAGE.partition("| step |")[2].partition("\n\n")[0]
-    listed = {spans(cells[0])[0]: spans(cells[1]) for cells in rows(part) if spans(cells[0])}
+    listed = read_trade_steps()
     with pytest.raises(UsageError) as caught:
         await TradesApi(MagicMock(), MagicMock(), MagicMock()).step(
             "0e25c1be", "steal", MagicMock()
@@ -98,7 +95,7 @@ async def test_the_page_has_every_step_of_a_trade() -> None:
     assert set(caught.value.hint.removeprefix("Steps: ").rstrip(".").split(", ")) == listed.keys()
     body = ROUTES["POST /v1/trades/{id}/{step}"].body
     assert isinstance(body, dict)
-    assert {name.rstrip("?") for names in listed.values() for name in names} == body.keys()
+    assert {name for names in listed.values() for name in names} == body.keys()
 
 
 def told_events() -> set[str]:

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 from tests.ledger.authors import Author
 from tests.ledger.people import Person, state
+from tests.node.api.page import read_page
 from tests.protocol.chains import Deal, Party
 
 from passby.ledger.chain import Head
@@ -35,7 +36,7 @@ KEYS = {
     "unsent", "missing", "named", "trades", "handovers", "secrets", "signatures", "statements",
     "seals", "heals", "root_words", "findings", "unlisted",
 }  # fmt: skip
-"""What docs/API.md promises; more may be added."""
+"""The keys that docs/reference/api/command-output.md promises. More may be added."""
 
 
 class Town:
@@ -92,7 +93,7 @@ def test_the_json_of_an_audit_keeps_its_keys(town: Town, capsys: Capture) -> Non
     assert town.run("audit", "--json") == 0
     told = said(capsys)
     assert set(told) >= KEYS
-    documented = Path(__file__).parents[3].joinpath("docs/API.md").read_text(encoding="utf-8")
+    documented = read_page("command-output.md")
     assert [key for key in told if f"`{key}`" not in documented] == []
     assert (told["scope"], told["subject"], told["exit"]) == ("all", None, 0)
     assert (told["statements"], told["seals"], told["heals"]) == (1, 1, 0)
