@@ -1,4 +1,4 @@
-"""import, watch, export: many lots at once, from files and to them."""
+"""The `import`, `watch`, `export` and `undo` commands, which manage listings in bulk."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 
 EXPORT_MAX: Final = 1000
-"""Offers that the local API lists at once."""
+"""Maximum number of listings that the local API returns per request."""
 EVERYWHERE_M: Final = 20_000_000
-"""Half the way around the Earth."""
+"""Search radius in metres that covers the whole Earth: half its circumference."""
 
 
 @command(
@@ -149,7 +149,8 @@ def import_command(
     def written(*times_ms: int) -> str:
         return "/".join(from_ms(at_ms, zone).isoformat(timespec="seconds") for at_ms in times_ms)
 
-    # Times in options count from now, and times in the file from when it was written.
+    # Relative times in options count from now, but those in the file count from its modification
+    # time. So options are converted to absolute times first.
     for field in {"until", "best_before"} & shared.keys():
         shared[field] = written(parse_until(shared[field], now_ms, zone))
     if "window" in shared:
@@ -193,7 +194,7 @@ def import_command(
     with ExitStack() as shown:
         is_seen = sys.stderr.isatty() and not session.as_json
         bar = click.progressbar(length=length, label=file.name, file=sys.stderr)
-        # It begins with the first step, behind the question.
+        # Show the progress bar only on its first update, after the confirmation prompt.
         begun = cache(lambda: shown.enter_context(bar))
         advance = (lambda rows: begun().update(rows)) if is_seen else lambda _: None
         upload.run(drafts, first, advance, agree)
@@ -322,7 +323,7 @@ def export_command(
 
 
 _KEPT_SHOWN: Final = 20
-"""Lots that could not be taken back; --json lists them all."""
+"""Maximum number of incompletely reverted listings to print. `--json` lists them all."""
 
 
 @command("undo", "passby undo import")
@@ -340,7 +341,10 @@ def undo_command(session: Session, *, what: tuple[str, ...], dry_run: bool) -> N
 
 
 def take_back(session: Session, *, is_dry: bool, is_agreed: bool = False) -> None:
-    """Take back the last import, and say what was done and what could not be."""
+    """Undo the most recent import, and print the result and anything that was not reverted.
+
+    Asks for confirmation first in an interactive session, unless `is_dry` or `is_agreed` is set.
+    """
     asked: dict[str, Any] = {"dry_run": is_dry}
     if session.can_ask and not (is_dry or is_agreed):
         plan = session.post("/v1/imports/undo", {"dry_run": True})
@@ -360,7 +364,7 @@ def _question(plan: dict[str, Any]) -> str:
 
 
 def _which(answer: dict[str, Any]) -> str:
-    """Return which import it is: "the import of stock.csv, 14:02:10"."""
+    """Describe the import in an undo response, such as "the import of stock.csv, 14:02:10"."""
     at = formatting.moment(answer["at_ms"]) if answer["at_ms"] else "?"
     if not answer["file"]:
         return _("the import of {at}", at=at)

@@ -1,4 +1,4 @@
-"""Lots for other programs: as schema.org documents and as tables. `imports` reads both back."""
+"""Export of listings as schema.org JSON-LD or CSV. The `readers` package can import both."""
 
 from __future__ import annotations
 
@@ -19,13 +19,17 @@ _BESIDES: Final = ("lat", "lon", "who", "id", "cell")
 COLUMNS: Final = ("side", "name", "amount", "unit", "price", *LOT_COLUMNS, *_BESIDES)
 _WORDS: Final = frozenset({"name", "brand", "text"})
 _OWN_PLACE: Final = frozenset({"text", "gtin", "words", "window"})
-"""Kinds of fields for which schema.org has a name, as it has for how long an offer stands."""
+"""Kinds of listing fields that have a standard schema.org property.
+
+Fields of other kinds are exported as `additionalProperty`, except for the minimum amount and the
+expiry time, which also have standard properties.
+"""
 
 
 def schemaorg(lots: Sequence[Json], now_ms: int) -> Json:
-    """Return the lots, as the local API shows them, as one schema.org document.
+    """Return listings, given in the JSON format of the local API, as one schema.org document.
 
-    Prices are those at `now_ms`; places are the middles of cells.
+    Prices are evaluated at `now_ms`. Each location is the centre of the listing's H3 cell.
     """
     return {"@context": "https://schema.org", "@graph": [_entry(lot, now_ms) for lot in lots]}
 
@@ -106,7 +110,7 @@ def _without_none(found: Mapping[str, Any]) -> Json:
 
 
 def table(lots: Sequence[Json], now_ms: int) -> str:
-    """Return the lots as CSV, with the columns that an import knows and the prices at `now_ms`."""
+    """Return listings as CSV that `passby import` can read, with prices evaluated at `now_ms`."""
     out = io.StringIO()
     rows = csv.writer(out, lineterminator="\n")
     rows.writerow(COLUMNS)

@@ -1,8 +1,11 @@
-"""Taking back imports, the last first: what one listed ends, what it changed or ended is as before.
+"""Undo for imports of listings, from the most recent import backwards.
 
-The ledger notes each step of an import with the entries that it wrote (`ImportStep`). Here each is
-turned round, the newest first, and struck off in the transaction that does so: after a crash the
-same command goes on where this stopped. What is sold or promised meanwhile stays so.
+Undoing an import closes the listings that it created and restores those that it changed or closed.
+Goods that have been sold or reserved since the import stay sold or reserved.
+
+The ledger records each step of an import (`ImportStep`) together with the entries that the step
+wrote. This module reverts the steps, newest first. Each step is deleted in the transaction that
+reverts it, so after a crash the same command resumes where it stopped.
 """
 
 from __future__ import annotations
@@ -28,22 +31,24 @@ from passby.protocol.errors import LocalError, RefusedError
 
 
 class _Gone(NamedTuple):
-    """How much of lots is sold, and how much promised."""
+    """The quantities of an offer that have been sold or are reserved (`promised`) for buyers."""
 
     sold: int = 0
     promised: int = 0
 
 
 class _Undone(NamedTuple):
-    """What turns one step round.
+    """The changes that revert one step of an import.
 
     Args:
-        number: of the step.
-        place: the row that it was about.
-        row: what is noted of the row again; without a lot, it is the one that `drafts` open.
-        drafts: the entries to write.
-        done: "closed", "listed", "amount", or "" where nothing is left to do.
-        kept: what cannot be taken back, and why, for people.
+        number: the step's number in the ledger's import log.
+        place: the source file and key of the row that the step concerned.
+        row: the tracking record to restore for the row, or None to stop tracking it. If `drafts`
+            publish a listing, the record is stored with the ID of that listing.
+        drafts: the entries to append.
+        done: the actions taken, each "closed", "listed" or "amount". Empty if there is nothing to
+            do.
+        kept: a report for the user on what cannot be reverted and why, or None.
     """
 
     number: int
@@ -55,7 +60,7 @@ class _Undone(NamedTuple):
 
 
 class ImportUndo:
-    """Takes back the last import, then the one before it."""
+    """Undoes imports of listings one at a time, starting with the most recent."""
 
     def __init__(self, stock: StockFiles, node: Lister) -> None:
         self._stock = stock
@@ -64,15 +69,20 @@ class ImportUndo:
         self._successors = Successors(node.chains)
 
     async def take_back(self, run: str = "", *, is_dry: bool) -> Json:
-        """Return how many lots were `closed` and `listed` again, and of how many the `amount` set.
+        """Undo the most recent import and return a summary for the API response.
 
-        `kept` names what could not be taken back, and says how much of it is `sold` or `promised`,
-        or `why`. `run`, `file` and `at_ms` name the import: the file is "" where its rows are not
-        followed.
+        The summary counts the listings that were `closed`, were `listed` again, or had their
+        `amount` restored. `kept` lists those that could not be fully reverted, with the quantities
+        `sold` and `promised` or another reason (`why`). `run`, `file` and `at_ms` identify the
+        import. `file` is "" if the import did not track its rows.
 
         Args:
-            run: the import that is meant: if it is taken back already, no other is.
-            is_dry: only tell what would be done.
+            run: the ID of the import to undo, or "" for the most recent one. Prevents a repeated
+                request from undoing an earlier import too.
+            is_dry: report the result without changing anything.
+
+        Raises:
+            RefusedError: there is no import to undo, or the most recent import is not `run`.
         """
         counts = {"closed": 0, "listed": 0, "amount": 0}
         kept: list[Json] = []
@@ -125,7 +135,7 @@ class ImportUndo:
         book.put(place, None)
         if newest is not None:
             if book.uses(newest.entry.id) and step.before is None:
-                return _Undone(number, place, None, [], [], None)  # another file has it, too
+                return _Undone(number, place, None, [], [], None)  # another file shares the listing
             gone = self._gone({step.opened, newest.entry.id})
             if cell_until(newest)[1] >= self._node.clock():
                 drafts += self._stock.closing(newest.entry.id)
@@ -143,7 +153,18 @@ class ImportUndo:
         return _Undone(number, place, before, drafts, done, shown)
 
     def _restored(self, step: ImportStep, old: Record, newest: Record, gone: int) -> list[Draft]:
-        """Return what brings back the lot that a step has changed or ended."""
+        """Return the entry drafts that restore a listing which an import step changed or closed.
+
+        Args:
+            step: the step to revert.
+            old: the listing as it was before the step.
+            newest: the latest version of the listing that the step published, or `old` if there is
+                none.
+            gone: the quantity sold or reserved since the step, which is not offered again.
+
+        Raises:
+            RefusedError: the listing has been closed since the import.
+        """
         stock = self._chains.reader.lot(old.entry.id)
         if step.after is not None:
             if step.after == step.left:
@@ -169,7 +190,7 @@ class ImportUndo:
         return [replacing(draft, newest)]
 
     def _is_closed(self, lot: Record) -> bool:
-        """Tell whether a lot was taken off the market."""
+        """Return whether an offer has been closed or a request has been withdrawn."""
         reader, entry = self._chains.reader, lot.entry
         if entry.body.type == EntryType.REQUEST:
             return bool(reader.noted(EntryType.WITHDRAW, entry.id, entry.author))
@@ -180,7 +201,7 @@ class ImportUndo:
         return self._chains.reader.record(self._successors.of(lot) or lot) if lot else None
 
     def _gone(self, lots: Collection[bytes]) -> _Gone:
-        """Return what was taken of offers since they were listed."""
+        """Return the total quantities sold and currently reserved of the offers with these IDs."""
         reader, sold, promised = self._chains.reader, 0, 0
         for stock in filter(None, map(reader.lot, lots)):
             promised += stock.reserved
@@ -211,9 +232,10 @@ class ImportUndo:
 
 
 def _parts(steps: Iterable[tuple[int, ImportStep]]) -> Iterator[list[tuple[int, ImportStep]]]:
-    """Yield steps that can be turned round in one transaction: no two are about the same row.
+    """Split import steps into batches that can each be reverted in one transaction.
 
-    What the second does depends on what the first has written.
+    No batch has two steps for the same row, because reverting the second depends on the entries
+    written for the first. A batch has at most `API_LOTS_MAX` steps.
     """
     part: list[tuple[int, ImportStep]] = []
     rows: set[RowKey] = set()

@@ -1,4 +1,4 @@
-"""thing import: what you have, from the program in which you kept it."""
+"""The `passby thing import` command, which imports an inventory from another program."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 _WITHIN_S: Final = 600.0
-"""A hundred thousand things on a small computer."""
+"""Timeout in seconds for an inventory import. Allows for 100,000 items on a slow computer."""
 
 
 @command(
@@ -93,7 +93,11 @@ def thing_import(
 
 
 def _with_photos(session: Session, table: Path, data: bytes) -> bytes:
-    """Return a table of `export everything` with its photos taken, and named as the node does."""
+    """Upload the photos that a CSV file refers to, and replace their paths with photo IDs.
+
+    Only paths of the form that `passby export everything` writes are recognised. `table` is the
+    path of the CSV file and `data` is its content. Returns the updated content.
+    """
     from passby.node.features.imports.readers.lot_draft import photo_file
 
     def taken(found: re.Match[bytes]) -> bytes:
@@ -106,7 +110,11 @@ def _with_photos(session: Session, table: Path, data: bytes) -> bytes:
 def _export(
     session: Session, files: Sequence[str], key_file: Path | None, *, at_home: bool
 ) -> tuple[str, bytes]:
-    """Return an export as one file: its name and its content."""
+    """Return the file name and content of the inventory export to upload.
+
+    If `files` is a URL, the export is downloaded from that Grocy or Homebox server. Several files
+    are packed into one ZIP archive.
+    """
     from passby.node.features.imports.readers.inventory.detect_format import ask_program, is_address
     from passby.node.network.http_client import find_place
 
@@ -141,7 +149,7 @@ def _read(path: Path) -> bytes:
 
 
 def _lines(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list[str]:
-    """Return what an export holds, and what became of it."""
+    """Return the output lines that summarise an inventory export and the result of importing it."""
     program = answer["program"] or _("A table of your own")
     things = gettext_plural(answer["things"], "{number} thing", "{number} things")
     lines = [click.style(_("{program}: {things}", program=program, things=things), bold=True)]

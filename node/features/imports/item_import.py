@@ -1,4 +1,4 @@
-"""What somebody has, taken in from the program in which they have kept it."""
+"""Import of inventory items from the export file of another program, run inside the node."""
 
 from __future__ import annotations
 
@@ -40,20 +40,20 @@ async def take_things(
     currency: str | None = None,
     dates: str | None = None,
 ) -> Json:
-    """Write down the things in a file that are not here yet; say what it holds.
+    """Add the new items in an export file to the inventory, and return a summary of the file.
 
     Args:
         node: the running node.
-        export: the file, or a .zip of several that belong together.
-        name: of the file.
-        is_dry: only look.
-        currency: of prices that name none; None: the home's.
-        dates: "day" or "month" first, in dates such as 03/04/2024; None: as the file shows, or
-            else the home's language.
+        export: the content of the file, or of a ZIP archive of related files, in chunks.
+        name: the file name.
+        is_dry: parse and summarise the file without adding any items.
+        currency: the currency of prices that do not state one. None uses the configured currency.
+        dates: "day" or "month", whichever comes first in dates such as 03/04/2024. None infers the
+            order from the file, or failing that from the configured language.
     """
     data = await whole_body(export, IMPORT_FILE_MAX)
     reading = _reading(node, currency, dates)
-    # A large file takes seconds, in which the node must answer others.
+    # Parse in a thread: a large file takes seconds, and the node must stay responsive.
     found = await trio.to_thread.run_sync(partial(_read, data, name, reading))
     imports = ThingImports(node.feature(ItemsFeature).things)
     new = imports.new(found.things)
@@ -85,7 +85,7 @@ def _reading(node: Service, currency: str | None, dates: str | None) -> Reading:
     return Reading(
         now_ms=node.participant.clock(),
         tz=local_zone(),
-        measure=config.measure,  # type: ignore[arg-type]  # its form is checked
+        measure=config.measure,  # type: ignore[arg-type]  # the config validates the value
         currency=currency or config.currency,
         habits=habits,
     )

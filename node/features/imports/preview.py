@@ -1,4 +1,7 @@
-"""What a file would publish, shown before it does: neighbours keep their copies."""
+"""Preview and confirmation prompt shown before the listings in a file are published.
+
+Publishing cannot be fully undone, because peers keep their copies of the listings.
+"""
 
 from __future__ import annotations
 
@@ -18,12 +21,12 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 FIRST_SHOWN: Final = 5
-"""Rows that are shown of a file: enough to see that a column is the wrong one."""
+"""Number of rows to show in a file's preview. Enough to notice a wrongly mapped column."""
 _TEXT_SHOWN: Final = 70
 
 
 def lot_line(lot: dict[str, Any]) -> str:
-    """Return a lot of a file as neighbours would read it: "Green kite, 3 pc, 7.00 EUR each"."""
+    """Format an imported listing as neighbours would see it: "Green kite, 3 pc, 7.00 EUR each"."""
     line = f"{named(lot)}, {formatting.amount(lot['amount'], lot['unit'])}, {price_of(lot)}"
     return _("wanted: {what}", what=line) if lot["side"] == "request" else line
 
@@ -35,10 +38,15 @@ def agree_to_file(
     lots: Sequence[dict[str, Any]],
     unread: Sequence[tuple[int, str]],
 ) -> None:
-    """Return once the person has seen the first lots of a file, and has said yes.
+    """Preview the first listings of a file and ask the user to confirm publishing them.
+
+    Does not prompt if the file would publish nothing. `unread` holds the line number and error
+    message of each row that could not be parsed.
 
     Raises:
-        RefusedError: it does not look like goods, and nobody can be asked or nothing be shown.
+        RefusedError: the file does not look like a list of goods, and either the session is not
+            interactive or there is nothing to preview.
+        click.Abort: the user declined.
     """
     doubt = table.doubt if table else ""
     lines = _first_lines(file, lots, unread)
@@ -52,7 +60,14 @@ def agree_to_file(
 
 
 def agree_to_folder(session: Session, folder: Path) -> None:
-    """Return once the person has said yes to what the new files of a folder would publish."""
+    """Preview the listings in a folder's new stock files and ask the user to confirm them.
+
+    Files that were imported before are skipped. Files that cannot be read or do not look like lists
+    of goods are only reported.
+
+    Raises:
+        click.Abort: the user declined.
+    """
     from passby.node.features.imports.watched_folder import read_rows, stock_files_in
     from passby.node.home.named_places import OwnPlaces
 
@@ -88,9 +103,9 @@ def _confirm(lines: Sequence[str], doubt: str) -> None:
 def _first_lines(
     file: Path, every: Sequence[dict[str, Any]], unread: Sequence[tuple[int, str]]
 ) -> list[str]:
-    """Return the first lots of a file with their texts, its photos, and what stays out.
+    """Return the preview lines for a file: its first listings, its photos and skipped rows.
 
-    There is no line if it would publish nothing.
+    Returns an empty list if the file would publish nothing.
     """
     lots = [lot for lot in every if lot["amount"]]
     if not lots:
@@ -102,7 +117,8 @@ def _first_lines(
             lines.append(f"    {clean(text[:_TEXT_SHOWN])}{'…' * (len(text) > _TEXT_SHOWN)}")
     if len(lots) > FIRST_SHOWN:
         lines.append(_("  ... and {more:,} more.", more=len(lots) - FIRST_SHOWN))
-    # Also of rows that are not shown: a table from somebody else may name any photo beside it.
+    # Include the photos of rows beyond the preview, because a table from someone else can name any
+    # photo in its folder.
     names = dict.fromkeys(name for lot in lots for name in lot.get("photos", ()))
     if photos := [clean(name) for name in names if photo_file(file, name)]:
         first = ", ".join(photos[:FIRST_SHOWN]) + ", …" * (len(photos) > FIRST_SHOWN)

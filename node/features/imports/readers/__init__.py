@@ -1,11 +1,11 @@
-"""Reading lots from files: `read_file` gives them one by one.
+"""Readers that parse listings from files. `read_file` selects one by the file's suffix.
 
-    .json, .jsonld      schemaorg   schema.org documents
-    .xml                merchant_feed   product feeds
-    .csv, .xlsx, .ods   csvfile     tables
+    .json, .jsonld, .html   schemaorg       schema.org documents
+    .xml, .rss, .atom       merchant_feed   product feeds
+    .csv, .xlsx, .ods       tabular         tables
 
-A reader yields a `LotDraft` or a `BadRow` for each entry, in the file's order: one bad row does not
-spoil the others. `listed.lot_of` turns a draft into what the local API takes.
+A reader yields a `LotDraft` or a `BadRow` for each entry, in file order, so one bad row does not
+affect the others. `api_payloads.lot_of` converts a draft to the JSON that the local API accepts.
 """
 
 from __future__ import annotations
@@ -34,19 +34,19 @@ __all__ = [
 ]
 
 
-# How a file becomes offers: its suffix says which reader takes it.
-
-
 def read_file(
     path: Path, reading: Reading, columns: Columns | None = None
 ) -> Iterator[LotDraft | BadRow]:
-    """Return an iterator over the lots in `path`; the file's suffix says how to read it.
+    """Return an iterator over the listings in a file, using the reader for the file's suffix.
 
     Args:
-        path: a schema.org document (.json, .jsonld) or a page that holds one (.html), a product
-            feed (.xml), or a table (.csv, .xlsx, .ods and the like).
-        reading: the clock and what else the file does not say.
-        columns: for tables, which column holds what.
+        path: a schema.org document (.json, .jsonld), a web page that embeds one (.html), a product
+            feed (.xml), or a table (.csv, .xlsx, .ods and similar).
+        reading: the reference time, and defaults for values that the file does not state.
+        columns: the user's column mapping and constant values. Used only for tables.
+
+    Raises:
+        UsageError: the suffix is not supported, or the file as a whole cannot be read.
     """
     match path.suffix.lower():
         case ".json" | ".jsonld" | ".html" | ".htm":
@@ -63,11 +63,14 @@ def read_file(
 
 
 def written_ms(path: Path, now_ms: int) -> int:
-    """Return when a file was written. "5 weeks" in it counts from then, whenever it is read."""
+    """Return a file's modification time in Unix milliseconds, but no later than `now_ms`.
+
+    Relative times in the file, such as "5 weeks", count from this time whenever the file is read.
+    """
     return min(path.stat().st_mtime_ns // 1_000_000, now_ms)
 
 
 def line_count(path: Path) -> int:
-    """Return how many lines a file has; `LotDraft.line` tells how far a reader has come."""
+    """Return the number of lines in a file, as the total for tracking progress by `LotDraft.line`."""
     with path.open("rb") as file:
         return sum(chunk.count(b"\n") for chunk in iter(lambda: file.read(1 << 16), b"")) + 1

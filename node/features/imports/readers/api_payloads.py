@@ -1,4 +1,7 @@
-"""Imported lots as the local API takes them, and the keys by which their rows are known again."""
+"""Conversion of parsed rows to the listing JSON of the local API, and to row keys.
+
+A row key identifies the same row when a file is imported again.
+"""
 
 from __future__ import annotations
 
@@ -23,18 +26,20 @@ from passby.protocol.payloads import Offer
 
 
 def lot_of(draft: LotDraft, cell_of: Callable[[str], int] = parse_place) -> dict[str, Any]:
-    """Return a draft as the local API takes it; what says no category gets that of its name.
+    """Convert a parsed listing to the JSON that the local API accepts.
+
+    If the row has no category, the field is omitted so that the node infers it from the name.
 
     Args:
-        draft: what was read.
-        cell_of: finds the cell of a place that is named.
+        draft: the parsed listing.
+        cell_of: resolves a place name to an H3 cell.
     """
     said = draft.payload
     lot = lot_json(said) | {
         "side": "offer" if isinstance(said, Offer) else "request",
         "category": None if said.category == UNSAID_CATEGORY else said.category,
         "amount": draft.amount,
-        # 1 means that none was named; then the minimum is one step.
+        # 1 means that no minimum was given, in which case the minimum is one step.
         "minimum": said.minimum if said.minimum > 1 else None,
         "until_ms": draft.until_ms,
         "margin_s": getattr(said, "margin_s", 0) or None,
@@ -53,11 +58,15 @@ _KEY_MAX: Final = 64
 
 
 def keys_of(lots: Sequence[Mapping[str, Any]], seen: Counter[str] | None = None) -> list[str]:
-    """Return a key for each lot; if several have the same, the later ones get a number.
+    """Return a key for each listing that identifies its row when the file is imported again.
+
+    A key consists of the side (offer or request) and the GTIN, or without a GTIN the name, brand
+    and unit. Long keys are hashed. Repeated keys get the suffixes "#2", "#3" and so on.
 
     Args:
-        lots: as the local API takes them.
-        seen: counts the keys so far, over several calls.
+        lots: listings in the JSON format of the local API.
+        seen: how often each key has occurred so far. Updated in place, so that the numbering
+            continues across calls.
     """
     counted = Counter[str]() if seen is None else seen
     keys: list[str] = []
@@ -74,10 +83,11 @@ def keys_of(lots: Sequence[Mapping[str, Any]], seen: Counter[str] | None = None)
 def keyed_rows(
     rows: Iterable[LotDraft | BadRow], cell_of: Callable[[str], int], seen: Counter[str]
 ) -> Iterator[tuple[LotDraft | BadRow, str, dict[str, Any]]]:
-    """Yield what each row of a file says, its key, and the lot; a `GoneRow` has one of amount 0.
+    """Yield `(row, key, listing JSON)` for each parsed row of a file.
 
-    Other rows that cannot be read have none, and so has a draft whose place `cell_of` does not
-    know: it becomes an `UnreadRow`, which says by what its lot is known.
+    A `GoneRow` comes with a listing of amount 0. Any other bad row comes with an empty key and an
+    empty listing. A draft whose place `cell_of` cannot resolve is treated as a bad row: it becomes
+    an `UnreadRow` that still identifies its listing. `seen` counts the keys, as in `keys_of`.
     """
     for row in rows:
         if isinstance(row, LotDraft):
