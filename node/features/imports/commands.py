@@ -141,32 +141,32 @@ def import_command(
     from passby.node.home.named_places import OwnPlaces
 
     config = session.home.config()
-    shared = _pairs("--set", constants)
+    field_values = _parse_pairs("--set", constants)
     if unit:
-        shared["unit"] = unit
+        field_values["unit"] = unit
     now_ms, zone = formatting.now_ms(), local_zone()
 
-    def written(*times_ms: int) -> str:
+    def iso_times(*times_ms: int) -> str:
         return "/".join(from_ms(at_ms, zone).isoformat(timespec="seconds") for at_ms in times_ms)
 
     # Relative times in options count from now, but those in the file count from its modification
     # time. So options are converted to absolute times first.
-    for field in {"until", "best_before"} & shared.keys():
-        shared[field] = written(parse_until(shared[field], now_ms, zone))
-    if "window" in shared:
-        window = parse_window(shared["window"], now_ms, zone)
-        shared["window"] = written(window.from_ms, window.until_ms)
+    for field in {"until", "best_before"} & field_values.keys():
+        field_values[field] = iso_times(parse_until(field_values[field], now_ms, zone))
+    if "window" in field_values:
+        window = parse_window(field_values["window"], now_ms, zone)
+        field_values["window"] = iso_times(window.from_ms, window.until_ms)
     places = OwnPlaces.of(session.home)
     reading = Reading(
         now_ms=now_ms if again else written_ms(file, now_ms),
         tz=zone,
         measure=measure_of(session, None),
         currency=config.currency,
-        until=written(parse_until(until, now_ms, zone)),
+        until=iso_times(parse_until(until, now_ms, zone)),
         cell_of=places.cell_of,
         rows_max=None if again else STOCK_ROWS_MAX,
     )
-    columns = Columns(_pairs("--map", mapped), shared)
+    columns = Columns(_parse_pairs("--map", mapped), field_values)
     if not dry_run:
         session.get("/v1/status")
     drafts = read_file(file, reading, columns)
@@ -184,36 +184,36 @@ def import_command(
         TablePhotos(session, file, is_dry=dry_run),
         is_dry=dry_run,
     )
-    told: dict[str, Any] = {}
+    table_info: dict[str, Any] = {}
     if table is not None:
-        told = {"understood": table.understood, "unused": list(table.unused)}
-        told |= {"doubt": table.doubt} if table.doubt and dry_run else {}
-    must_agree = not (yes or dry_run) and (session.can_ask or (table and table.doubt))
-    agree = partial(agree_to_file, session, file, table) if must_agree else None
-    length = line_count(file) if table is None else table.row_count
-    with ExitStack() as shown:
-        is_seen = sys.stderr.isatty() and not session.as_json
-        bar = click.progressbar(length=length, label=file.name, file=sys.stderr)
+        table_info = {"understood": table.understood, "unused": list(table.unused)}
+        table_info |= {"doubt": table.doubt} if table.doubt and dry_run else {}
+    needs_confirmation = not (yes or dry_run) and (session.can_ask or (table and table.doubt))
+    confirm = partial(agree_to_file, session, file, table) if needs_confirmation else None
+    total_rows = line_count(file) if table is None else table.row_count
+    with ExitStack() as stack:
+        shows_progress = sys.stderr.isatty() and not session.as_json
+        bar = click.progressbar(length=total_rows, label=file.name, file=sys.stderr)
         # Show the progress bar only on its first update, after the confirmation prompt.
-        begun = cache(lambda: shown.enter_context(bar))
-        advance = (lambda rows: begun().update(rows)) if is_seen else lambda _: None
-        upload.run(drafts, first, advance, agree)
+        started_bar = cache(lambda: stack.enter_context(bar))
+        advance = (lambda rows: started_bar().update(rows)) if shows_progress else lambda _: None
+        upload.run(drafts, first, advance, confirm)
         if whole:
             upload.end_missing()
-    return upload.report(time.monotonic() - started_s, told)
+    return upload.report(time.monotonic() - started_s, table_info)
 
 
-def _pairs(option: str, given: tuple[str, ...]) -> dict[str, str]:
-    found: dict[str, str] = {}
-    for pair in given:
+def _parse_pairs(option: str, arguments: tuple[str, ...]) -> dict[str, str]:
+    values: dict[str, str] = {}
+    for pair in arguments:
         field, equals, value = pair.partition("=")
         if not equals or not field.strip():
             raise UsageError(
                 _("{option} {pair!r} has no name or no = in it.", option=option, pair=pair),
                 _("Write it like this: {option} name=product_name", option=option),
             )
-        found[field.strip()] = value.strip()
-    return found
+        values[field.strip()] = value.strip()
+    return values
 
 
 @command("watch", "passby watch ~/shop/stock", "passby watch", "passby watch --off")
@@ -297,7 +297,7 @@ def export_command(
         raise UsageError("Use --csv or --schema-org, not both.")
     lots: list[dict[str, Any]] = []
     while True:
-        answer = session.get(
+        response = session.get(
             "/v1/book",
             side="request" if wanted else "offer",
             own=None if everybody else 1,
@@ -305,8 +305,8 @@ def export_command(
             limit=EXPORT_MAX,
             skip=len(lots),
         )
-        lots += answer["lots"]
-        if everybody or len(answer["lots"]) < EXPORT_MAX:
+        lots += response["lots"]
+        if everybody or len(response["lots"]) < EXPORT_MAX:
             break
     if everybody and len(lots) == EXPORT_MAX:
         session.note(
@@ -322,7 +322,7 @@ def export_command(
     session.out(document, lambda: [json.dumps(document, indent=2, ensure_ascii=False)])
 
 
-_KEPT_SHOWN: Final = 20
+_UNREVERTED_SHOWN: Final = 20
 """Maximum number of incompletely reverted listings to print. `--json` lists them all."""
 
 
@@ -345,39 +345,41 @@ def take_back(session: Session, *, is_dry: bool, is_agreed: bool = False) -> Non
 
     Asks for confirmation first in an interactive session, unless `is_dry` or `is_agreed` is set.
     """
-    asked: dict[str, Any] = {"dry_run": is_dry}
+    request: dict[str, Any] = {"dry_run": is_dry}
     if session.can_ask and not (is_dry or is_agreed):
         plan = session.post("/v1/imports/undo", {"dry_run": True})
-        click.confirm(_question(plan), abort=True)
-        asked["run"] = plan["run"]
-    answer = session.post("/v1/imports/undo", asked)
-    session.out(answer, lambda: _taken_back(answer))
+        click.confirm(_undo_prompt(plan), abort=True)
+        request["run"] = plan["run"]
+    response = session.post("/v1/imports/undo", request)
+    session.out(response, lambda: _undo_report(response))
 
 
-def _question(plan: dict[str, Any]) -> str:
+def _undo_prompt(plan: dict[str, Any]) -> str:
     return _(
         "This takes back {which}: {closed} to end, {listed} to come back, {amount} to get the old"
         " amount. Go on?",
-        which=_which(plan),
-        **_counts(plan),
+        which=_describe_import(plan),
+        **_format_counts(plan),
     )
 
 
-def _which(answer: dict[str, Any]) -> str:
+def _describe_import(response: dict[str, Any]) -> str:
     """Describe the import in an undo response, such as "the import of stock.csv, 14:02:10"."""
-    at = formatting.moment(answer["at_ms"]) if answer["at_ms"] else "?"
-    if not answer["file"]:
-        return _("the import of {at}", at=at)
-    return _("the import of {file}, {at}", file=clean(Path(answer["file"]).name), at=at)
+    when = formatting.moment(response["at_ms"]) if response["at_ms"] else "?"
+    if not response["file"]:
+        return _("the import of {at}", at=when)
+    return _("the import of {file}, {at}", file=clean(Path(response["file"]).name), at=when)
 
 
-def _counts(answer: dict[str, Any]) -> dict[str, str]:
-    return {name: formatting.count(answer[name], "lot") for name in ("closed", "listed", "amount")}
+def _format_counts(response: dict[str, Any]) -> dict[str, str]:
+    return {
+        name: formatting.count(response[name], "lot") for name in ("closed", "listed", "amount")
+    }
 
 
-def _taken_back(answer: dict[str, Any]) -> list[str]:
-    counts = {"which": _which(answer), **_counts(answer)}
-    if answer["dry_run"]:
+def _undo_report(response: dict[str, Any]) -> list[str]:
+    counts = {"which": _describe_import(response), **_format_counts(response)}
+    if response["dry_run"]:
         lines = [
             _(
                 "Nothing was changed. Of {which}, {closed} would end, {listed} would be listed"
@@ -393,19 +395,19 @@ def _taken_back(answer: dict[str, Any]) -> list[str]:
                 **counts,
             )
         ]
-    for one in answer["kept"][:_KEPT_SHOWN]:
-        name = clean(one["name"] or "?")
-        if one["sold"] or one["promised"]:
+    for listing in response["kept"][:_UNREVERTED_SHOWN]:
+        name = clean(listing["name"] or "?")
+        if listing["sold"] or listing["promised"]:
             lines.append(
                 _(
                     "  {name}: {sold} sold and {promised} promised since. That stays.",
                     name=name,
-                    sold=formatting.amount(one["sold"], one["unit"]),
-                    promised=formatting.amount(one["promised"], one["unit"]),
+                    sold=formatting.amount(listing["sold"], listing["unit"]),
+                    promised=formatting.amount(listing["promised"], listing["unit"]),
                 )
             )
-        if one["why"]:
-            lines.append(_("  {name}: {why}", name=name, why=clean(_(one["why"]))))
-    if (more := len(answer["kept"]) - _KEPT_SHOWN) > 0:
+        if listing["why"]:
+            lines.append(_("  {name}: {why}", name=name, why=clean(_(listing["why"]))))
+    if (more := len(response["kept"]) - _UNREVERTED_SHOWN) > 0:
         lines.append(_("... and {more:,} more; --json lists them all.", more=more))
     return lines

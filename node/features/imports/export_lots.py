@@ -15,10 +15,10 @@ from passby.node.parsing.lot_row import cells_of, moving_price, utc_time, writte
 from passby.node.parsing.spreadsheet import cell, decimal, text_cell
 from passby.protocol.price import price_from
 
-_BESIDES: Final = ("lat", "lon", "who", "id", "cell")
-COLUMNS: Final = ("side", "name", "amount", "unit", "price", *LOT_COLUMNS, *_BESIDES)
-_WORDS: Final = frozenset({"name", "brand", "text"})
-_OWN_PLACE: Final = frozenset({"text", "gtin", "words", "window"})
+_EXTRA_COLUMNS: Final = ("lat", "lon", "who", "id", "cell")
+COLUMNS: Final = ("side", "name", "amount", "unit", "price", *LOT_COLUMNS, *_EXTRA_COLUMNS)
+_TEXT_COLUMNS: Final = frozenset({"name", "brand", "text"})
+_STANDARD_KINDS: Final = frozenset({"text", "gtin", "words", "window"})
 """Kinds of listing fields that have a standard schema.org property.
 
 Fields of other kinds are exported as `additionalProperty`, except for the minimum amount and the
@@ -31,11 +31,14 @@ def schemaorg(lots: Sequence[Json], now_ms: int) -> Json:
 
     Prices are evaluated at `now_ms`. Each location is the centre of the listing's H3 cell.
     """
-    return {"@context": "https://schema.org", "@graph": [_entry(lot, now_ms) for lot in lots]}
+    return {
+        "@context": "https://schema.org",
+        "@graph": [_schemaorg_entry(lot, now_ms) for lot in lots],
+    }
 
 
-def _entry(lot: Json, now_ms: int) -> Json:
-    offered = lot["side"] == "offer"
+def _schemaorg_entry(lot: Json, now_ms: int) -> Json:
+    is_offer = lot["side"] == "offer"
     condition = lot.get("condition")
     item = {
         "@type": "Product",
@@ -56,29 +59,29 @@ def _entry(lot: Json, now_ms: int) -> Json:
     }
     window = lot.get("window") or {}
     latitude, longitude = centre_of(parse_cell(lot["cell"]))
-    place = {"latitude": round(latitude, 5), "longitude": round(longitude, 5)}
+    coordinates = {"latitude": round(latitude, 5), "longitude": round(longitude, 5)}
     extra = {"priceTerms": moving_price(lot)}
     for field in FIELDS:
-        if field.kind not in _OWN_PLACE and field.name not in {"minimum", "until_ms"}:
+        if field.kind not in _STANDARD_KINDS and field.name not in {"minimum", "until_ms"}:
             column = "needed_until" if field.name == "needed_until_ms" else field.column
-            first, *more = column.split("_")
-            extra[first + "".join(map(str.capitalize, more))] = written(field, lot)
+            first_word, *other_words = column.split("_")
+            extra[first_word + "".join(map(str.capitalize, other_words))] = written(field, lot)
     return _without_none(
         {
-            "@type": "Offer" if offered else "Demand",
+            "@type": "Offer" if is_offer else "Demand",
             "@id": f"urn:passby:{lot['id']}",
             "itemOffered": _without_none(item),
-            "inventoryLevel" if offered else "eligibleQuantity": _without_none(quantity),
-            "priceSpecification": _priced(lot, now_ms),
+            "inventoryLevel" if is_offer else "eligibleQuantity": _without_none(quantity),
+            "priceSpecification": _price_specification(lot, now_ms),
             "validThrough": utc_time(lot["until_ms"]),
             "availabilityStarts": utc_time(window.get("from_ms")),
             "availabilityEnds": utc_time(window.get("until_ms")),
-            "availableAtOrFrom" if offered else "areaServed": {
+            "availableAtOrFrom" if is_offer else "areaServed": {
                 "@type": "Place",
-                "geo": {"@type": "GeoCoordinates", **place},
+                "geo": {"@type": "GeoCoordinates", **coordinates},
             },
             "acceptedPaymentMethod": lot.get("pay") or None,
-            "seller" if offered else "customer": {"@type": "Person", "name": lot["author_name"]}
+            "seller" if is_offer else "customer": {"@type": "Person", "name": lot["author_name"]}
             if lot.get("author_name")
             else None,
             "additionalProperty": [
@@ -91,7 +94,7 @@ def _entry(lot: Json, now_ms: int) -> Json:
     )
 
 
-def _priced(lot: Json, now_ms: int) -> Json:
+def _price_specification(lot: Json, now_ms: int) -> Json:
     price = price_from(lot["price"])
     return {
         "@type": "UnitPriceSpecification",
@@ -105,21 +108,21 @@ def _priced(lot: Json, now_ms: int) -> Json:
     }
 
 
-def _without_none(found: Mapping[str, Any]) -> Json:
-    return {key: value for key, value in found.items() if value is not None}
+def _without_none(properties: Mapping[str, Any]) -> Json:
+    return {key: value for key, value in properties.items() if value is not None}
 
 
 def table(lots: Sequence[Json], now_ms: int) -> str:
     """Return listings as CSV that `passby import` can read, with prices evaluated at `now_ms`."""
     out = io.StringIO()
-    rows = csv.writer(out, lineterminator="\n")
-    rows.writerow(COLUMNS)
-    rows.writerows(list(_row(lot, now_ms)) for lot in lots)
+    writer = csv.writer(out, lineterminator="\n")
+    writer.writerow(COLUMNS)
+    writer.writerows(list(_csv_row(lot, now_ms)) for lot in lots)
     return out.getvalue()
 
 
-def _row(lot: Json, now_ms: int) -> Iterator[str]:
-    told = {
+def _csv_row(lot: Json, now_ms: int) -> Iterator[str]:
+    values = {
         **{name: lot[name] for name in ("side", "name", "unit")},
         **cells_of(lot, now_ms),
         "amount": lot["remaining"],
@@ -127,4 +130,4 @@ def _row(lot: Json, now_ms: int) -> Iterator[str]:
         "id": f"urn:passby:{lot['id']}",
     }
     for column in COLUMNS:
-        yield (text_cell if column in _WORDS else cell)(told.get(column))
+        yield (text_cell if column in _TEXT_COLUMNS else cell)(values.get(column))

@@ -30,14 +30,14 @@ from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import LocalError, RefusedError
 
 
-class _Gone(NamedTuple):
+class _SoldAndReserved(NamedTuple):
     """The quantities of an offer that have been sold or are reserved (`promised`) for buyers."""
 
     sold: int = 0
     promised: int = 0
 
 
-class _Undone(NamedTuple):
+class _Reversal(NamedTuple):
     """The changes that revert one step of an import.
 
     Args:
@@ -85,74 +85,83 @@ class ImportUndo:
             RefusedError: there is no import to undo, or the most recent import is not `run`.
         """
         counts = {"closed": 0, "listed": 0, "amount": 0}
-        kept: list[Json] = []
+        unreverted: list[Json] = []
         async with self._chains.moving_stock:
-            last, found = self._chains.reader.last_import()
-            steps = list(found.items())[::-1]
-            if not steps or run not in {"", last}:
+            last_run, steps_by_number = self._chains.reader.last_import()
+            steps = list(steps_by_number.items())[::-1]
+            if not steps or run not in {"", last_run}:
                 raise RefusedError(
                     "There is no import to take back.", "`passby close` ends a single offer."
                 )
             book = RowBook(await self._stock.rows())
-            for part in _parts(steps):
-                some = [self._turned(*one, book) for one in part]
+            for batch in _parts(steps):
+                reversals = [self._plan_reversal(*numbered_step, book) for numbered_step in batch]
                 if not is_dry:
-                    await self._write(some)
-                for each in some:
-                    kept += [each.kept] if each.kept else []
-                    for done in each.done:
-                        counts[done] += 1
-        first = next(step for step in found.values() if step.is_seen)
-        told: Json = {"run": last, "file": first.source, "at_ms": first.at_ms}
-        return {**counts, "kept": kept, "dry_run": is_dry, **told}
+                    await self._write(reversals)
+                for reversal in reversals:
+                    unreverted += [reversal.kept] if reversal.kept else []
+                    for action in reversal.done:
+                        counts[action] += 1
+        first_step = next(step for step in steps_by_number.values() if step.is_seen)
+        import_info: Json = {"run": last_run, "file": first_step.source, "at_ms": first_step.at_ms}
+        return {**counts, "kept": unreverted, "dry_run": is_dry, **import_info}
 
-    async def _write(self, some: Sequence[_Undone]) -> None:
+    async def _write(self, some: Sequence[_Reversal]) -> None:
         def note(records: Sequence[Record]) -> NoteChanges:
             lots = (record for record in records if record.entry.body.type in PLACED_TYPES)
             rows: dict[RowKey, ListedRow | None] = {}
-            for each in some:
-                row = each.row
-                if any(draft.type in PLACED_TYPES for draft in each.drafts):
+            for reversal in some:
+                row = reversal.row
+                if any(draft.type in PLACED_TYPES for draft in reversal.drafts):
                     record = next(lots)
                     until_ms = min(cell_until(record)[1], UNTIL_MAX)
                     if row is not None:
                         row = msgspec.structs.replace(row, lot=record.entry.id, until_ms=until_ms)
-                if each.place[0]:
-                    rows[each.place] = row
-            return NoteChanges(rows=rows, undone=[each.number for each in some])
+                if reversal.place[0]:
+                    rows[reversal.place] = row
+            return NoteChanges(rows=rows, undone=[reversal.number for reversal in some])
 
-        if drafts := [draft for each in some for draft in each.drafts]:
+        if drafts := [draft for reversal in some for draft in reversal.drafts]:
             await self._node.say(drafts, note)
         else:
             await self._chains.call(lambda store: store.note(note(())))
 
-    def _turned(self, number: int, step: ImportStep, book: RowBook) -> _Undone:
-        place = (step.source, step.key)
+    def _plan_reversal(self, number: int, step: ImportStep, book: RowBook) -> _Reversal:
+        row_key = (step.source, step.key)
         drafts: list[Draft] = []
-        done: list[str] = []
-        gone, why = _Gone(), ""
-        newest = self._newest(step.opened)
-        book.put(place, None)
+        actions: list[str] = []
+        taken, reason = _SoldAndReserved(), ""
+        newest = self._latest_version(step.opened)
+        book.put(row_key, None)
         if newest is not None:
             if book.uses(newest.entry.id) and step.before is None:
-                return _Undone(number, place, None, [], [], None)  # another file shares the listing
-            gone = self._gone({step.opened, newest.entry.id})
+                return _Reversal(
+                    number, row_key, None, [], [], None
+                )  # another file shares the listing
+            taken = self._sold_and_reserved({step.opened, newest.entry.id})
             if cell_until(newest)[1] >= self._node.clock():
                 drafts += self._stock.closing(newest.entry.id)
-            done += ["closed"] if drafts else []
-        before = step.before
-        if before is not None and (old := self._chains.reader.record(before.lot)) is not None:
+            actions += ["closed"] if drafts else []
+        previous_row = step.before
+        if (
+            previous_row is not None
+            and (old_record := self._chains.reader.record(previous_row.lot)) is not None
+        ):
             try:
-                again = self._restored(step, old, newest or old, sum(gone))
+                restoring = self._restore_drafts(step, old_record, newest or old_record, sum(taken))
             except LocalError as error:
-                again, why = [], error.message
-            done += ["amount" if one.type == EntryType.ADJUST else "listed" for one in again]
-            drafts += again
-        book.put(place, before)
-        shown = self._kept(newest, gone, why, before)
-        return _Undone(number, place, before, drafts, done, shown)
+                restoring, reason = [], error.message
+            actions += [
+                "amount" if draft.type == EntryType.ADJUST else "listed" for draft in restoring
+            ]
+            drafts += restoring
+        book.put(row_key, previous_row)
+        report = self._kept(newest, taken, reason, previous_row)
+        return _Reversal(number, row_key, previous_row, drafts, actions, report)
 
-    def _restored(self, step: ImportStep, old: Record, newest: Record, gone: int) -> list[Draft]:
+    def _restore_drafts(
+        self, step: ImportStep, old: Record, newest: Record, gone: int
+    ) -> list[Draft]:
         """Return the entry drafts that restore a listing which an import step changed or closed.
 
         Args:
@@ -169,24 +178,26 @@ class ImportUndo:
         if step.after is not None:
             if step.after == step.left:
                 return []
-            now = self._newest(old.entry.id)
-            stock = None if now is None else self._chains.reader.lot(now.entry.id)
+            current = self._latest_version(old.entry.id)
+            stock = None if current is None else self._chains.reader.lot(current.entry.id)
             if stock is None or stock.closed:
                 raise RefusedError("It has ended since.")
-            wanted = max(stock.remaining + step.left - step.after, 0)
-            if wanted == stock.remaining:
+            new_remaining = max(stock.remaining + step.left - step.after, 0)
+            if new_remaining == stock.remaining:
                 return []
-            return [Draft(EntryType.ADJUST, (stock.lot_id,), move=Change(stock.lot_seq, wanted))]
+            return [
+                Draft(EntryType.ADJUST, (stock.lot_id,), move=Change(stock.lot_seq, new_remaining))
+            ]
         if step.opened and self._is_closed(newest):
             raise RefusedError("It has ended since.")
-        free = max(step.left - gone, 0)
-        if stock is not None and not free:
+        available = max(step.left - gone, 0)
+        if stock is not None and not available:
             return []
         if stock is not None and not stock.closed:
-            move = Change(stock.lot_seq, stock.remaining + free)
+            move = Change(stock.lot_seq, stock.remaining + available)
             return [Draft(EntryType.ADJUST, (stock.lot_id,), move=move)]
-        said = read_listed(listing_of(old, free))
-        draft = draft_of(said, self._node.market.home, self._node.clock(), as_told)
+        listing = read_listed(listing_of(old, available))
+        draft = draft_of(listing, self._node.market.home, self._node.clock(), as_told)
         return [replacing(draft, newest)]
 
     def _is_closed(self, lot: Record) -> bool:
@@ -197,10 +208,10 @@ class ImportUndo:
         stock = reader.lot(entry.id)
         return stock is None or stock.closed
 
-    def _newest(self, lot: bytes) -> Record | None:
+    def _latest_version(self, lot: bytes) -> Record | None:
         return self._chains.reader.record(self._successors.of(lot) or lot) if lot else None
 
-    def _gone(self, lots: Collection[bytes]) -> _Gone:
+    def _sold_and_reserved(self, lots: Collection[bytes]) -> _SoldAndReserved:
         """Return the total quantities sold and currently reserved of the offers with these IDs."""
         reader, sold, promised = self._chains.reader, 0, 0
         for stock in filter(None, map(reader.lot, lots)):
@@ -212,19 +223,19 @@ class ImportUndo:
                     break
                 _, seq, _, amount, _, _ = record.entry.body.stock
                 sold += amount if record.entry.body.type == EntryType.HANDOVER else 0
-        return _Gone(sold, promised)
+        return _SoldAndReserved(sold, promised)
 
     def _kept(
-        self, newest: Record | None, gone: _Gone, why: str, before: ListedRow | None
+        self, newest: Record | None, gone: _SoldAndReserved, why: str, before: ListedRow | None
     ) -> Json | None:
         if not why and not any(gone):
             return None
         record = newest or (self._chains.reader.record(before.lot) if before else None)
-        said = said_in(record)
+        payload = said_in(record)
         return {
             "id": record.entry.id.hex() if record else None,
-            "name": said.name if said else None,
-            "unit": said.unit.value if said else None,
+            "name": payload.name if payload else None,
+            "unit": payload.unit.value if payload else None,
             "sold": gone.sold,
             "promised": gone.promised,
             "why": why,
@@ -237,14 +248,14 @@ def _parts(steps: Iterable[tuple[int, ImportStep]]) -> Iterator[list[tuple[int, 
     No batch has two steps for the same row, because reverting the second depends on the entries
     written for the first. A batch has at most `API_LOTS_MAX` steps.
     """
-    part: list[tuple[int, ImportStep]] = []
-    rows: set[RowKey] = set()
+    batch: list[tuple[int, ImportStep]] = []
+    row_keys: set[RowKey] = set()
     for number, step in steps:
-        row = (step.source, step.key)
-        if row in rows or len(part) == API_LOTS_MAX:
-            yield part
-            part, rows = [], set()
-        part.append((number, step))
-        rows.add(row)
-    if part:
-        yield part
+        row_key = (step.source, step.key)
+        if row_key in row_keys or len(batch) == API_LOTS_MAX:
+            yield batch
+            batch, row_keys = [], set()
+        batch.append((number, step))
+        row_keys.add(row_key)
+    if batch:
+        yield batch

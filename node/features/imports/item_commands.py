@@ -19,7 +19,7 @@ from passby.protocol.errors import Exit, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
-_WITHIN_S: Final = 600.0
+_IMPORT_TIMEOUT_S: Final = 600.0
 """Timeout in seconds for an inventory import. Allows for 100,000 items on a slow computer."""
 
 
@@ -68,7 +68,7 @@ def thing_import(
     if undo:
         if files:
             raise used_alone("--undo", session.line("thing import --undo"))
-        return _take_back(session, is_dry=dry_run)
+        return _undo_import(session, is_dry=dry_run)
     if not files:
         raise UsageError(
             "Name the file that you want to import.",
@@ -78,21 +78,21 @@ def thing_import(
     if all(map(Path.is_file, paths)) and (document := document_in(*paths)) is not None:
         take_in_document(session, paths[0], document, is_dry=dry_run)
         return Exit.DONE
-    name, data = _export(session, files, key_file, at_home=at_home)
+    name, data = _load_export(session, files, key_file, at_home=at_home)
     if len(paths) == 1 and paths[0].suffix.lower() == ".csv" and paths[0].is_file() and not dry_run:
-        data = _with_photos(session, paths[0], data)
-    answer = session.client.call(
+        data = _upload_photos(session, paths[0], data)
+    response = session.client.call(
         "POST",
         "/v1/things/import",
         body=data,
         query={"name": name, "dry_run": int(dry_run), "currency": currency, "dates": dates},
-        within_s=_WITHIN_S,
+        within_s=_IMPORT_TIMEOUT_S,
     )
-    session.out(answer, lambda: _lines(session, answer, is_dry=dry_run))
-    return Exit.DONE if answer["things"] else Exit.REFUSED
+    session.out(response, lambda: _report_lines(session, response, is_dry=dry_run))
+    return Exit.DONE if response["things"] else Exit.REFUSED
 
 
-def _with_photos(session: Session, table: Path, data: bytes) -> bytes:
+def _upload_photos(session: Session, table: Path, data: bytes) -> bytes:
     """Upload the photos that a CSV file refers to, and replace their paths with photo IDs.
 
     Only paths of the form that `passby export everything` writes are recognised. `table` is the
@@ -100,14 +100,14 @@ def _with_photos(session: Session, table: Path, data: bytes) -> bytes:
     """
     from passby.node.features.imports.readers.lot_draft import photo_file
 
-    def taken(found: re.Match[bytes]) -> bytes:
-        file = photo_file(table, found[0].decode())
-        return taken_photos(session, [file])[0].encode() if file else found[0]
+    def upload_photo(match: re.Match[bytes]) -> bytes:
+        file = photo_file(table, match[0].decode())
+        return taken_photos(session, [file])[0].encode() if file else match[0]
 
-    return re.sub(rb"photos/[0-9a-f]{16}\.jpg", taken, data)
+    return re.sub(rb"photos/[0-9a-f]{16}\.jpg", upload_photo, data)
 
 
-def _export(
+def _load_export(
     session: Session, files: Sequence[str], key_file: Path | None, *, at_home: bool
 ) -> tuple[str, bytes]:
     """Return the file name and content of the inventory export to upload.
@@ -129,56 +129,56 @@ def _export(
                     command=session.line(f"thing import {clean(files[0])} --key-file FILE"),
                 ),
             )
-        program = find_place(files[0], at_home=at_home)
-        return ask_program(program, _read(key_file).decode("ascii", "replace").strip())
+        endpoint = find_place(files[0], at_home=at_home)
+        return ask_program(endpoint, _read_bytes(key_file).decode("ascii", "replace").strip())
     paths = [Path(file).expanduser() for file in files]
     if len(paths) == 1:
-        return paths[0].name, _read(paths[0])
-    packed = io.BytesIO()
-    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED) as whole:
+        return paths[0].name, _read_bytes(paths[0])
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for number, path in enumerate(paths):
-            whole.writestr(f"{number}/{path.name}", _read(path))
-    return "export.zip", packed.getvalue()
+            archive.writestr(f"{number}/{path.name}", _read_bytes(path))
+    return "export.zip", buffer.getvalue()
 
 
-def _read(path: Path) -> bytes:
+def _read_bytes(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
         raise unreadable(path, error) from error
 
 
-def _lines(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list[str]:
+def _report_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -> list[str]:
     """Return the output lines that summarise an inventory export and the result of importing it."""
-    program = answer["program"] or _("A table of your own")
-    things = gettext_plural(answer["things"], "{number} thing", "{number} things")
+    program = response["program"] or _("A table of your own")
+    things = gettext_plural(response["things"], "{number} thing", "{number} things")
     lines = [click.style(_("{program}: {things}", program=program, things=things), bold=True)]
-    for example in answer["examples"]:
+    for example in response["examples"]:
         amount, unit = example["amount"], example["product"].get("unit", "H87")
-        much = "" if (amount, unit) == (1, "H87") else formatting.amount(amount, unit)
-        said = [example["product"]["name"], much, *example["notes"].get("place", ())]
-        lines.append("  " + ", ".join(clean(word) for word in said if word))
-    known = answer["things"] - answer["new"]
+        amount_text = "" if (amount, unit) == (1, "H87") else formatting.amount(amount, unit)
+        details = [example["product"]["name"], amount_text, *example["notes"].get("place", ())]
+        lines.append("  " + ", ".join(clean(detail) for detail in details if detail))
+    existing_count = response["things"] - response["new"]
     lines += formatting.facts(
         [
-            ("here already", str(known or "")),
-            ("used up or gone", str(answer["gone"] or "")),
-            ("not understood", str(answer["unread"] or "")),
+            ("here already", str(existing_count or "")),
+            ("used up or gone", str(response["gone"] or "")),
+            ("not understood", str(response["unread"] or "")),
         ]
     )
     lines += [
         "  " + _("line {line}: {reason}", line=fault["line"], reason=clean(fault["reason"]))
-        for fault in answer["faults"]
+        for fault in response["faults"]
     ]
-    lines += [f"  {clean(doubt)}" for doubt in answer["doubts"]]
+    lines += [f"  {clean(doubt)}" for doubt in response["doubts"]]
     if is_dry:
         return [*lines, _("Nothing is kept yet. The same without --dry-run keeps it.")]
-    if not answer["added"]:
+    if not response["added"]:
         return [*lines, _("There was nothing new in it.")]
     return [
         *lines,
         gettext_plural(
-            answer["added"],
+            response["added"],
             "{number} thing is written down. Nobody else sees it.",
             "{number} things are written down. Nobody else sees them.",
         ),
@@ -186,28 +186,28 @@ def _lines(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list[st
     ]
 
 
-def _take_back(session: Session, *, is_dry: bool) -> int:
-    answer = session.client.call(
+def _undo_import(session: Session, *, is_dry: bool) -> int:
+    response = session.client.call(
         "POST", "/v1/things/import/undo", body=b"", query={"dry_run": int(is_dry)}
     )
 
     def lines() -> list[str]:
         erased = gettext_plural(
-            answer["erased"], "{number} thing is erased.", "{number} things are erased."
+            response["erased"], "{number} thing is erased.", "{number} things are erased."
         )
         if is_dry:
             erased = gettext_plural(
-                answer["erased"],
+                response["erased"],
                 "{number} thing would be erased.",
                 "{number} things would be erased.",
             )
-        kept = [
-            "  " + _("{name} stays: something has happened to it.", name=clean(one["name"] or "?"))
-            for one in answer["kept"]
+        kept_lines = [
+            "  " + _("{name} stays: something has happened to it.", name=clean(item["name"] or "?"))
+            for item in response["kept"]
         ]
-        return [erased, *kept]
+        return [erased, *kept_lines]
 
-    session.out(answer, lines)
+    session.out(response, lines)
     return Exit.DONE
 
 

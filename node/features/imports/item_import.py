@@ -52,27 +52,30 @@ async def take_things(
             order from the file, or failing that from the configured language.
     """
     data = await whole_body(export, IMPORT_FILE_MAX)
-    reading = _reading(node, currency, dates)
+    reading = _read_options(node, currency, dates)
     # Parse in a thread: a large file takes seconds, and the node must stay responsive.
-    found = await trio.to_thread.run_sync(partial(_read, data, name, reading))
+    parsed = await trio.to_thread.run_sync(partial(_parse_export, data, name, reading))
     imports = ThingImports(node.feature(ItemsFeature).things)
-    new = imports.new(found.things)
-    added = [] if is_dry else await imports.take(new, reading.now_ms)
+    new_items = imports.new(parsed.things)
+    added = [] if is_dry else await imports.take(new_items, reading.now_ms)
     return {
-        "program": found.program,
-        "form": found.form,
-        "things": len(found.things),
-        "new": len(new),
+        "program": parsed.program,
+        "form": parsed.form,
+        "things": len(parsed.things),
+        "new": len(new_items),
         "added": len(added),
-        "gone": found.gone,
-        "examples": [_shown(draft) for draft in (new or found.things)[:EXPORT_SHOWN]],
-        "unread": len(found.unread),
-        "faults": [{"line": one.line, "reason": one.reason} for one in found.unread[:EXPORT_SHOWN]],
-        "doubts": list(found.doubts),
+        "gone": parsed.gone,
+        "examples": [_example_json(draft) for draft in (new_items or parsed.things)[:EXPORT_SHOWN]],
+        "unread": len(parsed.unread),
+        "faults": [
+            {"line": bad_row.line, "reason": bad_row.reason}
+            for bad_row in parsed.unread[:EXPORT_SHOWN]
+        ],
+        "doubts": list(parsed.doubts),
     }
 
 
-def _reading(node: Service, currency: str | None, dates: str | None) -> Reading:
+def _read_options(node: Service, currency: str | None, dates: str | None) -> Reading:
     config = node.config()
     habits = habits_of(config.language, config.currency)
     if dates is not None:
@@ -91,15 +94,15 @@ def _reading(node: Service, currency: str | None, dates: str | None) -> Reading:
     )
 
 
-def _read(data: bytes, name: str, reading: Reading) -> ThingsRead:
-    with TemporaryDirectory(prefix="passby-") as made:
-        folder = Path(made)
+def _parse_export(data: bytes, name: str, reading: Reading) -> ThingsRead:
+    with TemporaryDirectory(prefix="passby-") as temp_dir:
+        folder = Path(temp_dir)
         path = folder / (Path(name[-EXPORT_NAME_MAX:].replace("\0", "")).name or "things")
         path.write_bytes(data)
         del data
         return read_things(unpacked_files(path, folder), reading)
 
 
-def _shown(draft: ThingDraft) -> Json:
-    said: Any = msgspec.to_builtins(draft, builtin_types=(bytes,))
-    return {name: plain(said[name]) for name in ("product", "amount", "notes")}
+def _example_json(draft: ThingDraft) -> Json:
+    fields: Any = msgspec.to_builtins(draft, builtin_types=(bytes,))
+    return {name: plain(fields[name]) for name in ("product", "amount", "notes")}

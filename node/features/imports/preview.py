@@ -49,14 +49,16 @@ def agree_to_file(
         click.Abort: the user declined.
     """
     doubt = table.doubt if table else ""
-    lines = _first_lines(file, lots, unread)
+    lines = _preview_lines(file, lots, unread)
     if doubt and not (session.can_ask and lines):
         line = session.line(f"import {shlex.quote(str(file))} --dry-run")
         hint = _("See what it would offer: {line}\nIf that is right, use --yes.", line=line)
-        raise RefusedError(_held_back(file, doubt), hint)
+        raise RefusedError(_withheld_message(file, doubt), hint)
     if lines:
-        read = [_("Read as {understood}.", understood=clean(table.understood))] if table else []
-        _confirm([*lines, *read], doubt)
+        interpretation = (
+            [_("Read as {understood}.", understood=clean(table.understood))] if table else []
+        )
+        _confirm([*lines, *interpretation], doubt)
 
 
 def agree_to_folder(session: Session, folder: Path) -> None:
@@ -75,23 +77,23 @@ def agree_to_folder(session: Session, folder: Path) -> None:
     lines: list[str] = []
     for file in stock_files_in(str(folder.absolute())) or ():
         try:
-            found = read_rows(file, config, formatting.now_ms(), cell_of)
+            parsed = read_rows(file, config, formatting.now_ms(), cell_of)
         except UsageError as error:
             session.note(clean(f"{file.name}: {_(error.message)}"))
             continue
-        asked = {"source": str(file), "keys": [key for key, _ in found.rows]}
-        if session.is_running and session.post("/v1/imports", asked).get("known"):
+        request = {"source": str(file), "keys": [key for key, _ in parsed.rows]}
+        if session.is_running and session.post("/v1/imports", request).get("known"):
             continue
-        if found.doubt:
-            session.note(_held_back(file, found.doubt))
+        if parsed.doubt:
+            session.note(_withheld_message(file, parsed.doubt))
         else:
-            lots = [lot | {"photos": found.photos.get(key, ())} for key, lot in found.rows]
-            lines += _first_lines(file, lots, [(row.line, row.reason) for row in found.bad])
+            lots = [lot | {"photos": parsed.photos.get(key, ())} for key, lot in parsed.rows]
+            lines += _preview_lines(file, lots, [(row.line, row.reason) for row in parsed.bad])
     if lines:
         _confirm(lines, "")
 
 
-def _held_back(file: Path, doubt: str) -> str:
+def _withheld_message(file: Path, doubt: str) -> str:
     return _("Nothing of {file} is published. {doubt}", file=clean(file.name), doubt=_(doubt))
 
 
@@ -100,14 +102,14 @@ def _confirm(lines: Sequence[str], doubt: str) -> None:
     click.confirm(_("Neighbours keep copies of what you publish. Publish it?"), abort=True)
 
 
-def _first_lines(
-    file: Path, every: Sequence[dict[str, Any]], unread: Sequence[tuple[int, str]]
+def _preview_lines(
+    file: Path, all_lots: Sequence[dict[str, Any]], unread: Sequence[tuple[int, str]]
 ) -> list[str]:
     """Return the preview lines for a file: its first listings, its photos and skipped rows.
 
     Returns an empty list if the file would publish nothing.
     """
-    lots = [lot for lot in every if lot["amount"]]
+    lots = [lot for lot in all_lots if lot["amount"]]
     if not lots:
         return []
     lines = [_("Your neighbours would see this of {file}:", file=clean(file.name))]
@@ -121,12 +123,16 @@ def _first_lines(
     # photo in its folder.
     names = dict.fromkeys(name for lot in lots for name in lot.get("photos", ()))
     if photos := [clean(name) for name in names if photo_file(file, name)]:
-        first = ", ".join(photos[:FIRST_SHOWN]) + ", …" * (len(photos) > FIRST_SHOWN)
+        first_names = ", ".join(photos[:FIRST_SHOWN]) + ", …" * (len(photos) > FIRST_SHOWN)
         lines.append(
-            _("With photos from its folder ({count:,}): {names}", count=len(photos), names=first)
+            _(
+                "With photos from its folder ({count:,}): {names}",
+                count=len(photos),
+                names=first_names,
+            )
         )
-    if gone := len(every) - len(lots):
-        lines.append(_("Sold out or hidden, and left out: {count:,}", count=gone))
+    if gone_count := len(all_lots) - len(lots):
+        lines.append(_("Sold out or hidden, and left out: {count:,}", count=gone_count))
     if unread:
         lines.append(_("Rows that cannot be read, and are left out: {count:,}", count=len(unread)))
     for line, reason in unread[:FIRST_SHOWN]:

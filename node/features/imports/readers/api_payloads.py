@@ -34,15 +34,15 @@ def lot_of(draft: LotDraft, cell_of: Callable[[str], int] = parse_place) -> dict
         draft: the parsed listing.
         cell_of: resolves a place name to an H3 cell.
     """
-    said = draft.payload
-    lot = lot_json(said) | {
-        "side": "offer" if isinstance(said, Offer) else "request",
-        "category": None if said.category == UNSAID_CATEGORY else said.category,
+    payload = draft.payload
+    lot = lot_json(payload) | {
+        "side": "offer" if isinstance(payload, Offer) else "request",
+        "category": None if payload.category == UNSAID_CATEGORY else payload.category,
         "amount": draft.amount,
         # 1 means that no minimum was given, in which case the minimum is one step.
-        "minimum": said.minimum if said.minimum > 1 else None,
+        "minimum": payload.minimum if payload.minimum > 1 else None,
         "until_ms": draft.until_ms,
-        "margin_s": getattr(said, "margin_s", 0) or None,
+        "margin_s": getattr(payload, "margin_s", 0) or None,
         "exported": draft.exported,
         "cell": None,
     }
@@ -68,15 +68,15 @@ def keys_of(lots: Sequence[Mapping[str, Any]], seen: Counter[str] | None = None)
         seen: how often each key has occurred so far. Updated in place, so that the numbering
             continues across calls.
     """
-    counted = Counter[str]() if seen is None else seen
+    key_counts = Counter[str]() if seen is None else seen
     keys: list[str] = []
     for lot in lots:
-        named = "|".join(str(lot.get(field) or "") for field in ("name", "brand", "unit"))
-        key = f"{lot.get('side', 'offer')}:{lot.get('gtin') or named.casefold()}"
+        identity = "|".join(str(lot.get(field) or "") for field in ("name", "brand", "unit"))
+        key = f"{lot.get('side', 'offer')}:{lot.get('gtin') or identity.casefold()}"
         if len(key) > _KEY_MAX:
             key = hashlib.blake2b(key.encode(), digest_size=16).hexdigest()
-        counted[key] += 1
-        keys.append(key if counted[key] == 1 else f"{key}#{counted[key]}")
+        key_counts[key] += 1
+        keys.append(key if key_counts[key] == 1 else f"{key}#{key_counts[key]}")
     return keys
 
 
@@ -94,8 +94,12 @@ def keyed_rows(
             try:
                 lot = lot_of(row, cell_of)
             except UsageError as error:
-                named = lot_of(msgspec.structs.replace(row, place=None))
-                yield UnreadRow.of(row.line, error.message, error.hint, lots=[named]), "", {}
+                lot_without_place = lot_of(msgspec.structs.replace(row, place=None))
+                yield (
+                    UnreadRow.of(row.line, error.message, error.hint, lots=[lot_without_place]),
+                    "",
+                    {},
+                )
                 continue
         elif isinstance(row, GoneRow):
             lot = dict(row.lot)
