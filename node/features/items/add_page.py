@@ -1,4 +1,8 @@
-"""Write down a thing that one has at home: a name is enough, a sentence says more."""
+"""Web pages for adding an item to the inventory.
+
+A name is enough to add an item. Further details are parsed from a free-text description, the other
+form fields and a barcode. The goods received in a trade can be added with one tap.
+"""
 
 from __future__ import annotations
 
@@ -24,21 +28,24 @@ from passby.protocol.i18n import gettext as _
 
 
 async def add(visit: RequestContext) -> Response:
-    """Show the form, and what is understood of what stands in it so far."""
+    """Show the form for adding an item, with a preview of the input parsed so far."""
     thing = await typed_thing(visit, visit.typed)
     if not visit.typed.get("what", "").strip() or visit.query.get("live"):
         code = {name: fault for name, fault in thing.read.faults.items() if name == "code"}
-        # Nobody is corrected while typing; a code is scanned as a whole.
+        # Hide errors while the user is still typing. A code is scanned whole, so its error shows.
         thing = thing._replace(read=thing.read._replace(faults=code))
     return await _shown(visit, visit.typed, thing)
 
 
 @with_photos
 async def write_down(visit: RequestContext) -> Response:
-    """Keep what the form says, at home alone."""
+    """Add the submitted item to the private inventory and redirect to its page.
+
+    If the input is invalid or ambiguous, show the form again with status 422.
+    """
     typed = visit.form
     thing = await typed_thing(visit, typed)
-    if "read" in typed:  # a photo of a code was sent to be read, and nothing to be kept yet
+    if "read" in typed:  # A barcode photo was sent for decoding only, so do not save yet.
         visit.refused = visit.refused_photo
         return await _shown(visit, typed, thing)
     if thing.new is None and not thing.read.faults and not thing.read.readings:
@@ -52,12 +59,12 @@ async def write_down(visit: RequestContext) -> Response:
 
 
 async def keep(visit: RequestContext) -> Response:
-    """Keep what a trade has brought."""
+    """Add the goods received in a trade to the inventory and redirect to the item's page."""
     return visit.go(f"{await keep_got(visit, visit.form.get('trade', ''))}?done=added")
 
 
 async def known_places(visit: RequestContext) -> list[str]:
-    """Return where things lie already, to choose from."""
+    """Return the storage locations of the user's items, sorted, as suggestions for a form."""
     things = (await visit.node.feature(ItemsFeature).every())["things"]
     return sorted({", ".join(one["notes"].get("place", ())) for one in things} - {""})
 
@@ -81,23 +88,24 @@ async def _shown(
     )
 
 
-# What a form says of a thing that somebody has: its sentence, its fields and its bar code.
+# Parsing of the form: the free-text description, the other fields and the barcode.
 
 _CODED: Final = ("use_by", "gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
-"""What a code says of a thing."""
+"""Product fields that are copied from a barcode that no maker has signed."""
 _MINTED: Final = ("name", "unit", "brand", "model", "gtin", "batch", "serial", "best_before_ms")
-"""What is shown of that which the code of a minted thing proves."""
+"""Product fields that are copied from a maker-signed code into the preview."""
 
 
 class TypedThing(NamedTuple):
-    """What a form says.
+    """The result of parsing the form for adding an item.
 
     Attributes:
-        read: its sentence, with what is wrong in any field.
-        new: for the local API; None where the words cannot be read or mean two things.
-        view: as it will stand on its shelf.
-        said: the same in a few words.
-        known: paths and names of things that have the same code already.
+        read: the parsed description, with the validation errors of all fields.
+        new: the item in the form that `POST /v1/things` accepts. None if the description is invalid
+            or ambiguous.
+        view: a preview of the item as the inventory list will show it.
+        said: a one-line summary of the item.
+        known: the page path and name of each existing item that matches the barcode.
     """
 
     read: Understood
@@ -108,7 +116,11 @@ class TypedThing(NamedTuple):
 
 
 async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedThing:
-    """Return what a form says: the fields "what", "place", "code", "good", "text", "pictures"."""
+    """Parse the form for adding an item, without saving anything.
+
+    The main fields of `typed` are "what", "place", "code", "good" (the best-before date), "text"
+    and "pictures". Validation errors are returned in the result's `read.faults`.
+    """
     text, faults = typed.get("what", "").strip(), dict[str, dict[str, Any]]()
     code = await _code(visit, typed, faults)
     said = ParsedItem({}, {}, "", "")
@@ -125,7 +137,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
     read = await understood(visit, {**fields, "what": what}, "offer")
     read = read._replace(faults={**read.faults, **faults})
     if (lot := read.lot) is None:
-        # What the words are to be says nothing of the place and the numbers beside them.
+        # The alternative readings cover only the name, so add the location and numbers back.
         readings = tuple(
             one | {"words": text.replace(what, one["words"])} if "words" in one else one
             for one in read.readings
@@ -133,7 +145,7 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
         return TypedThing(read._replace(readings=readings), known=code.known)
     product = {**code.product, "name": lot["name"], "unit": lot["unit"], **said.product}
     product |= {name: lot[name] for name in ("brand", "gtin") if lot.get(name)}
-    # Who says until when it is there means, of a thing at home, until when it is good.
+    # For an owned item, an "until" date in the description means the best-before date.
     if good_ms := lot.get("best_before_ms") or lot.get("until_ms"):
         product.setdefault("best_before_ms", good_ms)
     if good := typed.get("good", "").strip():
@@ -153,13 +165,13 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
 
 
 class _Coded(NamedTuple):
-    """What a scanned or typed code says.
+    """The product information in a scanned or typed code.
 
     Attributes:
-        product: fields of a description.
-        amount: how much is in it, as people write it; "" if nobody says.
-        minted: the code itself, if it proves what it says.
-        known: see `TypedThing`.
+        product: fields for the item's description.
+        amount: the package contents, formatted for display, or "" if unknown.
+        minted: the text of the code if a maker has signed it, otherwise "".
+        known: the page path and name of each existing item that matches the code.
     """
 
     product: Mapping[str, Any] = MappingProxyType({})
@@ -200,7 +212,7 @@ def _currency(visit: RequestContext) -> str:
 
 
 def _notes(typed: Mapping[str, str], lot: dict[str, Any]) -> dict[str, Any]:
-    """Return the owner's notes; a price of what somebody has is what it has cost."""
+    """Return the item's private notes. A price in the description becomes the price paid."""
     notes: dict[str, Any] = {
         "text": typed.get("text", "").strip(),
         "pictures": lot.get("pictures", []),
@@ -213,13 +225,13 @@ def _notes(typed: Mapping[str, str], lot: dict[str, Any]) -> dict[str, Any]:
 
 
 def place_of(typed: str) -> list[str]:
-    """Return where something lies, the widest first: "Cellar, Shelf 2"."""
+    """Split a location such as "cellar, shelf 2" into capitalised parts, broadest first."""
     parts = [" ".join(part.split()) for part in typed.split(",")]
     return [part[:1].upper() + part[1:] for part in parts if part]
 
 
 def _unsaved(new: dict[str, Any]) -> dict[str, Any]:
-    """Return a new thing as the local API shows those that are kept."""
+    """Return an unsaved item in the JSON form that the API uses for stored items."""
     ends_ms = new["product"].get("best_before_ms")
     return {**new, "id": "", "whole": new["amount"], "best_before_ms": ends_ms, "is_lost": False}
 
@@ -232,16 +244,17 @@ def _in_words(view: KeptThing, product: dict[str, Any], notes: dict[str, Any]) -
     return ", ".join(part for part in parts if part)
 
 
-# What somebody got by a trade, among their things: with its history, or by one tap.
+# Adding the goods received in a trade: automatically if they have a history, otherwise with one
+# tap.
 
 
 class GotThing(NamedTuple):
-    """What a trade has brought.
+    """The inventory status of the goods that the user received in a trade.
 
     Attributes:
-        path: of its page among one's things; "" if it is not there.
-        short: its history in some words; "" where it came without.
-        is_coming: its history is on the way.
+        path: the path of the item's page, or "" if the item is not in the inventory.
+        short: a short summary of the item's history, or "" if the item came without a history.
+        is_coming: whether the item's history has yet to be fetched.
     """
 
     path: str = ""
@@ -250,7 +263,11 @@ class GotThing(NamedTuple):
 
 
 async def got_thing(visit: RequestContext, trade: dict[str, Any]) -> GotThing | None:
-    """Return what a trade of the local API has brought lately and for good; None for nothing."""
+    """Return the inventory status of the goods that the user recently received in a trade.
+
+    `trade` is the trade's API JSON. Returns None if it brought nothing to add to the inventory, as
+    with a loan or an old trade.
+    """
     if (keep := trade["keep"]) is None:
         return None
     if keep["thing"] is not None:
@@ -262,7 +279,13 @@ async def got_thing(visit: RequestContext, trade: dict[str, Any]) -> GotThing | 
 
 
 async def keep_got(visit: RequestContext, trade_id: str) -> str:
-    """Write down what a trade has brought without a history; return the path of its page."""
+    """Add goods that came without a history to the inventory and return the item's page path.
+
+    If the item is already in the inventory, only its path is returned.
+
+    Raises:
+        UsageError: the trade brought nothing to add, or the item's history is still being fetched.
+    """
     trade = await visit.node.trading.agreed_trade(trade_id)
     got = await got_thing(visit, trade)
     if got is not None and got.path:
@@ -270,7 +293,7 @@ async def keep_got(visit: RequestContext, trade_id: str) -> str:
     new = []
     for leg in (one for one in trade["legs"] if one["received"]):
         lot: dict[str, Any] = {}
-        with suppress(LocalError):  # the offer may be over, and no longer held
+        with suppress(LocalError):  # The offer may have ended and no longer be stored.
             lot = visit.node.lots.lot(leg["first"])
         new.append(bought_thing(trade, leg, lot))
     if got is None or got.is_coming or not new:

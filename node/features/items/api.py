@@ -1,12 +1,13 @@
-"""Things: what somebody has, each with its history, which goes on with whoever gets it.
+"""The items feature and its HTTP API: the user's inventory and the history of each item.
 
-Nobody else hears of it until it is offered. The home keeps it in `things.db`, and what Open Food
-Facts has told of products.
+An item's history passes to the next owner with the item. Items are private until they are offered.
+The inventory is stored in `things.db` in the data directory, which also holds a cache of product
+data from Open Food Facts.
 """
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterable  # what is asked is read from the types
+from collections.abc import AsyncIterable  # The router reads the annotations at runtime.
 from typing import TYPE_CHECKING, Annotated, Any
 
 from msgspec import Meta
@@ -26,19 +27,29 @@ if TYPE_CHECKING:
 
 
 class ItemsFeature(NodeFeature):
-    """Keeps what somebody has, and knows the histories of what is on offer."""
+    """The feature that manages the user's inventory and verifies the histories of offered items."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.items.components import KeepingParts
 
         self.lasts: Callable[[bytes], Sequence[float] | None] = lambda _thing: None
-        """Tells in how many days a thing is used up, if a feature knows."""
+        """Hook that forecasts in how many days an item, given by its id, will be used up.
+
+        Another feature may set it. It returns None if there is no forecast.
+        """
         self.recalls: Recalls = lambda _product, _opened_ms: ()
-        """Gives the recalls of a product that was opened then, if a feature knows any."""
+        """Hook that returns the recalls for a product and the time at which it was opened.
+
+        The makers feature sets it.
+        """
         self.mints: Callable[[], Iterable[Record]] = lambda: ()
-        """Gives what was minted here, if a feature mints."""
+        """Hook that returns the user's own mint entries (batches of serial numbers).
+
+        The makers feature sets it.
+        """
         self._node = node.participant
-        self._parts = KeepingParts(node, lambda *asked: self.recalls(*asked))  # noqa: PLW0108  # makers set it later
+        # late binding: the makers feature replaces `recalls`
+        self._parts = KeepingParts(node, lambda *asked: self.recalls(*asked))  # noqa: PLW0108
         self.things = self._parts.things
         node.own_records["belongings"] = self._belongings
 
@@ -47,7 +58,8 @@ class ItemsFeature(NodeFeature):
         from passby.node.features.items.history_exchange import Histories
 
         histories = Histories(node.network, node.peer_identities)
-        node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108  # `known` sets it later
+        # late binding: `ThingJudge` sets the hook
+        node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108
         node.add("histories", histories)
 
     async def _belongings(self) -> AsyncIterator[Json]:
@@ -57,12 +69,14 @@ class ItemsFeature(NodeFeature):
             yield await whole_thing(self.things, thing)
 
     @route("GET /v1/things")
-    async def every(self, gone: bool = False, ends_ms: int | None = None) -> Json:  # noqa: FBT001, FBT002  # a question of the API
-        """Return the things that are here, the newest first.
+    # API parameter
+    async def every(self, gone: bool = False, ends_ms: int | None = None) -> Json:  # noqa: FBT001, FBT002
+        """Return the items in the inventory, newest first.
 
         Args:
-            gone: also those that were here.
-            ends_ms: only those that are no longer good then.
+            gone: also include items of which nothing is left.
+            ends_ms: include only items whose best-before time is earlier than this, in Unix
+                milliseconds.
         """
         import trio
 
@@ -81,7 +95,7 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things")
     async def add(self, things: list[NewThing]) -> Json:
-        """Write things down; where one cannot be read, none is."""
+        """Add items to the inventory. If any item is invalid, none is added."""
         from passby.node.features.items.serialization import draft_of, thing_json
 
         added = await self.things.add([draft_of(one) for one in things])
@@ -89,7 +103,7 @@ class ItemsFeature(NodeFeature):
 
     @route("GET /v1/things/{id}")
     async def get(self, id: str) -> Json:
-        """Return a thing with all that has happened to it."""
+        """Return an item with its full history, provenance checks and recalls."""
         from passby.node.features.items.serialization import whole_thing
 
         found = self.things.find(id)
@@ -111,9 +125,10 @@ class ItemsFeature(NodeFeature):
         thing: str | None = None,
         product: dict[str, Any] | None = None,
     ) -> Json:
-        """Write down what has happened to a thing.
+        """Record an event in an item's history and return the updated item.
 
-        `product` has the fields that a new description changes; the others say more of it.
+        For a "described" event, `product` holds the description fields to change. For any other
+        kind, `text`, `what`, `value`, `unit` and `thing` are the details of the event.
         """
         from passby.node.features.items.serialization import happened_so, whole_thing
 
@@ -125,14 +140,14 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/{id}/take-back")
     async def take_back(self, id: str) -> Json:
-        """Erase what was written down last of a thing."""
+        """Undo the event that was last recorded for an item and return the updated item."""
         from passby.node.features.items.serialization import whole_thing
 
         return await whole_thing(self.things, await self.things.take_back(self.things.find(id)))
 
     @route("POST /v1/things/{id}/note")
     async def note(self, id: str, notes: dict[str, Any]) -> Json:
-        """Change the owner's notes of a thing."""
+        """Update the given fields of an item's private notes and return the updated item."""
         from passby.node.features.items.serialization import notes_of, thing_json
 
         found = self.things.find(id)
@@ -140,14 +155,14 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/{id}/split")
     async def split(self, id: str, amount: Annotated[int, Meta(ge=1)]) -> Json:
-        """Put part of a thing by itself; return the new one."""
+        """Split `amount` off an item into a separate item and return the new item."""
         from passby.node.features.items.serialization import thing_json
 
         return thing_json(await self.things.split(self.things.find(id), amount))
 
     @route("POST /v1/things/{id}/merge")
     async def merge(self, id: str, other: str) -> Json:
-        """Put all of another thing to this one."""
+        """Merge all of the item `other` into this item and return the result, which has a new id."""
         from passby.node.features.items.serialization import thing_json
 
         one, gone = self.things.find(id), self.things.find(other)
@@ -155,24 +170,29 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/{id}/forget")
     async def forget(self, id: str) -> Json:
-        """Erase a thing, with all that is known of it here."""
+        """Permanently delete an item with its history and notes from this node."""
         found = self.things.find(id)
         await self.things.forget([found])
         return {"id": found.id.hex()}
 
     @route("POST /v1/things/{id}/publish")
     async def publish(self, id: str) -> Json:
-        """Prove that a thing's history is as old as today; return the entry for an offer."""
+        """Publish the head of an item's history in the ledger, which timestamps the history.
+
+        Returns the item's id and the id of the ledger entry, to which an offer can refer.
+        """
         found = self.things.find(id)
         return {"id": found.id.hex(), "entry": (await self.things.publish(found)).hex()}
 
     @route("GET /v1/lots/{id}/history")
-    async def on_offer(self, id: str, anyway: bool = False) -> Json:  # noqa: FBT001, FBT002  # a question of the API
-        """Return the checked history of the thing that is on offer, or what is false in it.
+    # API parameter
+    async def on_offer(self, id: str, anyway: bool = False) -> Json:  # noqa: FBT001, FBT002
+        """Return the verified history of an offered item, or the reason why it is invalid.
 
         Args:
-            id: of the offer.
-            anyway: where there is none, or nobody gives it, answer with the recalls alone.
+            id: the id of the offer.
+            anyway: if the offer has no history or no peer supplies it, return only the recalls
+                instead of an error.
         """
         from passby.node.api.ledger import find_lot
         from passby.protocol.errors import RefusedError
@@ -188,7 +208,7 @@ class ItemsFeature(NodeFeature):
         )
 
     def recalls_of(self, life: Life) -> list[Json]:
-        """Return the recalls that are about a thing with this life, the most urgent first."""
+        """Return the recalls that apply to the item with the state `life`, most urgent first."""
         return self._parts.known.recalls_of(filter(None, [life.product]), life.opened_ms)
 
     @route("GET /v1/things/account")
@@ -199,13 +219,14 @@ class ItemsFeature(NodeFeature):
         maker: str | None = None,
         figure: str | None = None,
     ) -> Json:
-        """Return how much was made, came, is kept, was mended, handed on, recycled ...
+        """Return totals of the items made, acquired, kept, repaired, passed on or disposed of.
 
         Args:
-            year: this one alone.
-            thing: the id of a thing, with what it was with former owners; None for all things.
-            maker: those of this brand alone, or of the maker with this key.
-            figure: the one whose entries are given, too.
+            year: report only this year.
+            thing: the id of one item to report on, including its time with previous owners. None
+                reports on all items.
+            maker: count only items of this brand, or of the maker with this key.
+            figure: the name of a total whose individual entries are also returned.
         """
         from passby.node.features.items.lifecycle_totals import thing_account
 
@@ -220,7 +241,7 @@ class ItemsFeature(NodeFeature):
             figure or None,
         )
 
-    # --- documents of other programs, and codes on things ------------------------------------
+    # --- import, export, barcodes and labels -------------------------------------------------
 
     @route("GET /v1/things/{id}/document")
     async def export(
@@ -231,14 +252,16 @@ class ItemsFeature(NodeFeature):
         signed: bool = False,  # noqa: FBT001, FBT002
         reader: str | None = None,
     ) -> Json:
-        """Return a thing as a document.
+        """Export an item as an EPCIS document, a product passport or a link.
 
         Args:
-            id: of the thing, or how that begins.
-            form: "epcis" for its history, "untp" for a product passport, "link" for an address.
-            host: whose address, "https://ada.example"; None: GS1's, which knows product numbers.
-            signed: with the signatures that prove it; they show whose chains the owners' are.
-            reader: for whom the passport of a battery is, a `BatteryReader`; None: for anybody.
+            id: the item's id, or a unique prefix of it.
+            form: "epcis" for its history, "untp" for a product passport, or "link" for a URL.
+            host: the base URL of the link, such as "https://ada.example". None uses GS1's resolver,
+                which requires the item to have a GTIN.
+            signed: include signatures that prove the document. They reveal the owners' chains.
+            reader: the audience of a battery passport, a `BatteryReader` value. None means the
+                public.
         """
         return await self._parts.documents.export(
             id, form, host or None, signed=signed, reader=reader or None
@@ -246,36 +269,43 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/documents")
     async def take_in(self, document: Any, dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Write down the things in an EPCIS document or a product passport, each once."""
+        """Import the items in an EPCIS document or a product passport, skipping known items."""
         return await self._parts.documents.take_in(document, is_dry=dry_run)
 
     @route("POST /v1/things/import/undo")
     async def undo_import(self, nothing: AsyncIterable[bytes], dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Take back the last import; what others know of, or what has changed since, stays."""
+        """Undo the last import. Items that have been published or have newer events are kept."""
         del nothing
         return await self._parts.documents.undo(is_dry=dry_run)
 
     @route("GET /v1/code")
     async def code(self, text: str = "", photo: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Return what a scanned or typed code says, and what may be asked of its product.
+        """Decode a barcode's text and return its fields, matching items and product data.
+
+        Product data is looked up in Open Food Facts only if the `food_facts` setting is on.
 
         Args:
-            text: what a scanner gave, or somebody typed.
-            photo: keep the product's photo for a day, for the notes of a thing.
+            text: the scanned or typed code.
+            photo: also download the product's photo and store it for a day, so that it can be added
+                to an item's notes.
         """
         return await self._parts.codes.said(text, with_photo=photo)
 
     @route("POST /v1/code")
     async def codes_in(self, picture: AsyncIterable[bytes], photo: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Return what the codes in a photo say, the one in the middle first."""
+        """Decode all barcodes in a photo and return their contents, the most central first."""
         return await self._parts.codes.in_photo(picture, with_photo=photo)
 
     @route("GET /v1/things/{id}/label")
     async def label(self, id: str, host: str | None = None) -> Json:
-        """Return the link for the code on a thing, which begins with `host` or the address here."""
+        """Return the link for an item's QR label, based on `host` or on this node's LAN address."""
         return self._parts.scanned.label(id, host or None)
 
     @route("GET /v1/scanned")
     async def scanned(self, link: str = "") -> Json:
-        """Return which own thing a link is on, and what others may see of it; null for neither."""
+        """Return the item that a scanned label identifies, and the details that others may see.
+
+        `thing` is null if the link matches no item. `shown` is also null if the owner shares
+        nothing.
+        """
         return await self._parts.scanned.scanned(link, self.recalls_of)

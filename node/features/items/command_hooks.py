@@ -1,4 +1,4 @@
-"""What things add to the answers of other commands."""
+"""Hooks through which the items feature adds output and checks to other CLI commands."""
 
 from __future__ import annotations
 

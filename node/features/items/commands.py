@@ -1,4 +1,8 @@
-"""thing: what you have, and what has happened to it. Only your node knows, until you offer it."""
+"""The `passby thing` command group, which manages the user's private inventory.
+
+This module defines the subcommands that offer an item (`offer`, `give` and `lend`) and maps loosely
+worded input to a subcommand. The other subcommands are in the `*_commands` modules.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,7 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.units import SYMBOL, Unit
 
-# thing offer, give, lend: put something on the market that is written down, with its history.
+# `thing offer`, `give` and `lend`: publish an offer for an inventory item, with its history.
 
 _HISTORY: Final = re.compile(
     r",?\s*\b(?:and|with|und|mit|samt|en|met|avec|con) "
@@ -58,10 +62,10 @@ _HISTORY: Final = re.compile(
     r"(?:history|geschichte|geschiedenis|histoire|historia)\b",
     re.I,
 )
-"""What goes along anyway."""
+"""Matches phrases such as "with its history", which are ignored: the history is always included."""
 _FOR: Final = frozenset({"to", "for", "an", "für", "aan", "voor", "à", "pour", "para"})
 _SAID: Final = ("brand", "gtin", "best_before_ms", "category")
-"""What an offer says of a thing as its description has it."""
+"""Fields that are copied from an item's description into its offer."""
 _anyway = click.option("--anyway", is_flag=True, help="Also if it is recalled. The offer says so.")
 
 
@@ -121,7 +125,7 @@ def _list(
         given["amount"] = f"{amount} {SYMBOL[Unit(unit_of(thing))]}"
     rest, person = _without_person(session, _HISTORY.sub(" ", " ".join(named.rest)).split())
     named = named._replace(rest=rest)
-    # In double quotes it is a name, whatever numbers stand in it.
+    # The quotes keep numbers in the name from being parsed as an amount or price.
     name = f'"{name_of(thing).replace(chr(34), "")}"'
     if besides := _besides(session, name, named.rest, given["measure"]):
         begin = next(at for at in range(len(rest)) if rest[at : at + len(besides)] == besides)
@@ -159,7 +163,10 @@ def _list(
 
 
 def _part_of(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int]:
-    """Return the thing that is meant, and how much of it, 0 if that does not stand before it."""
+    """Resolve the item that the words name and return it with the amount to offer.
+
+    The amount is 0 unless the words contain "half" or an amount before the item's name.
+    """
     is_half, words = half_first(" ".join(typed).split())
     if is_half:
         named = thing_in(session, "owned", words)
@@ -180,7 +187,11 @@ def _part_of(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int]:
 
 
 def _besides(session: Session, name: str, rest: list[str], measure: str | None) -> list[str]:
-    """Return what is told of a thing and is no price, amount or time: it has its name already."""
+    """Return the words of `rest` that are not part of a price, amount or time.
+
+    The item already has a name, so these words become the text of the offer. Returns an empty list
+    if they are not contiguous in `rest`.
+    """
     read = read_words(session, (name, *rest), measure).name.split()
     besides = read[len(name.split()) :]
     is_whole = any(rest[at : at + len(besides)] == besides for at in range(len(rest)))
@@ -188,7 +199,10 @@ def _besides(session: Session, name: str, rest: list[str], measure: str | None) 
 
 
 def _without_person(session: Session, words: list[str]) -> tuple[list[str], str]:
-    """Return the words without the neighbour for whom it is, and who that is."""
+    """Remove a phrase such as "for Anna" and return the remaining words and the person's name.
+
+    The name is "" if the words name no known person.
+    """
     for at, word in enumerate(words[:-1]):
         if word.casefold() in _FOR and is_named(session, "person", words[at + 1 : at + 2]):
             return [*words[:at], *words[at + 2 :]], clean(words[at + 1].strip(",."))
@@ -198,7 +212,11 @@ def _without_person(session: Session, words: list[str]) -> tuple[list[str], str]
 def _asked_price(
     session: Session, named: NamedThing, words: Sequence[str], measure: str | None
 ) -> str | None:
-    """Return the price where the words name none; None if they do."""
+    """Prompt for a price and return it, or return None if the words already contain a price.
+
+    Raises:
+        UsageError: a price is needed and the session is not interactive.
+    """
     if read_words(session, words, measure).price is not None:
         return None
     question = _("What does it cost?")
@@ -212,7 +230,7 @@ def _asked_price(
 def _all_of(
     session: Session, thing: dict[str, Any], words: Sequence[str], measure: str | None
 ) -> str | None:
-    """Return all that there is as an amount, unless the words say how much."""
+    """Return the item's full quantity as text, or None if the words already give an amount."""
     from passby.node.parsing.offer_sentence import ONE
 
     if read_words(session, words, measure).amount != ONE:
@@ -221,11 +239,11 @@ def _all_of(
 
 
 _WITH_FILES: Final = frozenset({"import", "export", "scan"})
-"""What stands behind these stays as it was typed: the name of a file can have spaces."""
+"""Subcommands whose arguments are not split at spaces, because a file name may contain spaces."""
 
 
 class _ThingGroup(CommandGroup):
-    """Takes a name alone for `show`, and nothing at all for `list`."""
+    """The `thing` group. A bare item name runs `show`, and no arguments run `list`."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         return super().parse_args(ctx, or_list(args))
@@ -242,7 +260,11 @@ class _ThingGroup(CommandGroup):
 
 
 def things_line(said: list[str], commands: Collection[str]) -> list[str]:
-    """Return the subcommand that is meant, and what stands behind it."""
+    """Rewrite the words after `passby thing` as a subcommand name followed by its arguments.
+
+    Synonyms ("repair bike") and phrases ("bike repaired yesterday") are recognised. Anything else
+    is treated as the name of an item to `show`.
+    """
     if not said:
         return []
     first, *rest = said
@@ -262,7 +284,7 @@ def things_line(said: list[str], commands: Collection[str]) -> list[str]:
     if word == "help":
         return ["--help"]
     for at, each in enumerate(rest, 1):
-        # "bike repaired yesterday"; but "Farid repaired my bike" is a sentence.
+        # Match "bike repaired yesterday" here, but leave "Farid repaired my bike" to the parser.
         is_last = {one.casefold() for one in said[at + 1 :]} <= YESTERDAY | {BEHIND.get(each)}
         if each.casefold() in HAPPENED and is_last and rest[at - 2 : at - 1] != ["been"]:
             name = [one for one in said[:at] if one.casefold() not in ASKING | {"was", "has"}]

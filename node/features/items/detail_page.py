@@ -1,4 +1,4 @@
-"""A thing at home: its life, what can be done with it now, and what only its owner knows."""
+"""The web page of an inventory item: its history, private notes and available actions."""
 
 from __future__ import annotations
 
@@ -39,14 +39,14 @@ from passby.protocol.limits import PICTURES_MAX
 _DEEDS: Final = frozenset(
     {"opened", "repaired", "part_in", "lost", "found", "recycled", "wasted", "used", "handed_on"}
 )
-"""What a button of the page writes down."""
+"""Event kinds that the buttons on an item's page can record."""
 _QUARTERS: Final = (0, 25, 50, 75)
-"""How full a vessel may be now, per cent, to choose from."""
+"""Fill levels, in per cent, that the user can pick to record how much of an item is left."""
 _DESCRIBED: Final = ("name", "brand", "model", "serial", "batch", "gtin")
 
 
 class FillLevel(NamedTuple):
-    """How much may be left now: the amount, and how it is drawn and said."""
+    """A choice of remaining quantity: the amount, its drawn fill level in per cent, and its label."""
 
     left: int
     level: int
@@ -54,14 +54,14 @@ class FillLevel(NamedTuple):
 
 
 class ThingFact(NamedTuple):
-    """A line of what a thing is."""
+    """A labelled value in the list of an item's details, such as its serial number."""
 
     name: str
     value: str
 
 
 async def at_home(visit: RequestContext) -> Response:
-    """Show a thing."""
+    """Show the page of an inventory item."""
     thing = await _thing(visit)
     view = kept_thing(thing, visit.now_ms, visit.zone)
     lots = await offers_of(visit, thing["id"])
@@ -83,7 +83,7 @@ async def at_home(visit: RequestContext) -> Response:
         life=life_view(with_recalls(thing, thing["recalls"]), visit.now_ms, visit.zone),
         told=await visit.render_slot("thing-told", thing=thing),
         recalled=recalled_text(thing),
-        cautions=cautions({**thing, "recalls": ()}),  # makers show their notices themselves
+        cautions=cautions({**thing, "recalls": ()}),  # The makers feature shows recalls itself.
         signed=list(levels(thing, partial(day_of, visit))),
         beside_left=await visit.render_slot("thing-left", thing=thing),
         short=in_short(thing) if thing["owners"] > 1 else "",
@@ -104,7 +104,7 @@ async def at_home(visit: RequestContext) -> Response:
 
 
 async def happened(visit: RequestContext) -> Response:
-    """Write down what a button says."""
+    """Record the event that the user chose on an item's page, then redirect to that page."""
     kind, text = visit.form.get("kind", ""), visit.form.get("word", "").strip()
     if kind not in _DEEDS:
         raise UsageError(_("What happened to it? Tap it below."))
@@ -115,7 +115,7 @@ async def happened(visit: RequestContext) -> Response:
 
 
 async def left(visit: RequestContext) -> Response:
-    """Write down that some was used, by how much is left."""
+    """Record a "used" event that reduces an item to the remaining amount given in the form."""
     thing = await _thing(visit)
     typed = visit.form.get("left", "")
     now = int(typed) if typed.isascii() and typed.isdigit() and len(typed) < 17 else -1
@@ -126,7 +126,7 @@ async def left(visit: RequestContext) -> Response:
 
 
 async def apart(visit: RequestContext) -> Response:
-    """Put some of it by itself, and show that."""
+    """Split the submitted amount off an item and redirect to the new item's page."""
     thing = await _thing(visit)
     much = await _amount(visit, thing, visit.form.get("much", ""))
     new = await visit.do(_things(visit).split, visit.part("id"), amount=much)
@@ -134,19 +134,19 @@ async def apart(visit: RequestContext) -> Response:
 
 
 async def withdraw(visit: RequestContext) -> Response:
-    """Offer no more of it than there is."""
+    """Reduce or close an item's offers so that they do not exceed the quantity left."""
     thing = await _thing(visit)
     await offer_what_is_left(visit, thing)
     return visit.go(f"/at-home/{thing['id']}?done=noted")
 
 
 async def undo(visit: RequestContext) -> Response:
-    """Take back what was written down last."""
+    """Undo the event that was last recorded for an item, then redirect to its page."""
     return await _step(visit, "undone", _things(visit).take_back)
 
 
 async def offer(visit: RequestContext) -> Response:
-    """Offer it to neighbours, with its history, photo and words."""
+    """Publish an offer for an item, with its history and photos, and redirect to the offer."""
     thing = await _thing(visit)
     way = visit.form.get("way", "sell")
     much = await _amount(visit, thing, visit.form.get("much", "") or "all")
@@ -156,7 +156,7 @@ async def offer(visit: RequestContext) -> Response:
 
 @with_photos
 async def note(visit: RequestContext) -> Response:
-    """Keep other notes, and another description."""
+    """Save the submitted notes of an item, and its description if that has changed."""
     form, thing = visit.form, await _thing(visit)
     notes = {
         "place": place_of(form.get("place", "")),
@@ -166,14 +166,14 @@ async def note(visit: RequestContext) -> Response:
     }
     if visit.refused_photo:
         raise visit.refused_photo
-    if "name" in form:  # what is gone stays as it was
+    if "name" in form:  # The description of an item that is gone cannot be edited.
         await _describe(visit, thing["product"] or {})
     await visit.do(_things(visit).note, visit.part("id"), notes=notes)
     return visit.go(f"/at-home/{thing['id']}?done=noted")
 
 
 async def _describe(visit: RequestContext, held: dict[str, Any]) -> None:
-    """Keep another description, if there is one."""
+    """Record a "described" event if the form differs from the item's current description."""
     product: dict[str, Any] = {
         name: visit.form.get(name, "").strip() or None for name in _DESCRIBED
     }
@@ -188,7 +188,7 @@ async def _describe(visit: RequestContext, held: dict[str, Any]) -> None:
 
 
 async def forget(visit: RequestContext) -> Response:
-    """Erase it here, with all that is known of it."""
+    """Permanently delete an item with its history and redirect to the inventory list."""
     await visit.do(_things(visit).forget, visit.part("id"))
     return visit.go("/things?done=forgotten")
 
@@ -209,7 +209,11 @@ async def _step(
 
 
 async def _amount(visit: RequestContext, thing: dict[str, Any], typed: str) -> int:
-    """Return how much of a thing is meant: "all", "half", or an amount as people write it."""
+    """Parse "all", "half" or an amount such as "200 ml" into a quantity in the item's unit.
+
+    Raises:
+        UsageError: the amount is invalid, has a different unit or exceeds the item's quantity.
+    """
     whole: int = thing["amount"]
     if typed in {"all", "half"}:
         return whole if typed == "all" else max(whole // 2, 1)
@@ -226,7 +230,7 @@ async def _amount(visit: RequestContext, thing: dict[str, Any], typed: str) -> i
 
 
 def _levels(thing: dict[str, Any]) -> Iterator[FillLevel]:
-    """Yield how much may be left after some was used; nothing for what is not poured."""
+    """Yield the fill levels below the current quantity, for items measured in ml or grams."""
     unit, amount, whole = unit_of(thing), thing["amount"], thing["whole"]
     if unit not in VESSELS:
         return
@@ -271,7 +275,7 @@ def _day(visit: RequestContext, at_ms: int | None) -> str:
 
 
 def _can_be_opened(thing: dict[str, Any], view: KeptThing) -> bool:
-    """Tell whether it comes in a packet, so that it matters when that was opened."""
+    """Return whether an item is unopened packaged goods, for which the opening date matters."""
     product = thing["product"] or {}
     return (
         bool(unit_of(thing) in VESSELS or product.get("opened_for_s") or view.ends)
@@ -279,14 +283,14 @@ def _can_be_opened(thing: dict[str, Any], view: KeptThing) -> bool:
     )
 
 
-# A thing at home and the market: which offers are about it, and how it becomes one in one step.
+# Items and the market: finding the offers for an item, and offering an item in one step.
 
 _SAME: Final = ("category", "brand", "gtin", "best_before_ms")
-"""What an offer says as the description of its thing does."""
+"""Fields that are copied from an item's description into its offer."""
 
 
 async def things_on_offer(visit: RequestContext) -> dict[str, list[dict[str, Any]]]:
-    """Return own open offers by the id of the thing that they are about."""
+    """Return the user's open offers, grouped by the id of the item to which they refer."""
     found: dict[str, list[dict[str, Any]]] = {}
     for lot in (await visit.node.lots.book(own=True, limit=SHOWN_OWN))["lots"]:
         if entry := lot.get("thing"):
@@ -296,26 +300,26 @@ async def things_on_offer(visit: RequestContext) -> dict[str, list[dict[str, Any
 
 
 async def offers_of(visit: RequestContext, thing: str) -> list[dict[str, Any]]:
-    """Return the own open offers that are about a thing."""
+    """Return the user's open offers for the item with the hex id `thing`."""
     return (await things_on_offer(visit)).get(thing, [])
 
 
 def too_much_offered(
     thing: dict[str, Any], lots: list[dict[str, Any]]
 ) -> list[tuple[dict[str, Any], int]]:
-    """Return own offers of a thing by which neighbours could ask for more than there is.
+    """Return the offers that promise more of an item than the user has left.
 
     Args:
-        thing: of the local API.
-        lots: all open offers that are about it.
+        thing: the item's API JSON.
+        lots: all open offers for the item.
 
     Returns:
-        Each with how much of it can stay on offer.
+        Each excessive offer, paired with the amount that can remain on offer.
     """
     left = 0 if thing["is_lost"] else thing["amount"]
     found = []
     for lot in lots:
-        # What is lent comes back; and a device that is lost offers nothing any more.
+        # Lent goods come back, and another (lost) device can no longer fulfil its offers.
         if lot["other_device"] or (lot["lent_s"] and left):
             continue
         stays = min(lot["remaining"], left)
@@ -325,7 +329,7 @@ def too_much_offered(
 
 
 async def offer_what_is_left(visit: RequestContext, thing: dict[str, Any]) -> None:
-    """Take offers of a thing back, as far as there is less of it."""
+    """Reduce or close an item's offers so that they do not exceed the quantity left."""
     for lot, stays in too_much_offered(thing, await offers_of(visit, thing["id"])):
         if stays:
             await visit.ask(visit.node.lots.edit, lot["id"], changes={"amount": stays})
@@ -336,7 +340,14 @@ async def offer_what_is_left(visit: RequestContext, thing: dict[str, Any]) -> No
 async def offer_thing(
     visit: RequestContext, thing: dict[str, Any], way: str, amount: int, price: str
 ) -> str:
-    """Put a thing on the market with its history, photos and words; return the offer's id."""
+    """Publish an offer for an item, with its history and photos, and return the offer's id.
+
+    `way` is "sell", "give" or "lend". `price` is the text that the user typed.
+
+    Raises:
+        UsageError: the price is invalid or missing for a sale, or the item is recalled and the user
+            has not confirmed the offer.
+    """
     if (recalled := recalled_text(thing)) and "anyway" not in visit.form:
         raise UsageError(recalled, _("On its page you can offer it all the same."))
     product, unit = thing["product"] or {}, unit_of(thing)
@@ -370,7 +381,7 @@ async def offer_thing(
 
 
 def _told(visit: RequestContext, thing: dict[str, Any]) -> str:
-    """Return what an offer says in words, for those who cannot see the history."""
+    """Return offer text about an item's opening and repairs, for readers without its history."""
     parts = []
     if thing["opened_ms"]:
         day = day_of(visit, thing["opened_ms"])
