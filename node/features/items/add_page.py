@@ -29,12 +29,12 @@ from passby.protocol.i18n import gettext as _
 
 async def add(visit: RequestContext) -> Response:
     """Show the form for adding an item, with a preview of the input parsed so far."""
-    thing = await typed_thing(visit, visit.typed)
+    parsed = await typed_thing(visit, visit.typed)
     if not visit.typed.get("what", "").strip() or visit.query.get("live"):
-        code = {name: fault for name, fault in thing.read.faults.items() if name == "code"}
+        code_errors = {name: error for name, error in parsed.read.faults.items() if name == "code"}
         # Hide errors while the user is still typing. A code is scanned whole, so its error shows.
-        thing = thing._replace(read=thing.read._replace(faults=code))
-    return await _shown(visit, visit.typed, thing)
+        parsed = parsed._replace(read=parsed.read._replace(faults=code_errors))
+    return await _render_form(visit, visit.typed, parsed)
 
 
 @with_photos
@@ -44,18 +44,18 @@ async def write_down(visit: RequestContext) -> Response:
     If the input is invalid or ambiguous, show the form again with status 422.
     """
     typed = visit.form
-    thing = await typed_thing(visit, typed)
+    parsed = await typed_thing(visit, typed)
     if "read" in typed:  # A barcode photo was sent for decoding only, so do not save yet.
         visit.refused = visit.refused_photo
-        return await _shown(visit, typed, thing)
-    if thing.new is None and not thing.read.faults and not thing.read.readings:
-        fault = {"message": _("What is it? One word is enough."), "hint": ""}
-        thing = thing._replace(read=thing.read._replace(faults={"what": fault}))
-    if thing.new is None or thing.read.faults or visit.refused_photo:
+        return await _render_form(visit, typed, parsed)
+    if parsed.new is None and not parsed.read.faults and not parsed.read.readings:
+        error = {"message": _("What is it? One word is enough."), "hint": ""}
+        parsed = parsed._replace(read=parsed.read._replace(faults={"what": error}))
+    if parsed.new is None or parsed.read.faults or visit.refused_photo:
         visit.refused = visit.refused_photo
-        return await _shown(visit, typed, thing, status=422)
-    kept = await visit.do(visit.node.feature(ItemsFeature).add, things=[thing.new])
-    return visit.go(f"/at-home/{kept['things'][0]['id']}?done=added")
+        return await _render_form(visit, typed, parsed, status=422)
+    response = await visit.do(visit.node.feature(ItemsFeature).add, things=[parsed.new])
+    return visit.go(f"/at-home/{response['things'][0]['id']}?done=added")
 
 
 async def keep(visit: RequestContext) -> Response:
@@ -65,23 +65,23 @@ async def keep(visit: RequestContext) -> Response:
 
 async def known_places(visit: RequestContext) -> list[str]:
     """Return the storage locations of the user's items, sorted, as suggestions for a form."""
-    things = (await visit.node.feature(ItemsFeature).every())["things"]
-    return sorted({", ".join(one["notes"].get("place", ())) for one in things} - {""})
+    items = (await visit.node.feature(ItemsFeature).every())["things"]
+    return sorted({", ".join(item["notes"].get("place", ())) for item in items} - {""})
 
 
-async def _shown(
+async def _render_form(
     visit: RequestContext,
     typed: Mapping[str, str],
-    thing: TypedThing,
+    parsed: TypedThing,
     status: int = 200,
 ) -> Response:
     return await visit.page(
         "add_thing",
         status,
         typed=typed,
-        read=thing.read._replace(said=thing.said, notes=()),
-        seen=thing.view,
-        known=thing.known,
+        read=parsed.read._replace(said=parsed.said, notes=()),
+        seen=parsed.view,
+        known=parsed.known,
         below_photo=await visit.render_slot("photo"),
         places=await known_places(visit),
         pictures=typed.get("pictures", "").split(),
@@ -90,9 +90,18 @@ async def _shown(
 
 # Parsing of the form: the free-text description, the other fields and the barcode.
 
-_CODED: Final = ("use_by", "gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
+_BARCODE_FIELDS: Final = ("use_by", "gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
 """Product fields that are copied from a barcode that no maker has signed."""
-_MINTED: Final = ("name", "unit", "brand", "model", "gtin", "batch", "serial", "best_before_ms")
+_MAKER_CODE_FIELDS: Final = (
+    "name",
+    "unit",
+    "brand",
+    "model",
+    "gtin",
+    "batch",
+    "serial",
+    "best_before_ms",
+)
 """Product fields that are copied from a maker-signed code into the preview."""
 
 
@@ -121,50 +130,52 @@ async def typed_thing(visit: RequestContext, typed: Mapping[str, str]) -> TypedT
     The main fields of `typed` are "what", "place", "code", "good" (the best-before date), "text"
     and "pictures". Validation errors are returned in the result's `read.faults`.
     """
-    text, faults = typed.get("what", "").strip(), dict[str, dict[str, Any]]()
-    code = await _code(visit, typed, faults)
-    said = ParsedItem({}, {}, "", "")
+    text, errors = typed.get("what", "").strip(), dict[str, dict[str, Any]]()
+    code = await _parse_code(visit, typed, errors)
+    parsed = ParsedItem({}, {}, "", "")
     try:
-        said = read_said_thing(text, visit.now_ms, visit.zone, _currency(visit))
+        parsed = read_said_thing(text, visit.now_ms, visit.zone, _currency(visit))
     except UsageError as error:
-        faults["what"] = shown_error(error)
-    what, noted = name_and_notes(said.name or said.rest)
+        errors["what"] = shown_error(error)
+    item_name, note_text = name_and_notes(parsed.name or parsed.rest)
     if not text:
-        what = code.product.get("name") or next((name for _, name in code.known), "")
+        item_name = code.product.get("name") or next((name for _, name in code.known), "")
     fields = {name: typed[name] for name in ("measure", "pictures") if name in typed}
     if not text and code.amount:
         fields["amount"] = code.amount
-    read = await understood(visit, {**fields, "what": what}, "offer")
-    read = read._replace(faults={**read.faults, **faults})
-    if (lot := read.lot) is None:
+    preview = await understood(visit, {**fields, "what": item_name}, "offer")
+    preview = preview._replace(faults={**preview.faults, **errors})
+    if (lot := preview.lot) is None:
         # The alternative readings cover only the name, so add the location and numbers back.
         readings = tuple(
-            one | {"words": text.replace(what, one["words"])} if "words" in one else one
-            for one in read.readings
+            reading | {"words": text.replace(item_name, reading["words"])}
+            if "words" in reading
+            else reading
+            for reading in preview.readings
         )
-        return TypedThing(read._replace(readings=readings), known=code.known)
-    product = {**code.product, "name": lot["name"], "unit": lot["unit"], **said.product}
+        return TypedThing(preview._replace(readings=readings), known=code.known)
+    product = {**code.product, "name": lot["name"], "unit": lot["unit"], **parsed.product}
     product |= {name: lot[name] for name in ("brand", "gtin") if lot.get(name)}
     # For an owned item, an "until" date in the description means the best-before date.
-    if good_ms := lot.get("best_before_ms") or lot.get("until_ms"):
-        product.setdefault("best_before_ms", good_ms)
-    if good := typed.get("good", "").strip():
+    if best_before_ms := lot.get("best_before_ms") or lot.get("until_ms"):
+        product.setdefault("best_before_ms", best_before_ms)
+    if best_before_text := typed.get("good", "").strip():
         try:
-            product["best_before_ms"] = parse_until(good, visit.now_ms, visit.zone)
+            product["best_before_ms"] = parse_until(best_before_text, visit.now_ms, visit.zone)
         except UsageError as error:
-            read = read._replace(faults={**read.faults, "good": shown_error(error)})
-    notes = {**_notes(typed, lot), **said.notes}
-    notes["text"] = "\n".join(part for part in (noted, notes["text"]) if part)
+            preview = preview._replace(faults={**preview.faults, "good": shown_error(error)})
+    notes = {**_owner_notes(typed, lot), **parsed.notes}
+    notes["text"] = "\n".join(part for part in (note_text, notes["text"]) if part)
     if place := place_of(typed.get("place", "")) or place_of(", ".join(notes.get("place", ()))):
         notes["place"] = place
-    new = {"product": product, "amount": lot["amount"], "notes": notes}
+    new_item = {"product": product, "amount": lot["amount"], "notes": notes}
     if code.minted:
-        new["code"] = code.minted
-    view = kept_thing(_unsaved(new), visit.now_ms, visit.zone)
-    return TypedThing(read, new, view, _in_words(view, product, notes), code.known)
+        new_item["code"] = code.minted
+    view = kept_thing(_preview_json(new_item), visit.now_ms, visit.zone)
+    return TypedThing(preview, new_item, view, _summary(view, product, notes), code.known)
 
 
-class _Coded(NamedTuple):
+class _CodeInfo(NamedTuple):
     """The product information in a scanned or typed code.
 
     Attributes:
@@ -180,30 +191,36 @@ class _Coded(NamedTuple):
     known: tuple[tuple[str, str], ...] = ()
 
 
-async def _code(
-    visit: RequestContext, typed: Mapping[str, str], faults: dict[str, dict[str, Any]]
-) -> _Coded:
+async def _parse_code(
+    visit: RequestContext, typed: Mapping[str, str], errors: dict[str, dict[str, Any]]
+) -> _CodeInfo:
     if not (text := typed.get("code", "").strip()):
-        return _Coded()
+        return _CodeInfo()
     minted: dict[str, Any] = {}
     try:
         if is_makers_code(text):
             product = read_minted_code(text).product
-            minted = {name: value for name in _MINTED if (value := getattr(product, name))}
-        found = await visit.node.feature(ItemsFeature).code(text=text)
+            minted = {
+                name: value for name in _MAKER_CODE_FIELDS if (value := getattr(product, name))
+            }
+        scan = await visit.node.feature(ItemsFeature).code(text=text)
     except LocalError as error:
-        faults["code"] = shown_error(error)
-        return _Coded()
-    things = [await visit.node.feature(ItemsFeature).get(one) for one in found["things"]]
-    known = tuple((f"/at-home/{one['id']}", one["product"]["name"]) for one in things)
-    facts = found["facts"] or {}
-    measured = found if found["amount"] else facts
-    much = formatting.amount(measured["amount"], measured["unit"]) if measured.get("amount") else ""
+        errors["code"] = shown_error(error)
+        return _CodeInfo()
+    items = [await visit.node.feature(ItemsFeature).get(item_id) for item_id in scan["things"]]
+    matches = tuple((f"/at-home/{item['id']}", item["product"]["name"]) for item in items)
+    facts = scan["facts"] or {}
+    amount_source = scan if scan["amount"] else facts
+    amount_text = (
+        formatting.amount(amount_source["amount"], amount_source["unit"])
+        if amount_source.get("amount")
+        else ""
+    )
     if minted:
-        return _Coded(minted, much, text, known)
-    said = {name: facts[name] for name in ("name", "brand") if facts.get(name)}
-    said |= {name: found[name] for name in _CODED if found[name] is not None}
-    return _Coded(said, much, "", known)
+        return _CodeInfo(minted, amount_text, text, matches)
+    fields = {name: facts[name] for name in ("name", "brand") if facts.get(name)}
+    fields |= {name: scan[name] for name in _BARCODE_FIELDS if scan[name] is not None}
+    return _CodeInfo(fields, amount_text, "", matches)
 
 
 def _currency(visit: RequestContext) -> str:
@@ -211,7 +228,7 @@ def _currency(visit: RequestContext) -> str:
     return next((row["value"] for row in rows if row["key"] == "currency"), "") or "EUR"
 
 
-def _notes(typed: Mapping[str, str], lot: dict[str, Any]) -> dict[str, Any]:
+def _owner_notes(typed: Mapping[str, str], lot: dict[str, Any]) -> dict[str, Any]:
     """Return the item's private notes. A price in the description becomes the price paid."""
     notes: dict[str, Any] = {
         "text": typed.get("text", "").strip(),
@@ -230,13 +247,19 @@ def place_of(typed: str) -> list[str]:
     return [part[:1].upper() + part[1:] for part in parts if part]
 
 
-def _unsaved(new: dict[str, Any]) -> dict[str, Any]:
+def _preview_json(new_item: dict[str, Any]) -> dict[str, Any]:
     """Return an unsaved item in the JSON form that the API uses for stored items."""
-    ends_ms = new["product"].get("best_before_ms")
-    return {**new, "id": "", "whole": new["amount"], "best_before_ms": ends_ms, "is_lost": False}
+    ends_ms = new_item["product"].get("best_before_ms")
+    return {
+        **new_item,
+        "id": "",
+        "whole": new_item["amount"],
+        "best_before_ms": ends_ms,
+        "is_lost": False,
+    }
 
 
-def _in_words(view: KeptThing, product: dict[str, Any], notes: dict[str, Any]) -> str:
+def _summary(view: KeptThing, product: dict[str, Any], notes: dict[str, Any]) -> str:
     paid = notes.get("paid_minor")
     price = _("paid {price}", price=formatting.money(paid, notes["currency"])) if paid else ""
     numbers = (product.get(name) for name in ("brand", "model", "serial", "batch", "gtin"))
@@ -268,12 +291,12 @@ async def got_thing(visit: RequestContext, trade: dict[str, Any]) -> GotThing | 
     `trade` is the trade's API JSON. Returns None if it brought nothing to add to the inventory, as
     with a loan or an old trade.
     """
-    if (keep := trade["keep"]) is None:
+    if (goods := trade["keep"]) is None:
         return None
-    if keep["thing"] is not None:
-        thing = await visit.node.feature(ItemsFeature).get(keep["thing"])
-        short = in_short(thing) if thing["came_by"] else ""
-        return GotThing(f"/at-home/{thing['id']}", short)
+    if goods["thing"] is not None:
+        item = await visit.node.feature(ItemsFeature).get(goods["thing"])
+        summary = in_short(item) if item["came_by"] else ""
+        return GotThing(f"/at-home/{item['id']}", summary)
     entries = [visit.node.entries.entry(leg["lot"]) for leg in trade["legs"]]
     return GotThing(is_coming=any(entry["refs"] for entry in entries))
 
@@ -287,19 +310,19 @@ async def keep_got(visit: RequestContext, trade_id: str) -> str:
         UsageError: the trade brought nothing to add, or the item's history is still being fetched.
     """
     trade = await visit.node.trading.agreed_trade(trade_id)
-    got = await got_thing(visit, trade)
-    if got is not None and got.path:
-        return got.path
-    new = []
-    for leg in (one for one in trade["legs"] if one["received"]):
+    status = await got_thing(visit, trade)
+    if status is not None and status.path:
+        return status.path
+    new_items = []
+    for leg in (candidate for candidate in trade["legs"] if candidate["received"]):
         lot: dict[str, Any] = {}
         with suppress(LocalError):  # The offer may have ended and no longer be stored.
             lot = visit.node.lots.lot(leg["first"])
-        new.append(bought_thing(trade, leg, lot))
-    if got is None or got.is_coming or not new:
+        new_items.append(bought_thing(trade, leg, lot))
+    if status is None or status.is_coming or not new_items:
         raise UsageError(_("This has not come to you."))
-    kept = (await visit.do(visit.node.feature(ItemsFeature).add, things=new))["things"]
-    return f"/at-home/{kept[0]['id']}"
+    added = (await visit.do(visit.node.feature(ItemsFeature).add, things=new_items))["things"]
+    return f"/at-home/{added[0]['id']}"
 
 
 PATHS: Final[list[Path]] = [

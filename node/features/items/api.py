@@ -49,9 +49,9 @@ class ItemsFeature(NodeFeature):
         """
         self._node = node.participant
         # late binding: the makers feature replaces `recalls`
-        self._parts = KeepingParts(node, lambda *asked: self.recalls(*asked))  # noqa: PLW0108
+        self._parts = KeepingParts(node, lambda *args: self.recalls(*args))  # noqa: PLW0108
         self.things = self._parts.things
-        node.own_records["belongings"] = self._belongings
+        node.own_records["belongings"] = self._all_items_json
 
     @staticmethod
     def take_part(node: Participant) -> None:
@@ -62,11 +62,11 @@ class ItemsFeature(NodeFeature):
         node.is_warned_of = lambda lot: histories.warned_of(lot)  # noqa: PLW0108
         node.add("histories", histories)
 
-    async def _belongings(self) -> AsyncIterator[Json]:
+    async def _all_items_json(self) -> AsyncIterator[Json]:
         from passby.node.features.items.serialization import whole_thing
 
-        for thing in self.things.every():
-            yield await whole_thing(self.things, thing)
+        for item in self.things.every():
+            yield await whole_thing(self.things, item)
 
     @route("GET /v1/things")
     # API parameter
@@ -83,33 +83,33 @@ class ItemsFeature(NodeFeature):
         from passby.node.features.items.inventory import THINGS_AT_ONCE
         from passby.node.features.items.serialization import thing_json
 
-        found = [one for one in self.things.every() if gone or one.is_here]
+        items = [item for item in self.things.every() if gone or item.is_here]
         if ends_ms is not None:
-            found = [one for one in found if (one.life.best_before_ms or ends_ms) < ends_ms]
-        shown = []
-        for one in reversed(found):
-            shown.append(thing_json(one))
-            if len(shown) % THINGS_AT_ONCE == 0:
+            items = [item for item in items if (item.life.best_before_ms or ends_ms) < ends_ms]
+        results = []
+        for item in reversed(items):
+            results.append(thing_json(item))
+            if len(results) % THINGS_AT_ONCE == 0:
                 await trio.lowlevel.checkpoint()
-        return {"things": shown}
+        return {"things": results}
 
     @route("POST /v1/things")
     async def add(self, things: list[NewThing]) -> Json:
         """Add items to the inventory. If any item is invalid, none is added."""
         from passby.node.features.items.serialization import draft_of, thing_json
 
-        added = await self.things.add([draft_of(one) for one in things])
-        return {"things": [thing_json(one) for one in added]}
+        added = await self.things.add([draft_of(new_item) for new_item in things])
+        return {"things": [thing_json(item) for item in added]}
 
     @route("GET /v1/things/{id}")
     async def get(self, id: str) -> Json:
         """Return an item with its full history, provenance checks and recalls."""
         from passby.node.features.items.serialization import whole_thing
 
-        found = self.things.find(id)
-        whole = await whole_thing(self.things, found) | await self._parts.known.of_own(found)
-        days = self.lasts(found.id)
-        return whole if days is None else {**whole, "lasts": [round(day, 1) for day in days]}
+        item = self.things.find(id)
+        details = await whole_thing(self.things, item) | await self._parts.known.of_own(item)
+        days = self.lasts(item.id)
+        return details if days is None else {**details, "lasts": [round(day, 1) for day in days]}
 
     @route("POST /v1/things/{id}/happened")
     async def happened(
@@ -132,11 +132,11 @@ class ItemsFeature(NodeFeature):
         """
         from passby.node.features.items.serialization import happened_so, whole_thing
 
-        found = self.things.find(id)
-        told = {"text": text, "what": what, "value": value, "unit": unit, "thing": thing}
-        deed, said = happened_so(kind, found.life.product, product or {}, told)
-        done = await self.things.happened(found, deed, said, amount=amount, at_ms=at_ms)
-        return await whole_thing(self.things, done)
+        item = self.things.find(id)
+        detail_fields = {"text": text, "what": what, "value": value, "unit": unit, "thing": thing}
+        event_kind, payload = happened_so(kind, item.life.product, product or {}, detail_fields)
+        updated = await self.things.happened(item, event_kind, payload, amount=amount, at_ms=at_ms)
+        return await whole_thing(self.things, updated)
 
     @route("POST /v1/things/{id}/take-back")
     async def take_back(self, id: str) -> Json:
@@ -150,8 +150,8 @@ class ItemsFeature(NodeFeature):
         """Update the given fields of an item's private notes and return the updated item."""
         from passby.node.features.items.serialization import notes_of, thing_json
 
-        found = self.things.find(id)
-        return thing_json(await self.things.note(found, notes_of(found.notes, notes)))
+        item = self.things.find(id)
+        return thing_json(await self.things.note(item, notes_of(item.notes, notes)))
 
     @route("POST /v1/things/{id}/split")
     async def split(self, id: str, amount: Annotated[int, Meta(ge=1)]) -> Json:
@@ -165,15 +165,15 @@ class ItemsFeature(NodeFeature):
         """Merge all of the item `other` into this item and return the result, which has a new id."""
         from passby.node.features.items.serialization import thing_json
 
-        one, gone = self.things.find(id), self.things.find(other)
-        return thing_json(await self.things.merge(one, gone))
+        target, source = self.things.find(id), self.things.find(other)
+        return thing_json(await self.things.merge(target, source))
 
     @route("POST /v1/things/{id}/forget")
     async def forget(self, id: str) -> Json:
         """Permanently delete an item with its history and notes from this node."""
-        found = self.things.find(id)
-        await self.things.forget([found])
-        return {"id": found.id.hex()}
+        item = self.things.find(id)
+        await self.things.forget([item])
+        return {"id": item.id.hex()}
 
     @route("POST /v1/things/{id}/publish")
     async def publish(self, id: str) -> Json:
@@ -181,8 +181,8 @@ class ItemsFeature(NodeFeature):
 
         Returns the item's id and the id of the ledger entry, to which an offer can refer.
         """
-        found = self.things.find(id)
-        return {"id": found.id.hex(), "entry": (await self.things.publish(found)).hex()}
+        item = self.things.find(id)
+        return {"id": item.id.hex(), "entry": (await self.things.publish(item)).hex()}
 
     @route("GET /v1/lots/{id}/history")
     # API parameter
@@ -197,10 +197,10 @@ class ItemsFeature(NodeFeature):
         from passby.node.api.ledger import find_lot
         from passby.protocol.errors import RefusedError
 
-        found = await self._parts.known.of_offer(find_lot(self._node, id))
-        if anyway or "is_away" not in found:
-            return found
-        if not found["is_away"]:
+        report = await self._parts.known.of_offer(find_lot(self._node, id))
+        if anyway or "is_away" not in report:
+            return report
+        if not report["is_away"]:
             raise RefusedError("Nothing is known of what has happened to this.")
         raise RefusedError(
             "Nobody who can be reached now has the history of this.",

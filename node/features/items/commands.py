@@ -56,24 +56,28 @@ from passby.protocol.units import SYMBOL, Unit
 
 # `thing offer`, `give` and `lend`: publish an offer for an inventory item, with its history.
 
-_HISTORY: Final = re.compile(
+_HISTORY_PHRASE: Final = re.compile(
     r",?\s*\b(?:and|with|und|mit|samt|en|met|avec|con) "
     r"(?:(?:all|its|the|whole|full|seiner|ganzer|zijn|son|su) )*"
     r"(?:history|geschichte|geschiedenis|histoire|historia)\b",
     re.I,
 )
 """Matches phrases such as "with its history", which are ignored: the history is always included."""
-_FOR: Final = frozenset({"to", "for", "an", "für", "aan", "voor", "à", "pour", "para"})
-_SAID: Final = ("brand", "gtin", "best_before_ms", "category")
+_RECIPIENT_PREPOSITIONS: Final = frozenset(
+    {"to", "for", "an", "für", "aan", "voor", "à", "pour", "para"}
+)
+_OFFER_FIELDS: Final = ("brand", "gtin", "best_before_ms", "category")
 """Fields that are copied from an item's description into its offer."""
-_anyway = click.option("--anyway", is_flag=True, help="Also if it is recalled. The offer says so.")
+_anyway_option = click.option(
+    "--anyway", is_flag=True, help="Also if it is recalled. The offer says so."
+)
 
 
 @command("offer", "passby thing offer drill 20 euro", "passby thing offer oil 200 ml for 3 euro")
 @click.argument("thing", nargs=-1, required=True, metavar="THING PRICE")
 @offer_options
 @click.option("--price", metavar="PRICE", help="For each piece, else for all of it.")
-@_anyway
+@_anyway_option
 @lot_options
 def thing_offer(
     session: Session, *, thing: tuple[str, ...], price: str | None, **given: Any
@@ -82,76 +86,84 @@ def thing_offer(
 
     Whoever looks at the offer sees what has happened to it.
     """
-    _list(session, thing, price, given, otherwise=None)
+    _publish_offer(session, thing, price, given, otherwise=None)
 
 
 @command("give", "passby thing give old chair")
 @click.argument("thing", nargs=-1, required=True)
 @offer_options
-@_anyway
+@_anyway_option
 @lot_options
 def thing_give(session: Session, *, thing: tuple[str, ...], **given: Any) -> None:
     """Give something away with its history."""
-    _list(session, thing, None, given, otherwise="free")
+    _publish_offer(session, thing, None, given, otherwise="free")
 
 
 @command("lend", "passby thing lend ladder this weekend")
 @click.argument("thing", nargs=-1, required=True, metavar="THING [TIME]")
 @offer_options
 @click.option("--price", metavar="PRICE", help="For the whole loan; without it, it is free.")
-@_anyway
+@_anyway_option
 @lot_options
 def thing_lend(
     session: Session, *, thing: tuple[str, ...], price: str | None, **given: Any
 ) -> None:
     """Lend something with its history. It stays yours, and comes back."""
-    _list(session, thing, price, given, otherwise="free", lend=True)
+    _publish_offer(session, thing, price, given, otherwise="free", lend=True)
 
 
-def _list(
+def _publish_offer(
     session: Session,
     typed: Sequence[str],
     price: str | None,
-    given: dict[str, Any],
+    options: dict[str, Any],
     *,
     otherwise: str | None,
     lend: bool | None = None,
 ) -> None:
-    named, amount = _part_of(session, typed)
-    thing = session.get(f"/v1/things/{named.id}")
-    question, anyway = _("Offer it all the same? The offer says so."), given.pop("anyway", False)
-    heed(session, {"recalls": thing["recalls"]}, question, anyway=bool(anyway))
-    if amount and not given["amount"]:
-        given["amount"] = f"{amount} {SYMBOL[Unit(unit_of(thing))]}"
-    rest, person = _without_person(session, _HISTORY.sub(" ", " ".join(named.rest)).split())
-    named = named._replace(rest=rest)
+    target, amount = _resolve_item_and_amount(session, typed)
+    item = session.get(f"/v1/things/{target.id}")
+    question, anyway = _("Offer it all the same? The offer says so."), options.pop("anyway", False)
+    heed(session, {"recalls": item["recalls"]}, question, anyway=bool(anyway))
+    if amount and not options["amount"]:
+        options["amount"] = f"{amount} {SYMBOL[Unit(unit_of(item))]}"
+    rest, person = _extract_recipient(
+        session, _HISTORY_PHRASE.sub(" ", " ".join(target.rest)).split()
+    )
+    target = target._replace(rest=rest)
     # The quotes keep numbers in the name from being parsed as an amount or price.
-    name = f'"{name_of(thing).replace(chr(34), "")}"'
-    if besides := _besides(session, name, named.rest, given["measure"]):
-        begin = next(at for at in range(len(rest)) if rest[at : at + len(besides)] == besides)
-        named = named._replace(rest=[*rest[:begin], *rest[begin + len(besides) :]])
-        given["text"] = given["text"] or " ".join(besides)
-    given["text"] = offer_text(thing, given["text"])
-    words = (name, *named.rest)
+    name = f'"{name_of(item).replace(chr(34), "")}"'
+    if extra_words := _besides(session, name, target.rest, options["measure"]):
+        start = next(
+            index
+            for index in range(len(rest))
+            if rest[index : index + len(extra_words)] == extra_words
+        )
+        target = target._replace(rest=[*rest[:start], *rest[start + len(extra_words) :]])
+        options["text"] = options["text"] or " ".join(extra_words)
+    options["text"] = offer_text(item, options["text"])
+    words = (name, *target.rest)
     if otherwise is None and price is None:
-        if len(named.rest) == 1 and named.rest[0].isdecimal():
-            price, words = named.rest[0], words[:1]  # "thing offer drill 20"
+        if len(target.rest) == 1 and target.rest[0].isdecimal():
+            price, words = target.rest[0], words[:1]  # "thing offer drill 20"
         else:
-            price = _asked_price(session, named, words, given["measure"])
-    if not given["amount"] and (thing["amount"], unit_of(thing)) != (1, "H87"):
-        given["amount"] = _all_of(session, thing, words, given["measure"])
+            price = _prompt_for_price(session, target, words, options["measure"])
+    if not options["amount"] and (item["amount"], unit_of(item)) != (1, "H87"):
+        options["amount"] = _full_amount(session, item, words, options["measure"])
 
     if not lend:
-        typed_amount = given["amount"] and amount_option(session, given["amount"], given["measure"])
-        check_free(session, thing, in_unit(typed_amount, unit_of(thing)) if typed_amount else 1)
+        typed_amount = options["amount"] and amount_option(
+            session, options["amount"], options["measure"]
+        )
+        check_free(session, item, in_unit(typed_amount, unit_of(item)) if typed_amount else 1)
 
-    def told() -> dict[str, Any]:
-        product = thing["product"]
-        entry = session.post(f"/v1/things/{named.id}/publish")["entry"]
-        return {"thing": entry, **{key: product[key] for key in _SAID if product.get(key)}}
+    def item_fields() -> dict[str, Any]:
+        product = item["product"]
+        entry = session.post(f"/v1/things/{target.id}/publish")["entry"]
+        return {"thing": entry, **{key: product[key] for key in _OFFER_FIELDS if product.get(key)}}
 
-    given["name"] = words
-    post_lot(session, "offer", price, given, otherwise=otherwise, lend=lend, more=told)
+    options["name"] = words
+    post_lot(session, "offer", price, options, otherwise=otherwise, lend=lend, more=item_fields)
     if person:
         session.note(
             _(
@@ -162,28 +174,28 @@ def _list(
         )
 
 
-def _part_of(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int]:
+def _resolve_item_and_amount(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int]:
     """Resolve the item that the words name and return it with the amount to offer.
 
     The amount is 0 unless the words contain "half" or an amount before the item's name.
     """
     is_half, words = half_first(" ".join(typed).split())
     if is_half:
-        named = thing_in(session, "owned", words)
-        return named, half_of(session, session.get(f"/v1/things/{named.id}"))
+        target = thing_in(session, "owned", words)
+        return target, half_of(session, session.get(f"/v1/things/{target.id}"))
     try:
-        named = thing_in(session, "owned", words)
+        target = thing_in(session, "owned", words)
     except LocalError as error:
-        much, behind = much_first(session, words)
-        if error.exit_code != Exit.REFUSED or much is None:
+        amount_text, name_words = much_first(session, words)
+        if error.exit_code != Exit.REFUSED or amount_text is None:
             raise
-        named = thing_in(session, "owned", behind)
-        thing = session.get(f"/v1/things/{named.id}")
-        return named, in_unit(amount_option(session, much, None), unit_of(thing))
-    is_half, rest = half_first(named.rest)
+        target = thing_in(session, "owned", name_words)
+        item = session.get(f"/v1/things/{target.id}")
+        return target, in_unit(amount_option(session, amount_text, None), unit_of(item))
+    is_half, rest = half_first(target.rest)
     if not is_half:
-        return named, 0
-    return named._replace(rest=rest), half_of(session, session.get(f"/v1/things/{named.id}"))
+        return target, 0
+    return target._replace(rest=rest), half_of(session, session.get(f"/v1/things/{target.id}"))
 
 
 def _besides(session: Session, name: str, rest: list[str], measure: str | None) -> list[str]:
@@ -192,25 +204,29 @@ def _besides(session: Session, name: str, rest: list[str], measure: str | None) 
     The item already has a name, so these words become the text of the offer. Returns an empty list
     if they are not contiguous in `rest`.
     """
-    read = read_words(session, (name, *rest), measure).name.split()
-    besides = read[len(name.split()) :]
-    is_whole = any(rest[at : at + len(besides)] == besides for at in range(len(rest)))
-    return besides if is_whole else []
+    parsed_name = read_words(session, (name, *rest), measure).name.split()
+    extra_words = parsed_name[len(name.split()) :]
+    is_contiguous = any(
+        rest[index : index + len(extra_words)] == extra_words for index in range(len(rest))
+    )
+    return extra_words if is_contiguous else []
 
 
-def _without_person(session: Session, words: list[str]) -> tuple[list[str], str]:
+def _extract_recipient(session: Session, words: list[str]) -> tuple[list[str], str]:
     """Remove a phrase such as "for Anna" and return the remaining words and the person's name.
 
     The name is "" if the words name no known person.
     """
-    for at, word in enumerate(words[:-1]):
-        if word.casefold() in _FOR and is_named(session, "person", words[at + 1 : at + 2]):
-            return [*words[:at], *words[at + 2 :]], clean(words[at + 1].strip(",."))
+    for index, word in enumerate(words[:-1]):
+        if word.casefold() in _RECIPIENT_PREPOSITIONS and is_named(
+            session, "person", words[index + 1 : index + 2]
+        ):
+            return [*words[:index], *words[index + 2 :]], clean(words[index + 1].strip(",."))
     return words, ""
 
 
-def _asked_price(
-    session: Session, named: NamedThing, words: Sequence[str], measure: str | None
+def _prompt_for_price(
+    session: Session, target: NamedThing, words: Sequence[str], measure: str | None
 ) -> str | None:
     """Prompt for a price and return it, or return None if the words already contain a price.
 
@@ -221,24 +237,24 @@ def _asked_price(
         return None
     question = _("What does it cost?")
     if not session.can_ask:
-        said = " ".join((named.id[:8], *named.rest))
-        raise UsageError(question, session.line(f"thing offer {said} {_('5 euro')}"))
+        arguments = " ".join((target.id[:8], *target.rest))
+        raise UsageError(question, session.line(f"thing offer {arguments} {_('5 euro')}"))
     answer: str = click.prompt(question)
     return answer.strip()
 
 
-def _all_of(
-    session: Session, thing: dict[str, Any], words: Sequence[str], measure: str | None
+def _full_amount(
+    session: Session, item: dict[str, Any], words: Sequence[str], measure: str | None
 ) -> str | None:
     """Return the item's full quantity as text, or None if the words already give an amount."""
     from passby.node.parsing.offer_sentence import ONE
 
     if read_words(session, words, measure).amount != ONE:
         return None
-    return f"{thing['amount']} {SYMBOL[Unit(unit_of(thing))]}"
+    return f"{item['amount']} {SYMBOL[Unit(unit_of(item))]}"
 
 
-_WITH_FILES: Final = frozenset({"import", "export", "scan"})
+_FILE_SUBCOMMANDS: Final = frozenset({"import", "export", "scan"})
 """Subcommands whose arguments are not split at spaces, because a file name may contain spaces."""
 
 
@@ -252,10 +268,10 @@ class _ThingGroup(CommandGroup):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         end = words_end(args)
-        said = args[:end]
-        if not said[1:] or said[0] not in _WITH_FILES:
-            said = " ".join(said).split()
-        line = [*things_line(said, self.commands), *args[end:]]
+        words = args[:end]
+        if not words[1:] or words[0] not in _FILE_SUBCOMMANDS:
+            words = " ".join(words).split()
+        line = [*things_line(words, self.commands), *args[end:]]
         return super().resolve_command(ctx, line)
 
 
@@ -275,24 +291,30 @@ def things_line(said: list[str], commands: Collection[str]) -> list[str]:
         if rest and rest[0].casefold() == BEHIND.get(word):
             rest = rest[1:]
         if word == "rename" and "to" in rest:
-            at = rest.index("to")
-            rest = [*rest[:at], "call", "it", *rest[at + 1 :]]
+            index = rest.index("to")
+            rest = [*rest[:index], "call", "it", *rest[index + 1 :]]
         return [word if word in commands else GUESSED[word], *rest]
     if rest and rest[-1].casefold() in LEFT and word not in ASKING:
-        begin = next((at for at, one in enumerate(said) if one.casefold() not in BEFORE_LEFT), 0)
-        return ["use", *said[begin:]]
+        start = next(
+            (index for index, token in enumerate(said) if token.casefold() not in BEFORE_LEFT), 0
+        )
+        return ["use", *said[start:]]
     if word == "help":
         return ["--help"]
-    for at, each in enumerate(rest, 1):
+    for index, verb in enumerate(rest, 1):
         # Match "bike repaired yesterday" here, but leave "Farid repaired my bike" to the parser.
-        is_last = {one.casefold() for one in said[at + 1 :]} <= YESTERDAY | {BEHIND.get(each)}
-        if each.casefold() in HAPPENED and is_last and rest[at - 2 : at - 1] != ["been"]:
-            name = [one for one in said[:at] if one.casefold() not in ASKING | {"was", "has"}]
-            when = [one for one in said[at + 1 :] if one.casefold() in YESTERDAY]
-            return [GUESSED[each.casefold()], *name, *when]
-    meant = line_meant(said, ())
-    if meant and meant[0] == "thing":
-        return meant[1:]
+        is_last = {token.casefold() for token in said[index + 1 :]} <= YESTERDAY | {
+            BEHIND.get(verb)
+        }
+        if verb.casefold() in HAPPENED and is_last and rest[index - 2 : index - 1] != ["been"]:
+            name = [
+                token for token in said[:index] if token.casefold() not in ASKING | {"was", "has"}
+            ]
+            when = [token for token in said[index + 1 :] if token.casefold() in YESTERDAY]
+            return [GUESSED[verb.casefold()], *name, *when]
+    resolved = line_meant(said, ())
+    if resolved and resolved[0] == "thing":
+        return resolved[1:]
     while said[1:] and said[0].casefold() in ASKING:
         said = said[1:]
     return ["show", *said]
@@ -306,7 +328,7 @@ thing_command.examples = (
     "passby thing mend bike new chain",
     "passby thing offer drill 20 euro",
 )
-for _one in (
+for _subcommand in (
     thing_add,
     thing_keep,
     thing_list,
@@ -330,4 +352,4 @@ for _one in (
         for subcommand in manifest.thing_subcommands()
     ),
 ):
-    thing_command.add_command(_one)
+    thing_command.add_command(_subcommand)
