@@ -1,4 +1,7 @@
-"""thing export: what you have as documents that other programs read; and theirs, taken in."""
+"""The `thing export` and `thing label` commands, and the import of item documents.
+
+The documents are EPCIS event lists, UNTP product passports and battery passports.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +24,9 @@ from passby.protocol.i18n import gettext_plural
 
 _FORMS: Final = ("epcis", "untp", "link")
 _READERS: Final = ("anybody", "interested", "authority", "owner")
-"""As `standards.battery` has them."""
+"""Audiences of a battery passport: the values of `standards.battery_passport.BatteryReader`."""
 _ENDINGS: Final = frozenset({".json", ".jsonld", ".txt"})
-"""How the name of a file ends that is to be written."""
+"""File extensions that mark the last argument of `thing export` as the output file."""
 
 
 @command(
@@ -87,16 +90,17 @@ def thing_export(
 
 
 def _file_behind(words: tuple[str, ...]) -> tuple[tuple[str, ...], Path | None]:
-    """Return the words that name a thing, and the file that may stand behind them."""
+    """Split the arguments into the words that name an item and the output path, if any."""
     if words and ("/" in words[-1] or Path(words[-1]).suffix.lower() in _ENDINGS):
         return words[:-1], Path(words[-1])
     return words, None
 
 
 def document_in(path: Path, *more: Path) -> Any:
-    """Return the document about things in a file; None if it is something else.
+    """Read an EPCIS, UNTP or battery passport document, or return None for any other file.
 
-    Several files are one document if each is a part of a battery passport.
+    The result is a JSON object, or a string if the file holds a JWT. Several files are accepted
+    only if each is part of a battery passport, and they are then merged into one document.
     """
     from passby.node.features.items.standards.battery_passport import is_battery_pass
     from passby.node.features.items.standards.epcis_import import is_document
@@ -108,7 +112,7 @@ def document_in(path: Path, *more: Path) -> Any:
 
 
 def _json_in(path: Path) -> Any:
-    """Return the object in a file, or the token that it is; None for anything else."""
+    """Return the JSON object or JWT string in a file, or None if it holds anything else."""
     from passby.node.parsing.charset import read_document
 
     try:
@@ -120,20 +124,26 @@ def _json_in(path: Path) -> Any:
     except OSError as error:
         raise unreadable(path, error) from error
     except UsageError:
-        return None  # whoever reads it next says what is wrong with it
+        return None  # The next importer to try the file reports the error.
     return found if isinstance(found, dict) else None
 
 
 _TOKEN: Final = b"eyJ"
-"""How JSON begins in base64."""
+"""The first bytes of a JWT, which are the start of a JSON object in base64."""
 _TOKEN_MAX: Final = 4 * 2**20
-"""Bytes of a token: a passport with its pictures."""
+"""Maximum number of bytes read of a JWT, enough for a product passport with pictures."""
 _PEEKED: Final = 64
-"""Bytes within which a JSON document has begun, whatever its letters."""
+"""Number of leading bytes searched for the "{" of a JSON document, in any text encoding."""
 
 
 def take_in_document(session: Session, path: Path, document: Any, *, is_dry: bool) -> None:
-    """Write down the things in an EPCIS document or a product passport, or say what they are."""
+    """Import the items in an EPCIS document or a product passport and print the result.
+
+    With `is_dry`, only print the items that would be imported.
+
+    Raises:
+        LocalError: the document contains no usable item.
+    """
     answer = session.post("/v1/things/documents", {"document": document, "dry_run": is_dry})
     if not answer["things"] and not answer["known"]:
         reasons = [one["reason"] for one in answer["refused"]]
@@ -176,10 +186,10 @@ def _taken_in(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list
     return [*lines, _("Take that back: {command}", command=session.line("thing import --undo"))]
 
 
-# thing label: the code to stick on a thing, and what whoever scans it sees.
+# `thing label`: create a QR label for an item and choose the details that scanning it reveals.
 
 _PARTS: Final = ("name", "best-before", "repairs", "recalls", "battery", "give-back", "offer")
-"""What others can be shown, as the API has it but for the dashes."""
+"""Details that a label can reveal. The API uses the same names with underscores for dashes."""
 _NOTHING: Final = "nothing"
 
 
@@ -243,12 +253,12 @@ def thing_label(
 
 
 def _missing(shown: list[str]) -> list[str]:
-    """Return what must be shown, too, for a finder to read what was written for them."""
+    """Return `["give_back"]` unless it is in `shown`. A finder needs it to see the message."""
     return [] if "give_back" in shown else ["give_back"]
 
 
 def _chosen(typed: str | None) -> list[str] | None:
-    """Return what others are to see; None if nothing was said of it."""
+    """Parse the `--show` option into API names, or return None if the option was not given."""
     if typed is None:
         return None
     named = [part.strip().casefold().replace(" ", "-") for part in typed.split(",")]
@@ -262,7 +272,7 @@ def _chosen(typed: str | None) -> list[str] | None:
 
 
 def _where(session: Session, made: dict[str, Any]) -> list[str]:
-    """Return where the code works, and what others see there."""
+    """Return lines that explain where a label's link works and which details others see."""
     where = (
         _("It works for phones in your home network, while your node runs at this address.")
         if made["at_home"]

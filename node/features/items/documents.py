@@ -1,4 +1,7 @@
-"""Own things as documents that other programs read, and the things in documents of others."""
+"""Export and import of inventory items in the formats of the `standards` package.
+
+This module also matches scanned codes against the inventory, and undoes imports.
+"""
 
 from __future__ import annotations
 
@@ -52,11 +55,11 @@ from passby.protocol.product_description import Product
 
 FORMS = ("epcis", "untp", "link")
 _MINTED: Final = ("gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
-"""What a maker's code says as other codes do."""
+"""Fields that are copied from the product in a maker-signed code into a `ScannedCode`."""
 
 
 class ThingDocuments:
-    """Translates between own things and the documents of `standards`."""
+    """Converts between inventory items and EPCIS documents, product passports and barcodes."""
 
     def __init__(self, node: Participant, things: OwnThings) -> None:
         self._node = node
@@ -72,7 +75,7 @@ class ThingDocuments:
         signed: bool = False,
         reader: str | None = None,
     ) -> Json:
-        """Return a thing as a document; see `ItemsFeature.export`."""
+        """Export an item as a document or a link. See `ItemsFeature.export` for the parameters."""
         found = self._things.find(thing)
         match form:
             case "epcis":
@@ -121,11 +124,14 @@ class ThingDocuments:
         return thing_link(host or HOST, product, thing.id, self._node.clock(), local_zone())
 
     async def take_in(self, document: Any, *, is_dry: bool = False) -> Json:
-        """Write down the things in an EPCIS document or a product passport.
+        """Import the items in an EPCIS document, a product passport or a battery passport.
 
-        Those that came by the same document before, or are here, are not written down again. With
-        `is_dry` nothing is: the answer says what would be, without ids.
+        Items that were imported from the same source before are skipped and listed under `known`.
+        With `is_dry`, nothing is stored, and the result lists the items without ids.
 
+        Raises:
+            RefusedError: the document is the exported history of an item in this inventory.
+            UsageError: the document is invalid.
         """
         drafts, refused, signed = self._drafts(unwrapped(document))
         drafts = [_told(one, signed.signature) for one in drafts]
@@ -147,7 +153,7 @@ class ThingDocuments:
         }
 
     async def undo(self, *, is_dry: bool = False) -> Json:
-        """Take back the last import; what others know of, or what has changed since, stays."""
+        """Undo the last import. Items that have been published or have newer events are kept."""
         done = await self._imports.take_back(is_dry=is_dry)
         return {"erased": len(done.erased), "kept": [_named(one) for one in done.kept]}
 
@@ -180,7 +186,7 @@ class ThingDocuments:
         return [draft_of(content.steps), *content.drafts], content.refused, found
 
     def scanned(self, text: str) -> Json:
-        """Return what a scanned or typed code says, and which own things it may be."""
+        """Decode a scanned or typed code and return its fields and the ids of matching items."""
         product = read_minted_code(text).product if is_makers_code(text) else None
         code = (
             read_code(text, self._node.clock(), local_zone())
@@ -207,7 +213,7 @@ class ThingDocuments:
 
 
 def _told(draft: ThingDraft, signature: str) -> ThingDraft:
-    """Return a thing that says that it is from a file, and in its notes how that is signed."""
+    """Return the draft marked as imported, with the signature status added to its notes."""
     text = "\n".join(filter(None, (signature, draft.notes.text)))
     notes = msgspec.structs.replace(draft.notes, text=text)
     return msgspec.structs.replace(draft, notes=notes, copy_of=draft.copy_of or bytes(HASH_BYTES))
@@ -235,7 +241,7 @@ def _named(thing: OwnThing) -> Json:
 
 
 def _is_minted_so(thing: OwnThing, product: Product) -> bool:
-    """Tell whether a thing is the one that its maker's code names."""
+    """Return whether an item is in the inventory and is the product in a maker-signed code."""
     own = thing.life.product
     numbers = ("maker", "name", "gtin", "batch", "serial")
     return (
@@ -249,7 +255,11 @@ def _is_minted_so(thing: OwnThing, product: Product) -> bool:
 
 
 def _is_it(thing: OwnThing, code: ScannedCode) -> bool:
-    """Tell whether a code can be that of a thing: nothing in it speaks against that."""
+    """Return whether a scanned code could belong to an item.
+
+    A code with an item id must match the id. Otherwise the GTIN must match, and the serial number
+    and batch must not conflict. An asset code without a GTIN matches by serial number.
+    """
     if code.thing is not None:
         return thing.id == code.thing
     product = thing.life.product
@@ -261,29 +271,33 @@ def _is_it(thing: OwnThing, code: ScannedCode) -> bool:
     return all(own is None or said is None or own == said for own, said in numbers)
 
 
-# Things from other programs are written down at home, once each, and can be taken back.
+# Importing items from other programs, without duplicates and with undo.
 
 
 class TakenBack(NamedTuple):
-    """What became of the things of an import: erased, or kept since something happened to them."""
+    """The result of undoing an import: the deleted items, and those kept as published or changed."""
 
     erased: tuple[OwnThing, ...]
     kept: tuple[OwnThing, ...]
 
 
 class ThingImports:
-    """Imports of things."""
+    """Adds imported items to the inventory without duplicates, and undoes the last import."""
 
     def __init__(self, things: OwnThings) -> None:
         self._things = things
 
     def new(self, drafts: Sequence[ThingDraft]) -> list[ThingDraft]:
-        """Return the drafts of things that are not written down yet."""
+        """Return the drafts whose source id does not belong to any stored item yet."""
         known = self._things.by_source()
         return [draft for draft in drafts if draft.notes.source not in known]
 
     async def take(self, drafts: Sequence[ThingDraft], at_ms: int) -> list[OwnThing]:
-        """Write down what is new; the same again goes on where a disk was full."""
+        """Add the drafts that have not been imported before and return the new items.
+
+        `at_ms` is the time of the import, by which `take_back` finds its items. Items are written
+        in batches, so repeating an import that failed on a full disk continues where it stopped.
+        """
         new, taken = self.new(drafts), []
         for first in range(0, len(new), THINGS_ADDED_MAX):
             part = [
@@ -298,7 +312,14 @@ class ThingImports:
         return taken
 
     async def take_back(self, *, is_dry: bool = False) -> TakenBack:
-        """Erase what the last import has written down, but for what others know or has changed."""
+        """Undo the last import by deleting its items.
+
+        Items that have been published or have events dated after the import are kept. With
+        `is_dry`, nothing is changed.
+
+        Raises:
+            RefusedError: there is no import to undo.
+        """
         times = [one.notes.imported_ms or 0 for one in self._things.every()]
         last_ms = max(times, default=0)
         if not last_ms:
@@ -319,6 +340,6 @@ class ThingImports:
         kept = tuple(one for one in found if one.number not in gone)
         if kept and not is_dry:
             for one in kept:
-                # The next time, the import before this is meant.
+                # Clear the mark, so that the next undo applies to the previous import.
                 await self._things.note(one, msgspec.structs.replace(one.notes, imported_ms=None))
         return TakenBack(erased, kept)

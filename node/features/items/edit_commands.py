@@ -1,4 +1,7 @@
-"""thing add, describe, note, forget: what is written down of a thing that somebody has."""
+"""The `thing` subcommands that add, edit and delete items.
+
+These are `add`, `describe`, `note`, `forget`, `keep` and `scan`.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ if TYPE_CHECKING:
     from passby.node.parsing.item_description import ParsedItem
 
 _NEXT: Final = re.compile(r"\s*,\s*(?:(?:and|und|en|et|y)\s+)?|\s+(?:and|und|en|et|y)\s+", re.I)
-"""What stands between several things."""
+"""Matches a comma or "and", in five languages, between the names of several items."""
 _WHOSE: Final = re.compile(
     r"^(?:my|our|mein|meine|unser|unsere|mijn|onze|mon|ma|mi)\s+(?=\S)", re.I
 )
@@ -64,7 +67,10 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
 
 
 def _coded(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
-    """Return the thing whose code is among the words; the others are a note, or its name."""
+    """Return a new item from a maker's code or GS1 link among the words, or None without one.
+
+    The other words become a note if the code is maker-signed, and the item's name otherwise.
+    """
     from passby.node.features.items.standards.gs1_keys import link_path
     from passby.node.features.items.standards.scanned_code import is_makers_code
 
@@ -84,7 +90,10 @@ def _coded(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
 
 
 def _each(text: str) -> list[str]:
-    """Return what was said, or each of several things that it names: "drill, saw and hammer"."""
+    """Split a list such as "drill, saw and hammer" into item names, or return `[text]`.
+
+    The text is split only if every part is recognised as a different product type.
+    """
     parts = [part for part in _NEXT.split(text) if part]
     if len(parts) == 1 or '"' in text or any(map(_is_amount, parts)):
         return [text]
@@ -96,7 +105,7 @@ def _each(text: str) -> list[str]:
 
 
 def _is_amount(part: str) -> bool:
-    """Tell whether a part only says how much there is: "set of 4"."""
+    """Return whether a phrase gives only a quantity, such as "set of 4"."""
     from passby.node.parsing.amount_words import CONTAINERS
 
     said = part.casefold().split()
@@ -106,7 +115,7 @@ def _is_amount(part: str) -> bool:
 
 
 def _new(session: Session, said: ParsedItem, text: str, measure: str | None) -> dict[str, Any]:
-    """Return a thing to be written down, in the form of the local API."""
+    """Build the API request body for one new item from its name and the parsed details."""
     from passby.node.parsing.item_description import name_and_notes
     from passby.node.parsing.sentence_to_lot import lot_name
 
@@ -128,7 +137,7 @@ def _new(session: Session, said: ParsedItem, text: str, measure: str | None) -> 
 
 
 def written_lines(session: Session, thing: dict[str, Any]) -> list[str]:
-    """Return what was written down of a thing, and how to go on."""
+    """Return the lines that confirm a newly added item and suggest follow-up commands."""
     much, short = much_of(thing), formatting.short(thing["id"])
     what = name_of(thing) + (f", {much}" if much else "")
     return [
@@ -169,7 +178,10 @@ def thing_note(session: Session, *, thing: tuple[str, ...], measure: str | None)
 
 
 def _say_more(session: Session, typed: Sequence[str], measure: str | None) -> None:
-    """Write down what was said: what it is goes into its history, all else into the notes."""
+    """Parse new details about an item, save them and print the item.
+
+    Product details are recorded in the item's history. Everything else goes into its private notes.
+    """
     named = thing_in(session, "owned", typed)
     while named.rest and named.rest[0].casefold() in TOWARDS:
         named = named._replace(rest=named.rest[1:])
@@ -196,7 +208,7 @@ def _say_more(session: Session, typed: Sequence[str], measure: str | None) -> No
 def _read(
     session: Session, words: Sequence[str], measure: str | None, *, is_named: bool = True
 ) -> ParsedItem:
-    """Return what is said of a thing; a terminal is asked where it may mean two things."""
+    """Parse an item description, prompting the user on a terminal if it is ambiguous."""
     from passby.node.parsing.item_description import read_said_thing
 
     currency = session.home.config().currency or "EUR"
@@ -232,7 +244,7 @@ def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None
     session.out(answer, lambda: [_("“{name}” is forgotten here.", name=name)])
 
 
-# thing keep: begin the history of something that came by a trade.
+# `thing keep`: start a history for goods that were received in a trade.
 
 
 @command("keep", "passby thing keep drill")
@@ -242,7 +254,7 @@ def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
     found = session.get(f"/v1/trades/{which(session, 'kept', trade)}")
     source = f"trade {found['id']}"
     things = session.get("/v1/things", gone=1)["things"]
-    # With its history a thing comes by itself.
+    # An item that came with a history is added automatically.
     has_come = bool(found["keep"] and found["keep"]["thing"])
     if has_come or any(one["notes"].get("source") == source for one in things):
         raise RefusedError("This is among your things already.", session.line("thing list"))
@@ -257,12 +269,12 @@ def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
 
 def _thing(session: Session, trade: dict[str, Any], leg: dict[str, Any]) -> dict[str, Any]:
     lot: dict[str, Any] = {}
-    with suppress(LocalError):  # the offer may be over, and no longer held
+    with suppress(LocalError):  # The offer may have ended and no longer be stored.
         lot = session.get(f"/v1/lots/{leg['first']}")
     return bought_thing(trade, leg, lot)
 
 
-# thing scan: what the bar code on a thing says, from a photo or its digits.
+# `thing scan`: decode a barcode from a photo or from typed digits.
 
 
 @command(
@@ -282,7 +294,7 @@ def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
     """
     typed, name = " ".join(code), ""
     if keep and not Path(typed).expanduser().is_file():
-        # Digits may have spaces between them; a name begins with the first word that has none.
+        # A code may contain spaces, so the name starts at the first word that is all letters.
         end = next((at for at, word in enumerate(code) if at and word.isalpha()), len(code))
         typed, name = " ".join(code[:end]), " ".join(code[end:])
     path = Path(typed).expanduser()
@@ -305,7 +317,11 @@ def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
 
 
 def _kept(session: Session, found: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Write down the things whose names are known."""
+    """Add the scanned products whose names are known to the inventory and return the items.
+
+    Raises:
+        UsageError: none of the products has a known name.
+    """
     named = [one for one in found if one["facts"] or one["name"]]
     if not named:
         raise UsageError(
@@ -321,15 +337,15 @@ def _kept(session: Session, found: list[dict[str, Any]]) -> list[dict[str, Any]]
 
 
 def _scanned(one: dict[str, Any]) -> dict[str, Any]:
-    """Return the thing with a code that no maker has signed, as it is written down."""
+    """Build the API request body for a new item from a scanned code that is not maker-signed."""
     amount = one["amount"] or one["facts"].get("amount") or 1
     return {"product": _product(one), "amount": amount, "notes": _notes(one["facts"])}
 
 
 def _notes(facts: dict[str, Any]) -> dict[str, Any]:
-    """Return what else is known of a product, and whose words and photo these are."""
+    """Return item notes with a product's tags and photo, and credit to Open Food Facts."""
     photo = [facts["photo"]] if "photo" in facts else []
-    # Of a name alone the owner is the author.
+    # If the name is the only fact, it came from the user and needs no credit.
     is_asked = len(facts) > 1
     said_by = {"facts": "Open Food Facts, ODbL"} if is_asked else {}
     said_by |= {"photo": _PHOTO_BY} if photo else {}

@@ -1,4 +1,8 @@
-"""thing open, use, mend ...: what has happened to a thing, as people say it."""
+"""The `thing` subcommands that record events, such as `open`, `use` and `mend`.
+
+Their arguments are free text, from which the item, an amount, a date and a note are parsed.
+`split`, `merge` and `undo` are also defined here.
+"""
 
 from __future__ import annotations
 
@@ -38,13 +42,17 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 _FOR: Final = frozenset({"for", "für", "voor", "pour", "por"})
-"""Words before a price."""
+"""The word "for" in five languages, which introduces a price."""
 _AMOUNT_WORDS: Final = 5
-"""Words of an amount at most: "two and a half litres"."""
+"""Maximum number of words in an amount, as in "two and a half litres"."""
 
 
 def _event(name: str, *examples: str) -> Callable[[F], Command]:
-    """Make a subcommand that takes a thing and what there is to say, and when it was."""
+    """Return a decorator that defines an event subcommand with free text and a `--when` option.
+
+    The decorated function receives the session, the words without the date, and a dict that holds
+    `at_ms` if a date was given.
+    """
 
     def make(function: F) -> Command:
         @functools.wraps(function)
@@ -60,7 +68,10 @@ def _event(name: str, *examples: str) -> Callable[[F], Command]:
 
 
 def _dated(typed: Sequence[str]) -> tuple[list[str], str]:
-    """Return what was said without when it was, and that: "new chain yesterday"."""
+    """Split a trailing date off words such as "new chain yesterday".
+
+    Returns the remaining words and the date text, which is "" if there is no date.
+    """
     words = " ".join(typed).split()
     plain = [word.casefold().strip(",.") for word in words]
     for size in (1, 2):
@@ -74,7 +85,11 @@ def _dated(typed: Sequence[str]) -> tuple[list[str], str]:
 
 
 def _past(text: str) -> int:
-    """Return a day that has begun, Unix milliseconds."""
+    """Return the start of the day or period that `text` names, in Unix milliseconds.
+
+    Raises:
+        UsageError: the text is not a date, or the date is in the future.
+    """
     from passby.node.parsing.periods import parse_period
 
     now_ms = formatting.now_ms()
@@ -85,13 +100,13 @@ def _past(text: str) -> int:
 
 
 def _write(session: Session, thing: str, body: dict[str, Any]) -> None:
-    """Write down what happened, and say how it stands now."""
+    """Record an event through the API and print the item's new state."""
     answer = session.post(f"/v1/things/{thing}/happened", body)
     session.out(answer, lambda: _done(session, answer))
 
 
 def _done(session: Session, thing: dict[str, Any]) -> list[str]:
-    # The last event may be dated before others; it was written last all the same.
+    # Events are listed in the order of recording, so the new one is last even if it is backdated.
     what = event_words(thing["events"][-1], unit_of(thing))
     short = formatting.short(thing["id"])
     return [
@@ -108,16 +123,16 @@ def _done(session: Session, thing: dict[str, Any]) -> list[str]:
 
 
 def _said(words: Sequence[str], **more: Any) -> dict[str, Any]:
-    """Return the fields of what was said besides."""
+    """Return the keyword arguments as a request body, with any leftover words as `text`."""
     text = " ".join(words).strip(" ,;:")
     return {**more, **({"text": text} if text else {})}
 
 
-# --- how much ------------------------------------------------------------------------------
+# --- amounts -------------------------------------------------------------------------------
 
 
 def half_first(words: Sequence[str]) -> tuple[bool, list[str]]:
-    """Return whether a half is meant, "half of the oil" or "in half", and the rest."""
+    """Strip a leading "half of" or "in half". Return whether it was there, and the other words."""
     at = int(words[:1] != [] and words[0].casefold() in BEFORE_HALF)
     if len(words) == at or words[at].casefold().strip(",") not in HALF:
         return False, list(words)
@@ -128,7 +143,11 @@ def half_first(words: Sequence[str]) -> tuple[bool, list[str]]:
 
 
 def half_of(session: Session, thing: dict[str, Any]) -> int:
-    """Return how much half of a thing is, rounded down."""
+    """Return half of an item's quantity, rounded down.
+
+    Raises:
+        UsageError: the quantity is less than 2.
+    """
     if thing["amount"] < 2:
         raise UsageError(
             _("There is only one {name}.", name=name_of(thing)),
@@ -138,18 +157,21 @@ def half_of(session: Session, thing: dict[str, Any]) -> int:
 
 
 def much_first(session: Session, typed: Sequence[str]) -> tuple[str | None, list[str]]:
-    """Return the amount with which a sentence begins, "200 ml of the oil", and the rest."""
+    """Split a leading amount off a phrase such as "200 ml of the oil".
+
+    Returns the amount as text, or None if there is none, and the remaining words.
+    """
     words = " ".join(typed).split()
     end = _amount_end(session, words)
     is_number = bool(words) and words[0][0].isdecimal()
     if not end or not (is_number or (words[end:] and words[end] in OF)):
-        return None, words  # "one-way ticket", "two-person tent"
+        return None, words  # not an amount: "one-way ticket", "two-person tent"
     rest = words[end:]
     return " ".join(words[:end]), rest[1:] if rest[:1] and rest[0] in OF else rest
 
 
 def _amount_end(session: Session, words: Sequence[str]) -> int:
-    """Return how many words name an amount."""
+    """Return the number of leading words that form an amount, or 0 if there is no amount."""
     from passby.node.parsing.amount_words import CONTAINERS
     from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount
 
@@ -162,14 +184,20 @@ def _amount_end(session: Session, words: Sequence[str]) -> int:
             return end
         except UsageError:
             continue
-        # "2 eggs" are 2 of the eggs.
+        # In "2 eggs", only "2" is the amount, because "eggs" names the item.
         if end == 1 or last in CONTAINERS or found.unit.value != "H87":
             return end
     return 0
 
 
 def _taken(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int, list[str]]:
-    """Return a thing, how much of it is meant, 0 if nobody says so, and what else was said."""
+    """Parse words into the item that they name, an amount and the leftover words.
+
+    The amount is in the item's unit, and is 0 if the words give none.
+
+    Raises:
+        UsageError: the amount exceeds the item's quantity.
+    """
     is_half, words = half_first(" ".join(typed).split())
     much = None
     if not is_half:
@@ -181,7 +209,7 @@ def _taken(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int, lis
     if much is None and rest:
         if (word := rest[0].casefold().strip(",")) in ALL | EMPTY:
             thing = session.get(f"/v1/things/{named.id}")
-            # An empty battery is still there; of an empty bottle of oil nothing is.
+            # An empty battery still exists, but an empty bottle of oil is used up.
             stays = word in EMPTY and unit_of(thing) == "H87"
             return named, 0 if stays else thing["amount"], rest if stays else rest[1:]
         if end := _amount_end(session, rest):
@@ -226,7 +254,7 @@ def thing_use(session: Session, typed: Sequence[str], more: dict[str, Any]) -> N
     if amount and len(rest) == 1 and rest[0].casefold() in LEFT:
         there = session.get(f"/v1/things/{named.id}")["amount"]
         if amount == there:
-            show_thing(session, named.id)  # nothing of it was used
+            show_thing(session, named.id)  # Nothing was used, so there is no event.
             return
         amount, rest = there - amount, []
     _write(session, named.id, _said(rest, kind="used", amount=amount, **more))
@@ -250,7 +278,11 @@ def thing_measure(session: Session, typed: Sequence[str], more: dict[str, Any]) 
 
 
 def measured(words: Sequence[str]) -> dict[str, Any]:
-    """Return what was measured, as a whole number of its unit; in words if that cannot be."""
+    """Parse a measurement such as "charge 80 %" into the event fields `what`, `value`, `unit`.
+
+    Values must be integers, so a decimal is converted to a unit a thousand times smaller if there
+    is one. If no integer results, the whole measurement is returned as `text`.
+    """
     if not words:
         raise UsageError("What have you measured?", "Say it like this: charge 80 %")
     said = [part for word in words for part in _apart(word)]
@@ -269,7 +301,7 @@ def measured(words: Sequence[str]) -> dict[str, Any]:
 
 
 def _apart(word: str) -> list[str]:
-    """Return a number and its unit: "80%", "12.4V"."""
+    """Split a word such as "80%" or "12.4V" into number and unit. Other words stay whole."""
     end = next(
         (at for at, letter in enumerate(word) if not (letter.isdecimal() or letter in ".,")), 0
     )
@@ -289,7 +321,7 @@ def thing_take(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
 
 
 def _part(session: Session, typed: Sequence[str], body: dict[str, Any]) -> None:
-    """Write down which part was changed: "battery in car", or "car battery"."""
+    """Record that a part was fitted or removed, given "battery in car" or "car battery"."""
     part, whole = _two(typed)
     if whole:
         thing = which(session, "owned", whole)
@@ -302,7 +334,10 @@ def _part(session: Session, typed: Sequence[str], body: dict[str, Any]) -> None:
 
 
 def _two(typed: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Return what stands before and behind "in", "out of" or "and"; nothing behind if none does."""
+    """Return the words before and after a connector such as "in", "out of" or "and".
+
+    Without a connector, the first list has all the words and the second is empty.
+    """
     words = " ".join(typed).split()
     places = [at for at, word in enumerate(words) if word.casefold() in BETWEEN]
     if not places or places[0] == 0 or places[-1] == len(words) - 1:
@@ -365,7 +400,10 @@ def thing_sold(session: Session, typed: Sequence[str], more: dict[str, Any]) -> 
 
 
 def _before_price(words: list[str]) -> tuple[list[str], list[str]]:
-    """Return what stands before a price, and the rest: its number is no amount of the thing."""
+    """Split the words where a price begins, so that its number is not read as an amount.
+
+    The second list is empty if there is no price.
+    """
     from passby.node.parsing.prices import parse_price
 
     for at in range(1, len(words)):
@@ -375,14 +413,14 @@ def _before_price(words: list[str]) -> tuple[list[str], list[str]]:
         for size in (2, 1):
             said = " ".join(words[at : at + size]).rstrip(",;:")
             if said.isdecimal() and not is_for:
-                continue  # "sold eggs 6"
+                continue  # a bare number is an amount: "sold eggs 6"
             with suppress(UsageError):
                 parse_price(said, "EUR")
                 return words[: at - is_for], words[at - is_for :]
     return words, []
 
 
-# --- parts of an amount --------------------------------------------------------------------
+# --- undo, split and merge -----------------------------------------------------------------
 
 
 @command("undo", "passby thing undo bike")
@@ -445,4 +483,4 @@ EVENTS: Final = (
     thing_merge,
     thing_undo,
 )
-"""In the order of the help."""
+"""The event subcommands, in the order in which the help lists them."""

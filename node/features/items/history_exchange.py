@@ -1,10 +1,13 @@
-"""Histories of things between neighbours: shown to whoever looks at an offer, kept by who buys.
+"""The protocol by which peers exchange item histories.
 
-    question = hops u8 ‖ id b32        of the entry that the offer names; hops: how often to pass on
-    answer   = a history, see `ledger.thing_history`, or nothing
+A history is served to anyone who views an offer for the item, and the buyer stores it.
 
-A history is checked by itself, whoever gives it. The lister is asked first, then neighbours who may
-have looked before.
+    request  = hops u8 ‖ id b32
+    response = a history (see `ledger.item_provenance`), or empty
+
+`id` is the item entry to which the offer refers, and `hops` is how many times the request may be
+forwarded. A history is self-verifying, so any peer may supply it. The seller is queried first, then
+other peers, which may have it cached.
 """
 
 from __future__ import annotations
@@ -27,55 +30,62 @@ from passby.protocol.errors import Code, RemoteError
 from passby.protocol.limits import THING_HISTORY_MAX
 
 HISTORIES_FALSE_MAX: Final = 1024
-"""False histories of which it is remembered who gave them; the oldest is forgotten first."""
+"""Maximum number of remembered invalid histories, each with its sender. The oldest is evicted."""
 HISTORIES_KEPT_BYTES: Final = 32 * 2**20
-"""Histories of others' things that were looked at, in memory; the oldest is forgotten first."""
+"""Size in bytes of the in-memory LRU cache of histories fetched from peers."""
 HISTORY_ASKED_BYTES: Final = 512
-"""What an own question counts for at least, also where nothing comes."""
+"""Minimum number of bytes that an outgoing request adds to `bytes_asked`, even if unanswered."""
 HISTORY_CHECKED_AT_ONCE: Final = 32 * 1024
-"""Bytes of a history that is checked while all else waits, ten milliseconds; a longer one, with up
-to ten thousand signatures, is checked in a thread."""
+"""Size in bytes of the largest history that is verified on the event loop.
+
+That takes about 10 ms. A larger history, with up to 10,000 signatures, is verified in a thread.
+"""
 HISTORY_HOPS_MAX: Final = 2
-"""How often a question for a history is passed on, as for photos."""
+"""Maximum number of times that a history request is forwarded, the same as for photos."""
 HISTORY_PEER_BURST: Final = 8 * 2**20
-"""And at once: four of the largest."""
+"""Burst size in bytes of the rate limit on histories served to one peer: four of the largest."""
 HISTORY_PEER_BYTES_PER_S: Final = 64 * 1024
-"""Bytes of histories that one peer is given on average; most have two kilobytes."""
+"""Average bytes per second of histories served to one peer. Most histories are about 2 kB."""
 HISTORY_PEER_PASSED_BURST: Final = 64
-"""And at once: a list of offers."""
+"""Burst size of the rate limit on requests forwarded for one peer: enough for a list of offers."""
 HISTORY_PEER_PASSED_PER_S: Final = 1.0
-"""Questions of a peer that are passed on, on average: each costs up to eight."""
+"""Average number of requests per second forwarded for one peer. Each causes up to eight more."""
 HISTORY_PEERS_ASKED: Final = 4
-"""Neighbours asked for a history one after the other, its lister first."""
+"""Maximum number of peers queried in turn for a history, starting with the seller."""
 HISTORY_PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers with rate limit state. The oldest is evicted, which resets its limit."""
 HISTORY_QUESTION_BYTES: Final = 4 * 1024
-"""What a question counts for besides its answer: a history is put together before its length is
-known."""
+"""Bytes charged to a peer's rate limit for each request, in addition to the response size.
+
+A history has to be assembled before its length is known, so even a refused request costs work.
+"""
 THING_PROTOCOL: Final = "/passby/thing/1"
 OwnHistory = Callable[[bytes], Awaitable[bytes | None]]
-"""Returns the history behind an own entry about a thing; None if it is none."""
+"""Callback that returns the encoded history for one of the user's item entries, or else None."""
 log = logging.getLogger(__name__)
 
 
 class Histories:
-    """Gives neighbours the histories of own things, and gets those of theirs."""
+    """Serves item histories to peers, and fetches, verifies and caches those of other people."""
 
     def __init__(self, network: Network, identities: PeerIdentities) -> None:
         self.own: OwnHistory = _none
-        """Gives those of this home, if a feature keeps any."""
+        """Hook that returns the histories of the user's own items. The inventory sets it."""
         self.warned_of: Callable[[bytes], Awaitable[bool]] = _no
-        """Tells whether a person must look at an offer before it is bought, if a feature knows."""
+        """Hook that returns whether an offer has warnings that the user must see before buying."""
         self.bytes_asked = 0
-        """What all questions to neighbours and their answers have counted for."""
+        """Total bytes charged for outgoing history requests, by which callers limit their traffic.
+        """
         self._network = network
         self._identities = identities
         self._kept: OrderedDict[bytes, bytes] = OrderedDict()
         self._kept_bytes = 0
         self._coming: dict[bytes, trio.Event] = {}
         self._false: OrderedDict[tuple[bytes, bytes], tuple[Code, str]] = OrderedDict()
-        """What was wrong with the history behind an entry, as this person's device gave it. An
-        error itself would hold on to all that was read."""
+        """The error code and detail of each invalid history, by entry id and sender's device key.
+
+        The exception itself is not stored, because it would keep all the parsed data alive.
+        """
         self._given = Buckets[PeerId](
             HISTORY_PEER_BYTES_PER_S, HISTORY_PEER_BURST, HISTORY_PEERS_METERED_MAX
         )
@@ -85,14 +95,14 @@ class Histories:
         network.handle(THING_PROTOCOL, self._serve)
 
     async def get(self, entry: bytes, lister: bytes) -> tuple[ThingHistory, CheckedHistory] | None:
-        """Return a thing's history and what it says; None if nobody here has it.
+        """Return an item's history and its verification result, or None if no peer supplies it.
 
         Args:
-            entry: the id of the entry that an offer names.
-            lister: who offers it, who is asked first.
+            entry: the id of the item entry to which an offer refers.
+            lister: the device key of the seller, who is queried first.
 
         Raises:
-            RemoteError: the lister gives one that is false, and nobody here a true one.
+            RemoteError: the seller supplied an invalid history, and no peer supplied a valid one.
         """
         while (coming := self._coming.get(entry)) is not None:
             await coming.wait()
@@ -112,7 +122,7 @@ class Histories:
             self._kept.move_to_end(entry)
             return kept
         if (coming := self._coming.get(entry)) is not None:
-            # A neighbour who waited here for a history that is coming might wait for itself.
+            # A forwarded request must not wait for the fetch, which may itself depend on that peer.
             if asker is None:
                 await coming.wait()
             return self._kept.get(entry)
@@ -136,7 +146,7 @@ class Histories:
         return None
 
     async def _ask(self, peer: PeerId, entry: bytes, hops: int) -> bytes:
-        """Return the history that a peer gives, checked; nothing if it has none."""
+        """Request a history from one peer and verify it. Return b"" if it is missing or invalid."""
         question = bytes([hops]) + entry
         framed = encode_uvarint(len(question)) + question
         try:
@@ -177,7 +187,7 @@ class Histories:
                 raise RemoteError(Code.MALFORMED, "no question for a history")
             hops, entry = question[0], question[1:]
             said = b""
-            # To look costs, too, also where the answer is too much for this peer now.
+            # The lookup is charged too, even if the response then exceeds the peer's rate limit.
             if self._given.take(stream.peer, trio.current_time(), HISTORY_QUESTION_BYTES):
                 said = await self._said(entry, hops, stream.peer)
             if not self._given.take(stream.peer, trio.current_time(), len(said)):
@@ -200,7 +210,7 @@ async def _no(_lot: bytes) -> bool:
 
 
 async def _checked(data: bytes) -> tuple[ThingHistory, CheckedHistory]:
-    """Return a history and what it says, checked in a thread if that takes long."""
+    """Parse and verify an encoded history, in a worker thread if it is large."""
 
     def read() -> tuple[ThingHistory, CheckedHistory]:
         history = read_history(data)

@@ -1,4 +1,7 @@
-"""Words that people type about things that they have."""
+"""Word lists for parsing the free-text arguments of the `thing` commands.
+
+Most are loaded from `input_vocabulary.txt`.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ GUESSED: Final = meanings_of(_TABLES["guessed"])
 ALONE: Final = meanings_of(_TABLES["alone"])
 BEHIND: Final = meanings_of(_TABLES["behind"])
 FILLING: Final = frozenset({"", "it", "is", "it is", "it's", "now", "es ist", "het is"})
-"""What is left of "it is in the shed" once its place is known."""
+"""Filler that remains of a phrase like "it is in the shed" once the location has been parsed."""
 TOWARDS: Final = words(_TABLES["towards"])
 ALL: Final = words(_TABLES["all"])
 HAPPENED: Final = words(_TABLES["happened"])
