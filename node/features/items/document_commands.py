@@ -25,7 +25,7 @@ from passby.protocol.i18n import gettext_plural
 _FORMS: Final = ("epcis", "untp", "link")
 _READERS: Final = ("anybody", "interested", "authority", "owner")
 """Audiences of a battery passport: the values of `standards.battery_passport.BatteryReader`."""
-_ENDINGS: Final = frozenset({".json", ".jsonld", ".txt"})
+_OUTPUT_SUFFIXES: Final = frozenset({".json", ".jsonld", ".txt"})
 """File extensions that mark the last argument of `thing export` as the output file."""
 
 
@@ -65,33 +65,33 @@ def thing_export(
 
     Without FILE it is printed. Your notes, and where it lies, are never in it.
     """
-    words, path = _file_behind(thing)
-    identity = which(session, "owned", words)
-    found = session.get(
-        f"/v1/things/{identity}/document",
+    words, path = _split_output_path(thing)
+    item_id = which(session, "owned", words)
+    response = session.get(
+        f"/v1/things/{item_id}/document",
         form=form,
         host=host,
         signed=int(signed) or None,
         reader=reader,
     )
-    if "link" in found:
-        text = found["link"]
+    if "link" in response:
+        text = response["link"]
     else:
-        text = json.dumps(found["document"], ensure_ascii=False, indent=1)
+        text = json.dumps(response["document"], ensure_ascii=False, indent=1)
     if path is None:
-        session.out(found.get("document", found), lambda: [text])
+        session.out(response.get("document", response), lambda: [text])
         return
     with writing(path):
         path.write_text(text + "\n", encoding="utf-8")
     session.out(
-        {"id": identity, "file": str(path)},
+        {"id": item_id, "file": str(path)},
         lambda: [_("Written: {path}", path=path)],
     )
 
 
-def _file_behind(words: tuple[str, ...]) -> tuple[tuple[str, ...], Path | None]:
+def _split_output_path(words: tuple[str, ...]) -> tuple[tuple[str, ...], Path | None]:
     """Split the arguments into the words that name an item and the output path, if any."""
-    if words and ("/" in words[-1] or Path(words[-1]).suffix.lower() in _ENDINGS):
+    if words and ("/" in words[-1] or Path(words[-1]).suffix.lower() in _OUTPUT_SUFFIXES):
         return words[:-1], Path(words[-1])
     return words, None
 
@@ -105,34 +105,36 @@ def document_in(path: Path, *more: Path) -> Any:
     from passby.node.features.items.standards.battery_passport import is_battery_pass
     from passby.node.features.items.standards.epcis_import import is_document
 
-    found = _json_in(path)
-    if is_battery_pass(found) and all(map(is_battery_pass, parts := list(map(_json_in, more)))):
-        return {name: value for part in (found, *parts) for name, value in part.items()}
-    return found if not more and (isinstance(found, str) or is_document(found)) else None
+    document = _read_json_or_jwt(path)
+    if is_battery_pass(document) and all(
+        map(is_battery_pass, parts := list(map(_read_json_or_jwt, more)))
+    ):
+        return {name: value for part in (document, *parts) for name, value in part.items()}
+    return document if not more and (isinstance(document, str) or is_document(document)) else None
 
 
-def _json_in(path: Path) -> Any:
+def _read_json_or_jwt(path: Path) -> Any:
     """Return the JSON object or JWT string in a file, or None if it holds anything else."""
     from passby.node.parsing.charset import read_document
 
     try:
         with path.open("rb") as file:
-            begin = file.read(_PEEKED)
-            if begin.startswith(_TOKEN):
-                return (begin + file.read(_TOKEN_MAX)).decode("ascii", "replace")
-        found = read_document(path) if b"{" in begin else None
+            head = file.read(_PEEK_BYTES)
+            if head.startswith(_JWT_PREFIX):
+                return (head + file.read(_JWT_BYTES_MAX)).decode("ascii", "replace")
+        document = read_document(path) if b"{" in head else None
     except OSError as error:
         raise unreadable(path, error) from error
     except UsageError:
         return None  # The next importer to try the file reports the error.
-    return found if isinstance(found, dict) else None
+    return document if isinstance(document, dict) else None
 
 
-_TOKEN: Final = b"eyJ"
+_JWT_PREFIX: Final = b"eyJ"
 """The first bytes of a JWT, which are the start of a JSON object in base64."""
-_TOKEN_MAX: Final = 4 * 2**20
+_JWT_BYTES_MAX: Final = 4 * 2**20
 """Maximum number of bytes read of a JWT, enough for a product passport with pictures."""
-_PEEKED: Final = 64
+_PEEK_BYTES: Final = 64
 """Number of leading bytes searched for the "{" of a JSON document, in any text encoding."""
 
 
@@ -144,42 +146,46 @@ def take_in_document(session: Session, path: Path, document: Any, *, is_dry: boo
     Raises:
         LocalError: the document contains no usable item.
     """
-    answer = session.post("/v1/things/documents", {"document": document, "dry_run": is_dry})
-    if not answer["things"] and not answer["known"]:
-        reasons = [one["reason"] for one in answer["refused"]]
-        if answer["gone"]:
+    response = session.post("/v1/things/documents", {"document": document, "dry_run": is_dry})
+    if not response["things"] and not response["known"]:
+        reasons = [rejection["reason"] for rejection in response["refused"]]
+        if response["gone"]:
             reasons = [_("All that it names is used up or gone.")]
         raise LocalError(
             _("There is no thing in {path}.", path=path), " ".join(reasons[:1]), Exit.REFUSED
         )
-    session.out(answer, lambda: _taken_in(session, answer, is_dry=is_dry))
+    session.out(response, lambda: _import_lines(session, response, is_dry=is_dry))
 
 
-def _taken_in(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list[str]:
-    new, known = answer["things"], answer["known"]
+def _import_lines(session: Session, response: dict[str, Any], *, is_dry: bool) -> list[str]:
+    new_items, known = response["things"], response["known"]
     lines = [
         _("Nothing is kept yet. The same without --dry-run keeps it.")
         if is_dry
         else gettext_plural(
-            len(new),
+            len(new_items),
             "One thing is written down. Nobody else sees it.",
             "{number} things are written down. Nobody else sees them.",
         )
     ]
-    for one in new:
-        said = ", ".join(filter(None, (name_of(one), much_of(one))))
-        lines.append(f"  {said}" if is_dry else f"  {formatting.short(one['id'])}  {said}")
-    if answer["signature"]:
-        lines.append(click.style(answer["signature"], bold=answer["is_broken"]))
+    for item in new_items:
+        summary = ", ".join(filter(None, (name_of(item), much_of(item))))
+        lines.append(f"  {summary}" if is_dry else f"  {formatting.short(item['id'])}  {summary}")
+    if response["signature"]:
+        lines.append(click.style(response["signature"], bold=response["is_broken"]))
     if known:
         lines.append(
             gettext_plural(len(known), "One was here already.", "{number} were here already.")
         )
     lines += [
-        _("Left out, event {line}: {reason}", line=one["line"], reason=clean(one["reason"]))
-        for one in answer["refused"]
+        _(
+            "Left out, event {line}: {reason}",
+            line=rejection["line"],
+            reason=clean(rejection["reason"]),
+        )
+        for rejection in response["refused"]
     ]
-    if not new:
+    if not new_items:
         return lines[1:]
     if is_dry:
         return lines
@@ -188,7 +194,15 @@ def _taken_in(session: Session, answer: dict[str, Any], *, is_dry: bool) -> list
 
 # `thing label`: create a QR label for an item and choose the details that scanning it reveals.
 
-_PARTS: Final = ("name", "best-before", "repairs", "recalls", "battery", "give-back", "offer")
+_SHAREABLE_DETAILS: Final = (
+    "name",
+    "best-before",
+    "repairs",
+    "recalls",
+    "battery",
+    "give-back",
+    "offer",
+)
 """Details that a label can reveal. The API uses the same names with underscores for dashes."""
 _NOTHING: Final = "nothing"
 
@@ -211,7 +225,7 @@ _NOTHING: Final = "nothing"
     "--show",
     "parts",
     metavar="WHAT",
-    help=f"What others see who scan it: {', '.join(_PARTS)}; or {_NOTHING}.",
+    help=f"What others see who scan it: {', '.join(_SHAREABLE_DETAILS)}; or {_NOTHING}.",
 )
 @click.option("--found", metavar="TEXT", help="What somebody reads who has found it.")
 @click.option("--host", metavar="ADDRESS", help="By which address others open your node.")
@@ -230,20 +244,20 @@ def thing_label(
     you say what they may see.
     """
     check_picture(picture, session.line("thing label bike --save bike.svg"))
-    shown = _chosen(parts)
-    identity = which(session, "owned", thing)
-    made = session.get(f"/v1/things/{identity}/label", host=host)
+    shown = _parse_show_option(parts)
+    item_id = which(session, "owned", thing)
+    label = session.get(f"/v1/things/{item_id}/label", host=host)
     if shown is not None or found is not None:
-        now = list(made["shown"]) if shown is None else shown
-        notes: dict[str, Any] = {"scan_shows": now}
+        visible = list(label["shown"]) if shown is None else shown
+        notes: dict[str, Any] = {"scan_shows": visible}
         if found is not None:
-            notes |= {"give_back": found, "scan_shows": [*now, *_missing(now)]}
-        session.post(f"/v1/things/{identity}/note", {"notes": notes})
-        made["shown"] = notes["scan_shows"]
-    link = clean(made["link"])
+            notes |= {"give_back": found, "scan_shows": [*visible, *_give_back_if_missing(visible)]}
+        session.post(f"/v1/things/{item_id}/note", {"notes": notes})
+        label["shown"] = notes["scan_shows"]
+    link = clean(label["link"])
     if picture is not None:
         save_qr(link, picture)
-    session.out(made, lambda: [link, *_where(session, made)])
+    session.out(label, lambda: [link, *_label_lines(session, label)])
     if picture is not None:
         session.note(_("  The QR code is in {picture}.", picture=picture))
     elif sys.stdout.isatty() and not session.as_json:
@@ -252,34 +266,34 @@ def thing_label(
         segno.make(link, error="m").terminal(compact=True)
 
 
-def _missing(shown: list[str]) -> list[str]:
+def _give_back_if_missing(shown: list[str]) -> list[str]:
     """Return `["give_back"]` unless it is in `shown`. A finder needs it to see the message."""
     return [] if "give_back" in shown else ["give_back"]
 
 
-def _chosen(typed: str | None) -> list[str] | None:
+def _parse_show_option(typed: str | None) -> list[str] | None:
     """Parse the `--show` option into API names, or return None if the option was not given."""
     if typed is None:
         return None
-    named = [part.strip().casefold().replace(" ", "-") for part in typed.split(",")]
-    chosen = [part for part in named if part and part != _NOTHING]
-    if wrong := [part for part in chosen if part not in _PARTS]:
+    names = [part.strip().casefold().replace(" ", "-") for part in typed.split(",")]
+    chosen = [part for part in names if part and part != _NOTHING]
+    if unknown := [part for part in chosen if part not in _SHAREABLE_DETAILS]:
         raise UsageError(
-            _("Others cannot be shown “{what}”.", what=wrong[0][:40]),
-            _("There are: {names}", names=", ".join((*_PARTS, _NOTHING))),
+            _("Others cannot be shown “{what}”.", what=unknown[0][:40]),
+            _("There are: {names}", names=", ".join((*_SHAREABLE_DETAILS, _NOTHING))),
         )
     return [part.replace("-", "_") for part in dict.fromkeys(chosen)]
 
 
-def _where(session: Session, made: dict[str, Any]) -> list[str]:
+def _label_lines(session: Session, label: dict[str, Any]) -> list[str]:
     """Return lines that explain where a label's link works and which details others see."""
-    where = (
+    reach = (
         _("It works for phones in your home network, while your node runs at this address.")
-        if made["at_home"]
+        if label["at_home"]
         else _("It works wherever this address leads to your node.")
     )
-    if not made["shown"]:
-        more = session.line(f"thing label {made['id'][:8]} --show name,recalls")
-        return [where, _("Others who scan it see nothing. Change that: {command}", command=more)]
-    parts = ", ".join(part.replace("_", "-") for part in made["shown"])
-    return [where, _("Others who scan it see: {parts}.", parts=parts)]
+    if not label["shown"]:
+        example = session.line(f"thing label {label['id'][:8]} --show name,recalls")
+        return [reach, _("Others who scan it see nothing. Change that: {command}", command=example)]
+    parts = ", ".join(part.replace("_", "-") for part in label["shown"])
+    return [reach, _("Others who scan it see: {parts}.", parts=parts)]

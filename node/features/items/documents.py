@@ -54,7 +54,7 @@ from passby.protocol.item_events import LifeStep, live
 from passby.protocol.product_description import Product
 
 FORMS = ("epcis", "untp", "link")
-_MINTED: Final = ("gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
+_MAKER_CODE_FIELDS: Final = ("gtin", "batch", "serial", "made_ms", "best_before_ms", "link")
 """Fields that are copied from the product in a maker-signed code into a `ScannedCode`."""
 
 
@@ -76,44 +76,44 @@ class ThingDocuments:
         reader: str | None = None,
     ) -> Json:
         """Export an item as a document or a link. See `ItemsFeature.export` for the parameters."""
-        found = self._things.find(thing)
+        item = self._things.find(thing)
         match form:
             case "epcis":
-                return {"document": await self._history(found, signed=signed)}
+                return {"document": await self._export_epcis(item, signed=signed)}
             case "untp":
-                return {"document": self._passport(found, _reader(reader), signed=signed)}
+                return {"document": self._export_passport(item, _reader(reader), signed=signed)}
             case "link":
-                return {"link": self._link(found, host)}
+                return {"link": self._export_link(item, host)}
             case _:
                 raise UsageError(
                     _("There is no form called {name}.", name=form[:20]),
                     _("There are: {names}", names=", ".join(FORMS)),
                 )
 
-    async def _history(self, thing: OwnThing, *, signed: bool) -> Json:
+    async def _export_epcis(self, item: OwnThing, *, signed: bool) -> Json:
         now_ms = self._node.clock()
         if not signed:
-            return epcis_document(await self._things.steps(thing), now_ms)
-        proof = await self._things.history(thing.published) if thing.published else None
-        if proof is None:
+            return epcis_document(await self._things.steps(item), now_ms)
+        encoded = await self._things.history(item.published) if item.published else None
+        if encoded is None:
             raise RefusedError(
                 "Nobody can prove this history: it was never published.",
                 "It is published with an offer of the thing.",
             )
-        history = read_history(proof)
+        history = read_history(encoded)
         return epcis_document(history.steps, now_ms, history)
 
-    def _passport(self, thing: OwnThing, reader: BatteryReader, *, signed: bool) -> Json:
-        product, now_ms = thing.life.product, self._node.clock()
+    def _export_passport(self, item: OwnThing, reader: BatteryReader, *, signed: bool) -> Json:
+        product, now_ms = item.life.product, self._node.clock()
         if product is None:
             raise RefusedError("Its former owner has not told what this is.")
         identity = self._node.identity
         issuer = Issuer(identity.key.public, identity.name)
-        document = product_passport(product, thing.id, issuer, now_ms, reader=reader)
+        document = product_passport(product, item.id, issuer, now_ms, reader=reader)
         return prove(document, identity.key, now_ms) if signed else document
 
-    def _link(self, thing: OwnThing, host: str | None) -> str:
-        product = thing.life.product
+    def _export_link(self, item: OwnThing, host: str | None) -> str:
+        product = item.life.product
         if host is None and (product is None or product.gtin is None):
             raise UsageError(
                 "This thing has no product number, so its link begins with your own address.",
@@ -121,7 +121,7 @@ class ThingDocuments:
             )
         if host is not None and not host.startswith(("https://", "http://")):
             host = f"https://{host}"
-        return thing_link(host or HOST, product, thing.id, self._node.clock(), local_zone())
+        return thing_link(host or HOST, product, item.id, self._node.clock(), local_zone())
 
     async def take_in(self, document: Any, *, is_dry: bool = False) -> Json:
         """Import the items in an EPCIS document, a product passport or a battery passport.
@@ -133,57 +133,61 @@ class ThingDocuments:
             RefusedError: the document is the exported history of an item in this inventory.
             UsageError: the document is invalid.
         """
-        drafts, refused, signed = self._drafts(unwrapped(document))
-        drafts = [_told(one, signed.signature) for one in drafts]
+        drafts, refused, envelope = self._read_drafts(unwrapped(document))
+        drafts = [_mark_imported(draft, envelope.signature) for draft in drafts]
         known = self._things.by_source()
-        here = [known[one.notes.source].id for one in drafts if one.notes.source in known]
-        new = self._imports.new(drafts)
+        known_ids = [
+            known[draft.notes.source].id for draft in drafts if draft.notes.source in known
+        ]
+        new_drafts = self._imports.new(drafts)
         if is_dry:
-            shown = [_shown(one) for one in new]
+            results = [_shown(draft) for draft in new_drafts]
         else:
-            taken = await self._imports.take(new, self._node.clock())
-            shown = [thing_json(one) for one in reversed(taken) if one.is_here]
+            added = await self._imports.take(new_drafts, self._node.clock())
+            results = [thing_json(item) for item in reversed(added) if item.is_here]
         return {
-            "things": shown,
-            "known": [thing.hex() for thing in here],
-            "signature": signed.signature or None,
-            "is_broken": signed.is_broken,
-            "gone": len(new) - len(shown),
-            "refused": [{"line": one.line, "reason": one.reason} for one in refused],
+            "things": results,
+            "known": [item_id.hex() for item_id in known_ids],
+            "signature": envelope.signature or None,
+            "is_broken": envelope.is_broken,
+            "gone": len(new_drafts) - len(results),
+            "refused": [
+                {"line": rejection.line, "reason": rejection.reason} for rejection in refused
+            ],
         }
 
     async def undo(self, *, is_dry: bool = False) -> Json:
         """Undo the last import. Items that have been published or have newer events are kept."""
-        done = await self._imports.take_back(is_dry=is_dry)
-        return {"erased": len(done.erased), "kept": [_named(one) for one in done.kept]}
+        result = await self._imports.take_back(is_dry=is_dry)
+        return {"erased": len(result.erased), "kept": [_named(item) for item in result.kept]}
 
-    def _drafts(
-        self, found: Unwrapped
+    def _read_drafts(
+        self, envelope: Unwrapped
     ) -> tuple[Sequence[ThingDraft], Sequence[BadThing], Unwrapped]:
-        document = found.document
+        document = envelope.document
         if is_battery_pass(document):
-            return [battery_draft(document)], [], found
+            return [battery_draft(document)], [], envelope
         is_passport = "credentialSubject" in mapping(document) or "product" in mapping(document)
         if is_passport and traced_events(document) is None:
             product = read_passport(document)
             source = f"untp {document.get('id', product.name)}"[:512]
             notes = ThingNotes(fields=passport_notes(document), source=source)
-            return [ThingDraft(product=product, notes=notes)], [], found
+            return [ThingDraft(product=product, notes=notes)], [], envelope
         content = read_epcis(document, local_zone())
         if not content.steps:
-            return content.drafts, content.refused, found
+            return content.drafts, content.refused, envelope
         try:
             if content.proof is not None:
                 check(content.proof)
         except RemoteError:
-            found = broken(document)
-        own = self._things.get(live(content.steps).thing)
-        if own is not None:
+            envelope = broken(document)
+        existing = self._things.get(live(content.steps).thing)
+        if existing is not None:
             raise RefusedError(
                 "This thing is among yours already, with its history.",
-                _("See it with `passby thing show {thing}`.", thing=own.id.hex()[:6]),
+                _("See it with `passby thing show {thing}`.", thing=existing.id.hex()[:6]),
             )
-        return [draft_of(content.steps), *content.drafts], content.refused, found
+        return [draft_of(content.steps), *content.drafts], content.refused, envelope
 
     def scanned(self, text: str) -> Json:
         """Decode a scanned or typed code and return its fields and the ids of matching items."""
@@ -191,7 +195,7 @@ class ThingDocuments:
         code = (
             read_code(text, self._node.clock(), local_zone())
             if product is None
-            else ScannedCode(**{name: getattr(product, name) for name in _MINTED})
+            else ScannedCode(**{name: getattr(product, name) for name in _MAKER_CODE_FIELDS})
         )
         return {
             "name": None if product is None else product.name,
@@ -205,14 +209,18 @@ class ThingDocuments:
             "amount": product.content if product else code.amount,
             "link": code.link,
             "things": [
-                one.id.hex()
-                for one in self._things.every()
-                if (_is_it(one, code) if product is None else _is_minted_so(one, product))
+                item.id.hex()
+                for item in self._things.every()
+                if (
+                    _matches_code(item, code)
+                    if product is None
+                    else _matches_maker_code(item, product)
+                )
             ],
         }
 
 
-def _told(draft: ThingDraft, signature: str) -> ThingDraft:
+def _mark_imported(draft: ThingDraft, signature: str) -> ThingDraft:
     """Return the draft marked as imported, with the signature status added to its notes."""
     text = "\n".join(filter(None, (signature, draft.notes.text)))
     notes = msgspec.structs.replace(draft.notes, text=text)
@@ -231,8 +239,8 @@ def _reader(name: str | None) -> BatteryReader:
 
 
 def _shown(draft: ThingDraft) -> Json:
-    said = msgspec.to_builtins(draft, builtin_types=(bytes,))
-    fields = {name: plain(said[name]) for name in ("product", "amount", "notes")}
+    draft_json = msgspec.to_builtins(draft, builtin_types=(bytes,))
+    fields = {name: plain(draft_json[name]) for name in ("product", "amount", "notes")}
     return {"id": None, "whole": draft.amount, **fields}
 
 
@@ -240,35 +248,37 @@ def _named(thing: OwnThing) -> Json:
     return {"id": thing.id.hex(), "name": thing.life.product.name if thing.life.product else None}
 
 
-def _is_minted_so(thing: OwnThing, product: Product) -> bool:
+def _matches_maker_code(item: OwnThing, product: Product) -> bool:
     """Return whether an item is in the inventory and is the product in a maker-signed code."""
-    own = thing.life.product
-    numbers = ("maker", "name", "gtin", "batch", "serial")
+    description = item.life.product
+    identifying_fields = ("maker", "name", "gtin", "batch", "serial")
     return (
-        thing.is_here
-        and own is not None
+        item.is_here
+        and description is not None
         and (
-            (own.minted, own.code) == (product.minted, product.code)
-            or all(getattr(own, name) == getattr(product, name) for name in numbers)
+            (description.minted, description.code) == (product.minted, product.code)
+            or all(
+                getattr(description, name) == getattr(product, name) for name in identifying_fields
+            )
         )
     )
 
 
-def _is_it(thing: OwnThing, code: ScannedCode) -> bool:
+def _matches_code(item: OwnThing, code: ScannedCode) -> bool:
     """Return whether a scanned code could belong to an item.
 
     A code with an item id must match the id. Otherwise the GTIN must match, and the serial number
     and batch must not conflict. An asset code without a GTIN matches by serial number.
     """
     if code.thing is not None:
-        return thing.id == code.thing
-    product = thing.life.product
-    if not thing.is_here or product is None or product.gtin != code.gtin:
+        return item.id == code.thing
+    product = item.life.product
+    if not item.is_here or product is None or product.gtin != code.gtin:
         return False
     if code.gtin is None:
         return code.is_asset and code.serial is not None and product.serial == code.serial
-    numbers = ((product.serial, code.serial), (product.batch, code.batch))
-    return all(own is None or said is None or own == said for own, said in numbers)
+    pairs = ((product.serial, code.serial), (product.batch, code.batch))
+    return all(stored is None or scanned is None or stored == scanned for stored, scanned in pairs)
 
 
 # Importing items from other programs, without duplicates and with undo.
@@ -298,18 +308,18 @@ class ThingImports:
         `at_ms` is the time of the import, by which `take_back` finds its items. Items are written
         in batches, so repeating an import that failed on a full disk continues where it stopped.
         """
-        new, taken = self.new(drafts), []
-        for first in range(0, len(new), THINGS_ADDED_MAX):
-            part = [
+        new_drafts, added = self.new(drafts), []
+        for start in range(0, len(new_drafts), THINGS_ADDED_MAX):
+            batch = [
                 msgspec.structs.replace(
                     draft,
                     at_ms=at_ms if draft.at_ms is None else draft.at_ms,
                     notes=msgspec.structs.replace(draft.notes, imported_ms=at_ms),
                 )
-                for draft in new[first : first + THINGS_ADDED_MAX]
+                for draft in new_drafts[start : start + THINGS_ADDED_MAX]
             ]
-            taken += await self._things.add(part)
-        return taken
+            added += await self._things.add(batch)
+        return added
 
     async def take_back(self, *, is_dry: bool = False) -> TakenBack:
         """Undo the last import by deleting its items.
@@ -320,26 +330,26 @@ class ThingImports:
         Raises:
             RefusedError: there is no import to undo.
         """
-        times = [one.notes.imported_ms or 0 for one in self._things.every()]
-        last_ms = max(times, default=0)
+        import_times = [item.notes.imported_ms or 0 for item in self._things.every()]
+        last_ms = max(import_times, default=0)
         if not last_ms:
             raise RefusedError("No import is left that could be taken back.")
-        found = [one for one in self._things.every() if one.notes.imported_ms == last_ms]
+        imported = [item for item in self._things.every() if item.notes.imported_ms == last_ms]
 
-        def untouched(lives: Iterator[tuple[OwnThing, list[LifeStep]]]) -> set[int]:
+        def untouched(histories: Iterator[tuple[OwnThing, list[LifeStep]]]) -> set[int]:
             return {
-                one.number
-                for one, steps in lives
-                if not one.published and all(step.event.at_ms <= last_ms for step in steps)
+                item.number
+                for item, steps in histories
+                if not item.published and all(step.event.at_ms <= last_ms for step in steps)
             }
 
-        gone = await self._things.over_lives(found, untouched)
-        erased = tuple(one for one in found if one.number in gone)
+        deletable_rows = await self._things.over_lives(imported, untouched)
+        erased = tuple(item for item in imported if item.number in deletable_rows)
         if not is_dry:
             await self._things.forget(erased)
-        kept = tuple(one for one in found if one.number not in gone)
+        kept = tuple(item for item in imported if item.number not in deletable_rows)
         if kept and not is_dry:
-            for one in kept:
+            for item in kept:
                 # Clear the mark, so that the next undo applies to the previous import.
-                await self._things.note(one, msgspec.structs.replace(one.notes, imported_ms=None))
+                await self._things.note(item, msgspec.structs.replace(item.notes, imported_ms=None))
         return TakenBack(erased, kept)

@@ -31,9 +31,11 @@ if TYPE_CHECKING:
     from passby.node.parsing.amounts import Measure
     from passby.node.parsing.item_description import ParsedItem
 
-_NEXT: Final = re.compile(r"\s*,\s*(?:(?:and|und|en|et|y)\s+)?|\s+(?:and|und|en|et|y)\s+", re.I)
+_ITEM_SEPARATOR: Final = re.compile(
+    r"\s*,\s*(?:(?:and|und|en|et|y)\s+)?|\s+(?:and|und|en|et|y)\s+", re.I
+)
 """Matches a comma or "and", in five languages, between the names of several items."""
-_WHOSE: Final = re.compile(
+_POSSESSIVE: Final = re.compile(
     r"^(?:my|our|mein|meine|unser|unsere|mijn|onze|mon|ma|mi)\s+(?=\S)", re.I
 )
 
@@ -52,21 +54,23 @@ def thing_add(session: Session, *, what: tuple[str, ...], measure: str | None) -
     Say what it is, and whatever else you know: how much, until when it is good, its numbers, its
     weight, where it lies, what it cost. Nobody else sees any of it, and nothing is put on offer.
     """
-    if coded := _coded(session, " ".join(what).split()):
-        (thing,) = session.post("/v1/things", {"things": [coded]})["things"]
-        session.out(thing, lambda: written_lines(session, thing))
+    if from_code := _item_from_code(session, " ".join(what).split()):
+        (item,) = session.post("/v1/things", {"things": [from_code]})["things"]
+        session.out(item, lambda: written_lines(session, item))
         return
-    said = _read(session, what, measure)
-    if not said.rest:
+    parsed = _parse_description(session, what, measure)
+    if not parsed.rest:
         raise UsageError("What is it?", session.line("thing add bike"))
-    new = [_new(session, said, name, measure) for name in _each(said.rest)]
-    things = session.post("/v1/things", {"things": new})["things"]
+    new_items = [
+        _new_item(session, parsed, name, measure) for name in _split_item_names(parsed.rest)
+    ]
+    items = session.post("/v1/things", {"things": new_items})["things"]
     session.out_each(
-        things, lambda: [line for one in things for line in written_lines(session, one)]
+        items, lambda: [line for added in items for line in written_lines(session, added)]
     )
 
 
-def _coded(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
+def _item_from_code(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
     """Return a new item from a maker's code or GS1 link among the words, or None without one.
 
     The other words become a note if the code is maker-signed, and the item's name otherwise.
@@ -80,57 +84,63 @@ def _coded(session: Session, words: Sequence[str]) -> dict[str, Any] | None:
     rest = " ".join(word for word in words if word != code)
     if is_makers_code(code):
         return {"code": code, **({"notes": {"text": rest}} if rest else {})}
-    found = session.get("/v1/code", text=code)
-    if not rest and not found["facts"]:
+    scan = session.get("/v1/code", text=code)
+    if not rest and not scan["facts"]:
         raise UsageError(
             "It is not known what this is called.",
             _("Say it yourself: {command}", command=session.line(f"thing add jam '{clean(code)}'")),
         )
-    return _scanned(found | {"facts": {"name": rest.strip(" ,")} if rest else found["facts"]})
+    return _item_from_scan(scan | {"facts": {"name": rest.strip(" ,")} if rest else scan["facts"]})
 
 
-def _each(text: str) -> list[str]:
+def _split_item_names(text: str) -> list[str]:
     """Split a list such as "drill, saw and hammer" into item names, or return `[text]`.
 
     The text is split only if every part is recognised as a different product type.
     """
-    parts = [part for part in _NEXT.split(text) if part]
+    parts = [part for part in _ITEM_SEPARATOR.split(text) if part]
     if len(parts) == 1 or '"' in text or any(map(_is_amount, parts)):
         return [text]
     from passby.geo.lexicon.classify import SURE, shipped_names
 
-    found = [shipped_names().meaning(part) for part in parts]
-    are_things = all(one.thing and one.likeness >= SURE for one in found)
-    return parts if are_things and len({one.thing for one in found}) == len(parts) else [text]
+    meanings = [shipped_names().meaning(part) for part in parts]
+    are_products = all(meaning.thing and meaning.likeness >= SURE for meaning in meanings)
+    return (
+        parts
+        if are_products and len({meaning.thing for meaning in meanings}) == len(parts)
+        else [text]
+    )
 
 
 def _is_amount(part: str) -> bool:
     """Return whether a phrase gives only a quantity, such as "set of 4"."""
     from passby.node.parsing.amount_words import CONTAINERS
 
-    said = part.casefold().split()
-    return any(word.isdecimal() for word in said) and all(
-        word.isdecimal() or word in CONTAINERS or word in OF for word in said
+    words = part.casefold().split()
+    return any(word.isdecimal() for word in words) and all(
+        word.isdecimal() or word in CONTAINERS or word in OF for word in words
     )
 
 
-def _new(session: Session, said: ParsedItem, text: str, measure: str | None) -> dict[str, Any]:
+def _new_item(
+    session: Session, parsed: ParsedItem, text: str, measure: str | None
+) -> dict[str, Any]:
     """Build the API request body for one new item from its name and the parsed details."""
     from passby.node.parsing.item_description import name_and_notes
     from passby.node.parsing.sentence_to_lot import lot_name
 
-    told, noted = name_and_notes(text)
-    sentence = read_words(session, told.split(), measure)
+    name_text, note_text = name_and_notes(text)
+    sentence = read_words(session, name_text.split(), measure)
     product = {
-        "name": _WHOSE.sub("", lot_name(sentence, sentence.amount)),
+        "name": _POSSESSIVE.sub("", lot_name(sentence, sentence.amount)),
         "unit": sentence.amount.unit.value,
-        **said.product,
+        **parsed.product,
     }
     if sentence.until_ms is not None:
         product.setdefault("best_before_ms", sentence.until_ms)
-    notes = dict(said.notes)
-    if noted:
-        notes["text"] = noted
+    notes = dict(parsed.notes)
+    if note_text:
+        notes["text"] = note_text
     if sentence.price is not None and "paid_minor" not in notes:
         notes |= {"paid_minor": sentence.price.minor, "currency": sentence.price.currency}
     return {"product": product, "amount": sentence.amount.value, "notes": notes}
@@ -138,15 +148,15 @@ def _new(session: Session, said: ParsedItem, text: str, measure: str | None) -> 
 
 def written_lines(session: Session, thing: dict[str, Any]) -> list[str]:
     """Return the lines that confirm a newly added item and suggest follow-up commands."""
-    much, short = much_of(thing), formatting.short(thing["id"])
-    what = name_of(thing) + (f", {much}" if much else "")
+    amount_text, short_id = much_of(thing), formatting.short(thing["id"])
+    summary = name_of(thing) + (f", {amount_text}" if amount_text else "")
     return [
-        _("Written down: {what}. Nobody else sees it.", what=what),
+        _("Written down: {what}. Nobody else sees it.", what=summary),
         *fact_lines(thing),
         *formatting.facts(
             [
-                ("to say more", session.line(f"thing note {short} {_('it is in the cellar')}")),
-                ("to offer it", session.line(f"thing offer {short} {_('5 euro')}")),
+                ("to say more", session.line(f"thing note {short_id} {_('it is in the cellar')}")),
+                ("to offer it", session.line(f"thing offer {short_id} {_('5 euro')}")),
             ]
         ),
     ]
@@ -161,7 +171,7 @@ def written_lines(session: Session, thing: dict[str, Any]) -> list[str]:
 @measure_option
 def thing_describe(session: Session, *, thing: tuple[str, ...], measure: str | None) -> None:
     """Say what a thing is: its name, numbers, weight or maker."""
-    _say_more(session, thing, measure)
+    _update_item(session, thing, measure)
 
 
 @command(
@@ -174,38 +184,38 @@ def thing_describe(session: Session, *, thing: tuple[str, ...], measure: str | N
 @measure_option
 def thing_note(session: Session, *, thing: tuple[str, ...], measure: str | None) -> None:
     """Note where a thing lies, what it cost, or anything else."""
-    _say_more(session, thing, measure)
+    _update_item(session, thing, measure)
 
 
-def _say_more(session: Session, typed: Sequence[str], measure: str | None) -> None:
+def _update_item(session: Session, typed: Sequence[str], measure: str | None) -> None:
     """Parse new details about an item, save them and print the item.
 
     Product details are recorded in the item's history. Everything else goes into its private notes.
     """
-    named = thing_in(session, "owned", typed)
-    while named.rest and named.rest[0].casefold() in TOWARDS:
-        named = named._replace(rest=named.rest[1:])
-    if not named.rest:
+    target = thing_in(session, "owned", typed)
+    while target.rest and target.rest[0].casefold() in TOWARDS:
+        target = target._replace(rest=target.rest[1:])
+    if not target.rest:
         raise UsageError(
             "What is there to say about it?",
-            session.line(f"thing note {formatting.short(named.id)} {_('it is in the cellar')}"),
+            session.line(f"thing note {formatting.short(target.id)} {_('it is in the cellar')}"),
         )
-    said = _read(session, named.rest, measure, is_named=False)
-    product, notes = dict(said.product), dict(said.notes)
-    if said.name:
-        product["name"] = said.name
-    if said.rest.casefold() not in FILLING:
-        notes["text"] = said.rest
-    answer: dict[str, Any] = {}
+    parsed = _parse_description(session, target.rest, measure, is_named=False)
+    product, notes = dict(parsed.product), dict(parsed.notes)
+    if parsed.name:
+        product["name"] = parsed.name
+    if parsed.rest.casefold() not in FILLING:
+        notes["text"] = parsed.rest
+    response: dict[str, Any] = {}
     if notes:
-        answer = session.post(f"/v1/things/{named.id}/note", {"notes": notes})
+        response = session.post(f"/v1/things/{target.id}/note", {"notes": notes})
     if product:
         body = {"kind": "described", "product": product}
-        answer = session.post(f"/v1/things/{named.id}/happened", body)
-    session.out(answer, lambda: [name_of(answer), *fact_lines(answer)])
+        response = session.post(f"/v1/things/{target.id}/happened", body)
+    session.out(response, lambda: [name_of(response), *fact_lines(response)])
 
 
-def _read(
+def _parse_description(
     session: Session, words: Sequence[str], measure: str | None, *, is_named: bool = True
 ) -> ParsedItem:
     """Parse an item description, prompting the user on a terminal if it is ambiguous."""
@@ -229,19 +239,19 @@ def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None
 
     If it is gone, say rather what became of it: `passby thing use`, `recycle` or `throw-away`.
     """
-    identity = which(session, "owned", thing)
+    item_id = which(session, "owned", thing)
     name = clean(" ".join(thing))
     if not yes:
-        found = session.get(f"/v1/things/{identity}")
-        name = name_of(found)
+        item = session.get(f"/v1/things/{item_id}")
+        name = name_of(item)
         question = _("Erase “{name}” with its history, for good?", name=name)
         if not session.can_ask:
             raise UsageError(
-                question, session.line(f"thing forget {formatting.short(identity)} --yes")
+                question, session.line(f"thing forget {formatting.short(item_id)} --yes")
             )
         click.confirm(question, abort=True)
-    answer = session.post(f"/v1/things/{identity}/forget")
-    session.out(answer, lambda: [_("“{name}” is forgotten here.", name=name)])
+    response = session.post(f"/v1/things/{item_id}/forget")
+    session.out(response, lambda: [_("“{name}” is forgotten here.", name=name)])
 
 
 # `thing keep`: start a history for goods that were received in a trade.
@@ -251,23 +261,26 @@ def thing_forget(session: Session, *, thing: tuple[str, ...], yes: bool) -> None
 @click.argument("trade", nargs=-1)
 def thing_keep(session: Session, *, trade: tuple[str, ...]) -> None:
     """Write down what you got in a trade, with its price and day."""
-    found = session.get(f"/v1/trades/{which(session, 'kept', trade)}")
-    source = f"trade {found['id']}"
-    things = session.get("/v1/things", gone=1)["things"]
+    trade_json = session.get(f"/v1/trades/{which(session, 'kept', trade)}")
+    source = f"trade {trade_json['id']}"
+    items = session.get("/v1/things", gone=1)["things"]
     # An item that came with a history is added automatically.
-    has_come = bool(found["keep"] and found["keep"]["thing"])
-    if has_come or any(one["notes"].get("source") == source for one in things):
+    is_in_inventory = bool(trade_json["keep"] and trade_json["keep"]["thing"])
+    if is_in_inventory or any(item["notes"].get("source") == source for item in items):
         raise RefusedError("This is among your things already.", session.line("thing list"))
-    new = [_thing(session, found, leg) for leg in found["legs"] if leg["received"]]
-    if found["role"] != "taker" or not new:
+    new_items = [
+        _item_from_leg(session, trade_json, leg) for leg in trade_json["legs"] if leg["received"]
+    ]
+    if trade_json["role"] != "taker" or not new_items:
         raise RefusedError("Nothing has come to you by this trade.", session.line("trade list"))
-    answer = session.post("/v1/things", {"things": new})
+    response = session.post("/v1/things", {"things": new_items})
     session.out(
-        answer, lambda: [line for one in answer["things"] for line in written_lines(session, one)]
+        response,
+        lambda: [line for item in response["things"] for line in written_lines(session, item)],
     )
 
 
-def _thing(session: Session, trade: dict[str, Any], leg: dict[str, Any]) -> dict[str, Any]:
+def _item_from_leg(session: Session, trade: dict[str, Any], leg: dict[str, Any]) -> dict[str, Any]:
     lot: dict[str, Any] = {}
     with suppress(LocalError):  # The offer may have ended and no longer be stored.
         lot = session.get(f"/v1/lots/{leg['first']}")
@@ -295,7 +308,9 @@ def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
     typed, name = " ".join(code), ""
     if keep and not Path(typed).expanduser().is_file():
         # A code may contain spaces, so the name starts at the first word that is all letters.
-        end = next((at for at, word in enumerate(code) if at and word.isalpha()), len(code))
+        end = next(
+            (index for index, word in enumerate(code) if index and word.isalpha()), len(code)
+        )
         typed, name = " ".join(code[:end]), " ".join(code[end:])
     path = Path(typed).expanduser()
     if path.is_file():
@@ -304,90 +319,99 @@ def thing_scan(session: Session, *, code: tuple[str, ...], keep: bool) -> None:
         except OSError as error:
             raise unreadable(path, error) from error
         query = {"photo": int(keep)}
-        found = session.client.call("POST", "/v1/code", body=photo, query=query)["codes"]
+        scans = session.client.call("POST", "/v1/code", body=photo, query=query)["codes"]
     else:
-        found = [{"text": typed, **session.get("/v1/code", text=typed, photo=int(keep))}]
-    for one in found if name else ():
-        one["facts"] = {**(one["facts"] or {}), "name": name}
-    kept = _kept(session, found) if keep else []
+        scans = [{"text": typed, **session.get("/v1/code", text=typed, photo=int(keep))}]
+    for scan in scans if name else ():
+        scan["facts"] = {**(scan["facts"] or {}), "name": name}
+    added = _add_scanned(session, scans) if keep else []
     session.out(
-        {"codes": found, "things": kept} if keep else {"codes": found},
-        lambda: [line for one in found for line in _lines(one, is_kept=keep)],
+        {"codes": scans, "things": added} if keep else {"codes": scans},
+        lambda: [line for scan in scans for line in _scan_lines(scan, is_kept=keep)],
     )
 
 
-def _kept(session: Session, found: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def _add_scanned(session: Session, scans: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Add the scanned products whose names are known to the inventory and return the items.
 
     Raises:
         UsageError: none of the products has a known name.
     """
-    named = [one for one in found if one["facts"] or one["name"]]
-    if not named:
+    named_scans = [scan for scan in scans if scan["facts"] or scan["name"]]
+    if not named_scans:
         raise UsageError(
             "It is not known what this is called.",
             _(
                 "Say it yourself: {command}",
-                command=session.line(f"thing add jam, bar code {found[0]['gtin'] or '...'}"),
+                command=session.line(f"thing add jam, bar code {scans[0]['gtin'] or '...'}"),
             ),
         )
-    new = [{"code": one["text"]} if one["name"] else _scanned(one) for one in named]
-    things: list[dict[str, Any]] = session.post("/v1/things", {"things": new})["things"]
-    return things
+    new_items = [
+        {"code": scan["text"]} if scan["name"] else _item_from_scan(scan) for scan in named_scans
+    ]
+    items: list[dict[str, Any]] = session.post("/v1/things", {"things": new_items})["things"]
+    return items
 
 
-def _scanned(one: dict[str, Any]) -> dict[str, Any]:
+def _item_from_scan(scan: dict[str, Any]) -> dict[str, Any]:
     """Build the API request body for a new item from a scanned code that is not maker-signed."""
-    amount = one["amount"] or one["facts"].get("amount") or 1
-    return {"product": _product(one), "amount": amount, "notes": _notes(one["facts"])}
+    amount = scan["amount"] or scan["facts"].get("amount") or 1
+    return {
+        "product": _product_from_scan(scan),
+        "amount": amount,
+        "notes": _notes_from_facts(scan["facts"]),
+    }
 
 
-def _notes(facts: dict[str, Any]) -> dict[str, Any]:
+def _notes_from_facts(facts: dict[str, Any]) -> dict[str, Any]:
     """Return item notes with a product's tags and photo, and credit to Open Food Facts."""
     photo = [facts["photo"]] if "photo" in facts else []
     # If the name is the only fact, it came from the user and needs no credit.
-    is_asked = len(facts) > 1
-    said_by = {"facts": "Open Food Facts, ODbL"} if is_asked else {}
-    said_by |= {"photo": _PHOTO_BY} if photo else {}
-    return {"tags": list(facts.get("tags", ())), "pictures": photo, "fields": said_by}
+    is_from_lookup = len(facts) > 1
+    credits_by_field = {"facts": "Open Food Facts, ODbL"} if is_from_lookup else {}
+    credits_by_field |= {"photo": _PHOTO_CREDIT} if photo else {}
+    return {"tags": list(facts.get("tags", ())), "pictures": photo, "fields": credits_by_field}
 
 
-_PHOTO_BY: Final = "Open Food Facts, CC BY-SA 3.0"
+_PHOTO_CREDIT: Final = "Open Food Facts, CC BY-SA 3.0"
 
 
-def _product(one: dict[str, Any]) -> dict[str, Any]:
-    facts = one["facts"]
-    said = {name: one[name] for name in ("gtin", "batch", "serial", "made_ms", "best_before_ms")}
+def _product_from_scan(scan: dict[str, Any]) -> dict[str, Any]:
+    facts = scan["facts"]
+    fields = {name: scan[name] for name in ("gtin", "batch", "serial", "made_ms", "best_before_ms")}
     return {
-        **{name: value for name, value in said.items() if value is not None},
+        **{name: value for name, value in fields.items() if value is not None},
         "name": facts["name"],
-        "use_by": one["use_by"],
-        "unit": one["unit"] or facts.get("unit") or "H87",
+        "use_by": scan["use_by"],
+        "unit": scan["unit"] or facts.get("unit") or "H87",
         **({"brand": facts["brand"]} if facts.get("brand") else {}),
     }
 
 
-def _lines(one: dict[str, Any], *, is_kept: bool) -> list[str]:
-    facts = one["facts"] or {}
-    unit, amount = one["unit"] or facts.get("unit"), one["amount"] or facts.get("amount")
-    until = one["best_before_ms"]
+def _scan_lines(scan: dict[str, Any], *, is_kept: bool) -> list[str]:
+    facts = scan["facts"] or {}
+    unit, amount = scan["unit"] or facts.get("unit"), scan["amount"] or facts.get("amount")
+    best_before_ms = scan["best_before_ms"]
     lines = [
         click.style(
-            clean(one["name"] or facts.get("name") or one["gtin"] or one["text"]), bold=True
+            clean(scan["name"] or facts.get("name") or scan["gtin"] or scan["text"]), bold=True
         )
     ]
     lines += formatting.facts(
         [
             ("brand", clean(facts.get("brand", ""))),
             ("amount", formatting.amount(amount, unit) if amount else ""),
-            ("bar code", clean(one["gtin"] or "")),
-            ("batch", clean(one["batch"] or "")),
-            ("serial number", clean(one["serial"] or "")),
-            ("use by", formatting.day(until) if until and one["use_by"] else ""),
-            ("best before", formatting.day(until) if until and not one["use_by"] else ""),
-            ("yours", ", ".join(map(formatting.short, one["things"]))),
+            ("bar code", clean(scan["gtin"] or "")),
+            ("batch", clean(scan["batch"] or "")),
+            ("serial number", clean(scan["serial"] or "")),
+            ("use by", formatting.day(best_before_ms) if best_before_ms and scan["use_by"] else ""),
+            (
+                "best before",
+                formatting.day(best_before_ms) if best_before_ms and not scan["use_by"] else "",
+            ),
+            ("yours", ", ".join(map(formatting.short, scan["things"]))),
         ]
     )
-    if is_kept and (facts or one["name"]):
+    if is_kept and (facts or scan["name"]):
         lines.append(_("It is written down. Nobody else sees it."))
     return lines

@@ -41,50 +41,50 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
-_FOR: Final = frozenset({"for", "für", "voor", "pour", "por"})
+_PRICE_PREPOSITIONS: Final = frozenset({"for", "für", "voor", "pour", "por"})
 """The word "for" in five languages, which introduces a price."""
-_AMOUNT_WORDS: Final = 5
+_AMOUNT_WORDS_MAX: Final = 5
 """Maximum number of words in an amount, as in "two and a half litres"."""
 
 
-def _event(name: str, *examples: str) -> Callable[[F], Command]:
+def _event_command(name: str, *examples: str) -> Callable[[F], Command]:
     """Return a decorator that defines an event subcommand with free text and a `--when` option.
 
     The decorated function receives the session, the words without the date, and a dict that holds
     `at_ms` if a date was given.
     """
 
-    def make(function: F) -> Command:
+    def decorator(function: F) -> Command:
         @functools.wraps(function)
         def run(session: Session, *, thing: tuple[str, ...], when: str | None) -> None:
-            words, said = (thing, when) if when else _dated(thing)
-            function(session, words, {"at_ms": _past(said)} if said else {})
+            words, date_text = (thing, when) if when else _split_date(thing)
+            function(session, words, {"at_ms": _parse_past_date(date_text)} if date_text else {})
 
         run = click.option("--when", metavar="DAY", help='"yesterday", 2026-03-14, "march".')(run)
         run = click.argument("thing", nargs=-1, metavar="THING [WHAT]")(run)
         return command(name, *examples)(run)
 
-    return make
+    return decorator
 
 
-def _dated(typed: Sequence[str]) -> tuple[list[str], str]:
+def _split_date(typed: Sequence[str]) -> tuple[list[str], str]:
     """Split a trailing date off words such as "new chain yesterday".
 
     Returns the remaining words and the date text, which is "" if there is no date.
     """
     words = " ".join(typed).split()
-    plain = [word.casefold().strip(",.") for word in words]
+    normalised = [word.casefold().strip(",.") for word in words]
     for size in (1, 2):
-        end = plain[-size:]
-        is_time = end[:1] and end[0] in (YESTERDAY if size == 1 else BEFORE_TIMES)
+        tail = normalised[-size:]
+        is_time = tail[:1] and tail[0] in (YESTERDAY if size == 1 else BEFORE_TIMES)
         if is_time and len(words) > size:
             with suppress(UsageError):
-                _past(" ".join(end))
-                return words[:-size], " ".join(end)
+                _parse_past_date(" ".join(tail))
+                return words[:-size], " ".join(tail)
     return words, ""
 
 
-def _past(text: str) -> int:
+def _parse_past_date(text: str) -> int:
     """Return the start of the day or period that `text` names, in Unix milliseconds.
 
     Raises:
@@ -93,36 +93,36 @@ def _past(text: str) -> int:
     from passby.node.parsing.periods import parse_period
 
     now_ms = formatting.now_ms()
-    begin = parse_period(text, now_ms, local_zone()).from_ms
-    if begin > now_ms:
+    start_ms = parse_period(text, now_ms, local_zone()).from_ms
+    if start_ms > now_ms:
         raise UsageError(_("“{text}” is still to come.", text=text), "Say when it was.")
-    return begin
+    return start_ms
 
 
 def _write(session: Session, thing: str, body: dict[str, Any]) -> None:
     """Record an event through the API and print the item's new state."""
-    answer = session.post(f"/v1/things/{thing}/happened", body)
-    session.out(answer, lambda: _done(session, answer))
+    response = session.post(f"/v1/things/{thing}/happened", body)
+    session.out(response, lambda: _confirmation_lines(session, response))
 
 
-def _done(session: Session, thing: dict[str, Any]) -> list[str]:
+def _confirmation_lines(session: Session, item: dict[str, Any]) -> list[str]:
     # Events are listed in the order of recording, so the new one is last even if it is backdated.
-    what = event_words(thing["events"][-1], unit_of(thing))
-    short = formatting.short(thing["id"])
+    event_text = event_words(item["events"][-1], unit_of(item))
+    short_id = formatting.short(item["id"])
     return [
-        _("Noted for {name}: {what}.", name=name_of(thing), what=what),
+        _("Noted for {name}: {what}.", name=name_of(item), what=event_text),
         *formatting.facts(
             [
-                ("left", much_of(thing) if thing["amount"] else _("nothing")),
-                *too_much_offered(session, thing),
-                ("its history", session.line(f"thing show {short}")),
-                ("a mistake?", session.line(f"thing undo {short}")),
+                ("left", much_of(item) if item["amount"] else _("nothing")),
+                *too_much_offered(session, item),
+                ("its history", session.line(f"thing show {short_id}")),
+                ("a mistake?", session.line(f"thing undo {short_id}")),
             ]
         ),
     ]
 
 
-def _said(words: Sequence[str], **more: Any) -> dict[str, Any]:
+def _event_body(words: Sequence[str], **more: Any) -> dict[str, Any]:
     """Return the keyword arguments as a request body, with any leftover words as `text`."""
     text = " ".join(words).strip(" ,;:")
     return {**more, **({"text": text} if text else {})}
@@ -133,10 +133,10 @@ def _said(words: Sequence[str], **more: Any) -> dict[str, Any]:
 
 def half_first(words: Sequence[str]) -> tuple[bool, list[str]]:
     """Strip a leading "half of" or "in half". Return whether it was there, and the other words."""
-    at = int(words[:1] != [] and words[0].casefold() in BEFORE_HALF)
-    if len(words) == at or words[at].casefold().strip(",") not in HALF:
+    index = int(words[:1] != [] and words[0].casefold() in BEFORE_HALF)
+    if len(words) == index or words[index].casefold().strip(",") not in HALF:
         return False, list(words)
-    rest = words[at + 1 :]
+    rest = words[index + 1 :]
     if rest[:1] and rest[0].casefold() in {"a", "an", "ein", "een", "un", "une"}:
         return False, list(words)  # "half a litre"
     return True, list(rest[1:] if rest[:1] and rest[0].casefold() in OF else rest)
@@ -175,22 +175,24 @@ def _amount_end(session: Session, words: Sequence[str]) -> int:
     from passby.node.parsing.amount_words import CONTAINERS
     from passby.node.parsing.amounts import AmbiguousMeasure, parse_amount
 
-    most = next((at for at, word in enumerate(words) if word in OF), len(words))
-    for end in range(min(_AMOUNT_WORDS, most), 0, -1):
+    limit = next((index for index, word in enumerate(words) if word in OF), len(words))
+    for end in range(min(_AMOUNT_WORDS_MAX, limit), 0, -1):
         last = words[end - 1].casefold().rstrip(",;:")
         try:
-            found = parse_amount(" ".join(words[:end]).rstrip(",;:"), measure_of(session, None))
+            amount = parse_amount(" ".join(words[:end]).rstrip(",;:"), measure_of(session, None))
         except AmbiguousMeasure:
             return end
         except UsageError:
             continue
         # In "2 eggs", only "2" is the amount, because "eggs" names the item.
-        if end == 1 or last in CONTAINERS or found.unit.value != "H87":
+        if end == 1 or last in CONTAINERS or amount.unit.value != "H87":
             return end
     return 0
 
 
-def _taken(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int, list[str]]:
+def _parse_item_and_amount(
+    session: Session, typed: Sequence[str]
+) -> tuple[NamedThing, int, list[str]]:
     """Parse words into the item that they name, an amount and the leftover words.
 
     The amount is in the item's unit, and is 0 if the words give none.
@@ -199,82 +201,84 @@ def _taken(session: Session, typed: Sequence[str]) -> tuple[NamedThing, int, lis
         UsageError: the amount exceeds the item's quantity.
     """
     is_half, words = half_first(" ".join(typed).split())
-    much = None
+    amount_text = None
     if not is_half:
-        much, words = much_first(session, words)
-    named = thing_in(session, "owned", words)
-    rest = named.rest
+        amount_text, words = much_first(session, words)
+    target = thing_in(session, "owned", words)
+    rest = target.rest
     while rest and rest[0].casefold() in {"is", "it"}:
         rest = rest[1:]
-    if much is None and rest:
+    if amount_text is None and rest:
         if (word := rest[0].casefold().strip(",")) in ALL | EMPTY:
-            thing = session.get(f"/v1/things/{named.id}")
+            item = session.get(f"/v1/things/{target.id}")
             # An empty battery still exists, but an empty bottle of oil is used up.
-            stays = word in EMPTY and unit_of(thing) == "H87"
-            return named, 0 if stays else thing["amount"], rest if stays else rest[1:]
+            still_exists = word in EMPTY and unit_of(item) == "H87"
+            return target, 0 if still_exists else item["amount"], rest if still_exists else rest[1:]
         if end := _amount_end(session, rest):
-            much, rest = " ".join(rest[:end]).rstrip(",;:"), rest[end:]
+            amount_text, rest = " ".join(rest[:end]).rstrip(",;:"), rest[end:]
         elif not is_half:
             is_half, rest = half_first(rest)
     if is_half:
-        return named, half_of(session, session.get(f"/v1/things/{named.id}")), rest
-    if much is None:
-        return named, 0, rest
-    thing = session.get(f"/v1/things/{named.id}")
-    amount = in_unit(amount_option(session, much, None), unit_of(thing))
-    if amount > thing["amount"]:
-        left = formatting.amount(thing["amount"], unit_of(thing))
+        return target, half_of(session, session.get(f"/v1/things/{target.id}")), rest
+    if amount_text is None:
+        return target, 0, rest
+    item = session.get(f"/v1/things/{target.id}")
+    amount = in_unit(amount_option(session, amount_text, None), unit_of(item))
+    if amount > item["amount"]:
+        left = formatting.amount(item["amount"], unit_of(item))
         raise UsageError(
-            _("Of {name} only {left} is left.", name=name_of(thing), left=left),
-            session.line(f"thing show {formatting.short(named.id)}"),
+            _("Of {name} only {left} is left.", name=name_of(item), left=left),
+            session.line(f"thing show {formatting.short(target.id)}"),
         )
-    return named, amount, rest
+    return target, amount, rest
 
 
 # --- events --------------------------------------------------------------------------------
 
 
-@_event("open", "passby thing open brake fluid", "passby thing open jam --when yesterday")
+@_event_command("open", "passby thing open brake fluid", "passby thing open jam --when yesterday")
 def thing_open(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that you have opened something.
 
     It may keep less long from then on.
     """
-    named = thing_in(session, "owned", typed)
-    _write(session, named.id, _said(named.rest, kind="opened", **more))
+    target = thing_in(session, "owned", typed)
+    _write(session, target.id, _event_body(target.rest, kind="opened", **more))
 
 
-@_event("use", "passby thing use oil 200 ml", "passby thing use oil all")
+@_event_command("use", "passby thing use oil 200 ml", "passby thing use oil all")
 def thing_use(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note how much of something you have used.
 
     `all` means that nothing is left. You can also say how much is left: jam 2 left.
     """
-    named, amount, rest = _taken(session, typed)
+    target, amount, rest = _parse_item_and_amount(session, typed)
     if amount and len(rest) == 1 and rest[0].casefold() in LEFT:
-        there = session.get(f"/v1/things/{named.id}")["amount"]
-        if amount == there:
-            show_thing(session, named.id)  # Nothing was used, so there is no event.
+        available = session.get(f"/v1/things/{target.id}")["amount"]
+        if amount == available:
+            show_thing(session, target.id)  # Nothing was used, so there is no event.
             return
-        amount, rest = there - amount, []
-    _write(session, named.id, _said(rest, kind="used", amount=amount, **more))
+        amount, rest = available - amount, []
+    _write(session, target.id, _event_body(rest, kind="used", amount=amount, **more))
 
 
-@_event("mend", "passby thing mend bike new chain, by Farid")
+@_event_command("mend", "passby thing mend bike new chain, by Farid")
 def thing_mend(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note what was repaired, and who did it."""
-    named = thing_in(session, "owned", typed)
-    _write(session, named.id, _said(named.rest, kind="repaired", **more))
+    target = thing_in(session, "owned", typed)
+    _write(session, target.id, _event_body(target.rest, kind="repaired", **more))
 
 
-@_event("measure", "passby thing measure battery charge 80 %", "passby thing measure car 84000 km")
+@_event_command(
+    "measure", "passby thing measure battery charge 80 %", "passby thing measure car 84000 km"
+)
 def thing_measure(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note what you have measured.
 
     Say what it is, the number and its unit: charge 80 %.
     """
-    named = thing_in(session, "owned", typed)
-    _write(session, named.id, {"kind": "measured", **measured(named.rest), **more})
+    target = thing_in(session, "owned", typed)
+    _write(session, target.id, {"kind": "measured", **measured(target.rest), **more})
 
 
 def measured(words: Sequence[str]) -> dict[str, Any]:
@@ -285,138 +289,149 @@ def measured(words: Sequence[str]) -> dict[str, Any]:
     """
     if not words:
         raise UsageError("What have you measured?", "Say it like this: charge 80 %")
-    said = [part for word in words for part in _apart(word)]
-    at = next((at for at, word in enumerate(said) if word[0].isdecimal()), None)
-    if at is None:
-        return {"text": " ".join(said)}
-    what, unit = " ".join(said[:at]), " ".join(said[at + 1 :])
-    number, value = said[at].replace(",", "."), None
+    tokens = [part for word in words for part in _split_number_and_unit(word)]
+    index = next((index for index, word in enumerate(tokens) if word[0].isdecimal()), None)
+    if index is None:
+        return {"text": " ".join(tokens)}
+    quantity_name, unit = " ".join(tokens[:index]), " ".join(tokens[index + 1 :])
+    number, value = tokens[index].replace(",", "."), None
     if number.isdecimal():
         value = int(number)
     elif unit.casefold() in THOUSANDTHS and number.replace(".", "", 1).isdecimal():
         value, unit = round(float(number) * 1000), THOUSANDTHS[unit.casefold()]
     if value is None:
-        return {"text": " ".join(said)}
-    return {"value": value, **({"what": what} if what else {}), **({"unit": unit} if unit else {})}
+        return {"text": " ".join(tokens)}
+    return {
+        "value": value,
+        **({"what": quantity_name} if quantity_name else {}),
+        **({"unit": unit} if unit else {}),
+    }
 
 
-def _apart(word: str) -> list[str]:
+def _split_number_and_unit(word: str) -> list[str]:
     """Split a word such as "80%" or "12.4V" into number and unit. Other words stay whole."""
     end = next(
-        (at for at, letter in enumerate(word) if not (letter.isdecimal() or letter in ".,")), 0
+        (index for index, letter in enumerate(word) if not (letter.isdecimal() or letter in ".,")),
+        0,
     )
     return [word[:end], word[end:]] if end and word[0].isdecimal() else [word]
 
 
-@_event("put", "passby thing put new battery in car", "passby thing put car new battery")
+@_event_command("put", "passby thing put new battery in car", "passby thing put car new battery")
 def thing_put(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that a part was put in."""
-    _part(session, typed, {"kind": "part_in", **more})
+    _record_part_change(session, typed, {"kind": "part_in", **more})
 
 
-@_event("take", "passby thing take old battery out of car", "passby thing take car old battery")
+@_event_command(
+    "take", "passby thing take old battery out of car", "passby thing take car old battery"
+)
 def thing_take(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that a part was taken out."""
-    _part(session, typed, {"kind": "part_out", **more})
+    _record_part_change(session, typed, {"kind": "part_out", **more})
 
 
-def _part(session: Session, typed: Sequence[str], body: dict[str, Any]) -> None:
+def _record_part_change(session: Session, typed: Sequence[str], body: dict[str, Any]) -> None:
     """Record that a part was fitted or removed, given "battery in car" or "car battery"."""
-    part, whole = _two(typed)
-    if whole:
-        thing = which(session, "owned", whole)
+    part, item_words = _split_at_connector(typed)
+    if item_words:
+        item_id = which(session, "owned", item_words)
     else:
-        named = thing_in(session, "owned", typed)
-        thing, part = named.id, named.rest
+        target = thing_in(session, "owned", typed)
+        item_id, part = target.id, target.rest
     if not part:
         raise UsageError("Which part?", session.line("thing put new battery in car"))
-    _write(session, thing, {**body, "what": " ".join(part)})
+    _write(session, item_id, {**body, "what": " ".join(part)})
 
 
-def _two(typed: Sequence[str]) -> tuple[list[str], list[str]]:
+def _split_at_connector(typed: Sequence[str]) -> tuple[list[str], list[str]]:
     """Return the words before and after a connector such as "in", "out of" or "and".
 
     Without a connector, the first list has all the words and the second is empty.
     """
     words = " ".join(typed).split()
-    places = [at for at, word in enumerate(words) if word.casefold() in BETWEEN]
-    if not places or places[0] == 0 or places[-1] == len(words) - 1:
+    positions = [index for index, word in enumerate(words) if word.casefold() in BETWEEN]
+    if not positions or positions[0] == 0 or positions[-1] == len(words) - 1:
         return words, []
-    return words[: places[0]], words[places[-1] + 1 :]
+    return words[: positions[0]], words[positions[-1] + 1 :]
 
 
-@_event("lose", "passby thing lose umbrella")
+@_event_command("lose", "passby thing lose umbrella")
 def thing_lose(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that something is lost or stolen."""
-    named = thing_in(session, "owned", typed)
-    _write(session, named.id, _said(named.rest, kind="lost", **more))
+    target = thing_in(session, "owned", typed)
+    _write(session, target.id, _event_body(target.rest, kind="lost", **more))
 
 
-@_event("find", "passby thing find umbrella")
+@_event_command("find", "passby thing find umbrella")
 def thing_find(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that something lost is here again.
 
     What is not lost is looked for, and shown with where it lies.
     """
-    if not any(one["is_lost"] for one in session.get("/v1/things")["things"]):
+    if not any(item["is_lost"] for item in session.get("/v1/things")["things"]):
         show_found(session, typed)
         return
-    named = thing_in(session, "missing", typed)
-    if not session.get(f"/v1/things/{named.id}")["is_lost"]:
-        show_thing(session, named.id)
+    target = thing_in(session, "missing", typed)
+    if not session.get(f"/v1/things/{target.id}")["is_lost"]:
+        show_thing(session, target.id)
         return
-    _write(session, named.id, _said(named.rest, kind="found", **more))
+    _write(session, target.id, _event_body(target.rest, kind="found", **more))
 
 
-@_event("recycle", "passby thing recycle old radio at the recycling yard")
+@_event_command("recycle", "passby thing recycle old radio at the recycling yard")
 def thing_recycle(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that something was recycled.
 
     All of it, unless you say how much.
     """
-    named, amount, rest = _taken(session, typed)
-    _write(session, named.id, _said(rest, kind="recycled", amount=amount, **more))
+    target, amount, rest = _parse_item_and_amount(session, typed)
+    _write(session, target.id, _event_body(rest, kind="recycled", amount=amount, **more))
 
 
-@_event("throw-away", "passby thing throw-away milk 200 ml", "passby thing throw-away old radio")
+@_event_command(
+    "throw-away", "passby thing throw-away milk 200 ml", "passby thing throw-away old radio"
+)
 def thing_throw_away(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note that something is broken or went to waste.
 
     All of it, unless you say how much.
     """
-    named, amount, rest = _taken(session, typed)
-    _write(session, named.id, _said(rest, kind="wasted", amount=amount, **more))
+    target, amount, rest = _parse_item_and_amount(session, typed)
+    _write(session, target.id, _event_body(rest, kind="wasted", amount=amount, **more))
 
 
-@_event("sold", "passby thing sold bike 40 euro", "passby thing sold 2 chairs for 15 euro")
+@_event_command("sold", "passby thing sold bike 40 euro", "passby thing sold 2 chairs for 15 euro")
 def thing_sold(session: Session, typed: Sequence[str], more: dict[str, Any]) -> None:
     """Note what you sold or gave away without passby.
 
     All of it, unless you say how much. You can also say: passby thing gave lamp to my sister
     """
-    words, price = _before_price(" ".join(typed).split())
-    named, amount, rest = _taken(session, words)
-    _write(session, named.id, _said([*rest, *price], kind="handed_on", amount=amount, **more))
+    words, price = _split_price(" ".join(typed).split())
+    target, amount, rest = _parse_item_and_amount(session, words)
+    _write(
+        session, target.id, _event_body([*rest, *price], kind="handed_on", amount=amount, **more)
+    )
 
 
-def _before_price(words: list[str]) -> tuple[list[str], list[str]]:
+def _split_price(words: list[str]) -> tuple[list[str], list[str]]:
     """Split the words where a price begins, so that its number is not read as an amount.
 
     The second list is empty if there is no price.
     """
     from passby.node.parsing.prices import parse_price
 
-    for at in range(1, len(words)):
-        is_for = words[at - 1].casefold() in _FOR
-        if words[at][0].isalpha():
+    for index in range(1, len(words)):
+        is_for = words[index - 1].casefold() in _PRICE_PREPOSITIONS
+        if words[index][0].isalpha():
             continue
         for size in (2, 1):
-            said = " ".join(words[at : at + size]).rstrip(",;:")
-            if said.isdecimal() and not is_for:
+            price_text = " ".join(words[index : index + size]).rstrip(",;:")
+            if price_text.isdecimal() and not is_for:
                 continue  # a bare number is an amount: "sold eggs 6"
             with suppress(UsageError):
-                parse_price(said, "EUR")
-                return words[: at - is_for], words[at - is_for :]
+                parse_price(price_text, "EUR")
+                return words[: index - is_for], words[index - is_for :]
     return words, []
 
 
@@ -427,24 +442,28 @@ def _before_price(words: list[str]) -> tuple[list[str], list[str]]:
 @click.argument("thing", nargs=-1)
 def thing_undo(session: Session, *, thing: tuple[str, ...]) -> None:
     """Take back what you noted last, unless others have seen it."""
-    answer = session.post(f"/v1/things/{which(session, 'owned', thing)}/take-back")
-    session.out(answer, lambda: [name_of(answer), *history_lines(answer)])
+    response = session.post(f"/v1/things/{which(session, 'owned', thing)}/take-back")
+    session.out(response, lambda: [name_of(response), *history_lines(response)])
 
 
 @command("split", "passby thing split oil 200 ml")
 @click.argument("thing", nargs=-1, required=True, metavar="THING AMOUNT")
 def thing_split(session: Session, *, thing: tuple[str, ...]) -> None:
     """Put part of something by itself. It keeps its history."""
-    named, amount, __ = _taken(session, thing)
+    target, amount, __ = _parse_item_and_amount(session, thing)
     if not amount:
         raise UsageError("How much of it?", session.line("thing split oil 200 ml"))
-    new = session.post(f"/v1/things/{named.id}/split", {"amount": amount})
+    new_item = session.post(f"/v1/things/{target.id}/split", {"amount": amount})
     session.out(
-        new,
+        new_item,
         lambda: [
-            _("{much} of {name} is a thing of its own now.", much=much_of(new), name=name_of(new)),
+            _(
+                "{much} of {name} is a thing of its own now.",
+                much=much_of(new_item),
+                name=name_of(new_item),
+            ),
             *formatting.facts(
-                [("its history", session.line(f"thing show {formatting.short(new['id'])}"))]
+                [("its history", session.line(f"thing show {formatting.short(new_item['id'])}"))]
             ),
         ],
     )
@@ -454,16 +473,19 @@ def thing_split(session: Session, *, thing: tuple[str, ...]) -> None:
 @click.argument("things", nargs=-1, required=True, metavar="THING into THING")
 def thing_merge(session: Session, *, things: tuple[str, ...]) -> None:
     """Put all of one thing to another of the same kind."""
-    one, other = _two(things)
-    if not other and len(one) == 2:  # two names of one word each
-        one, other = one[:1], one[1:]
-    if not other:
+    source_words, target_words = _split_at_connector(things)
+    if not target_words and len(source_words) == 2:  # two names of one word each
+        source_words, target_words = source_words[:1], source_words[1:]
+    if not target_words:
         raise UsageError("Which two?", session.line("thing merge new oil into old oil"))
-    gone, into = which(session, "owned", one), which(session, "owned", other)
-    answer = session.post(f"/v1/things/{into}/merge", {"other": gone})
+    source_id, target_id = (
+        which(session, "owned", source_words),
+        which(session, "owned", target_words),
+    )
+    response = session.post(f"/v1/things/{target_id}/merge", {"other": source_id})
     session.out(
-        answer,
-        lambda: [_("{name}: {much} now.", name=name_of(answer), much=much_of(answer))],
+        response,
+        lambda: [_("{name}: {much} now.", name=name_of(response), much=much_of(response))],
     )
 
 

@@ -69,9 +69,9 @@ class Histories:
     """Serves item histories to peers, and fetches, verifies and caches those of other people."""
 
     def __init__(self, network: Network, identities: PeerIdentities) -> None:
-        self.own: OwnHistory = _none
+        self.own: OwnHistory = _no_history
         """Hook that returns the histories of the user's own items. The inventory sets it."""
-        self.warned_of: Callable[[bytes], Awaitable[bool]] = _no
+        self.warned_of: Callable[[bytes], Awaitable[bool]] = _no_warning
         """Hook that returns whether an offer has warnings that the user must see before buying."""
         self.bytes_asked = 0
         """Total bytes charged for outgoing history requests, by which callers limit their traffic.
@@ -79,17 +79,17 @@ class Histories:
         self._network = network
         self._identities = identities
         self._kept: OrderedDict[bytes, bytes] = OrderedDict()
-        self._kept_bytes = 0
-        self._coming: dict[bytes, trio.Event] = {}
+        self._cache_bytes = 0
+        self._in_flight: dict[bytes, trio.Event] = {}
         self._false: OrderedDict[tuple[bytes, bytes], tuple[Code, str]] = OrderedDict()
         """The error code and detail of each invalid history, by entry id and sender's device key.
 
         The exception itself is not stored, because it would keep all the parsed data alive.
         """
-        self._given = Buckets[PeerId](
+        self._serve_limits = Buckets[PeerId](
             HISTORY_PEER_BYTES_PER_S, HISTORY_PEER_BURST, HISTORY_PEERS_METERED_MAX
         )
-        self._passed = Buckets[PeerId](
+        self._forward_limits = Buckets[PeerId](
             HISTORY_PEER_PASSED_PER_S, HISTORY_PEER_PASSED_BURST, HISTORY_PEERS_METERED_MAX
         )
         network.handle(THING_PROTOCOL, self._serve)
@@ -104,59 +104,59 @@ class Histories:
         Raises:
             RemoteError: the seller supplied an invalid history, and no peer supplied a valid one.
         """
-        while (coming := self._coming.get(entry)) is not None:
-            await coming.wait()
-        found = await self._find(entry, lister, HISTORY_HOPS_MAX, None)
-        if found is None:
-            if (fault := self._false.get((entry, lister))) is not None:
-                raise RemoteError(*fault)
+        while (in_flight := self._in_flight.get(entry)) is not None:
+            await in_flight.wait()
+        encoded = await self._find(entry, lister, HISTORY_HOPS_MAX, None)
+        if encoded is None:
+            if (failure := self._false.get((entry, lister))) is not None:
+                raise RemoteError(*failure)
             return None
-        return await _checked(found)
+        return await _verify(encoded)
 
     async def _find(
-        self, entry: bytes, lister: bytes, hops: int, asker: PeerId | None
+        self, entry: bytes, lister: bytes, hops: int, requester: PeerId | None
     ) -> bytes | None:
-        if (own := await self.own(entry)) is not None:
-            return own
-        if (kept := self._kept.get(entry)) is not None:
+        if (own_history := await self.own(entry)) is not None:
+            return own_history
+        if (cached := self._kept.get(entry)) is not None:
             self._kept.move_to_end(entry)
-            return kept
-        if (coming := self._coming.get(entry)) is not None:
+            return cached
+        if (in_flight := self._in_flight.get(entry)) is not None:
             # A forwarded request must not wait for the fetch, which may itself depend on that peer.
-            if asker is None:
-                await coming.wait()
+            if requester is None:
+                await in_flight.wait()
             return self._kept.get(entry)
-        self._coming[entry] = trio.Event()
+        self._in_flight[entry] = trio.Event()
         try:
-            return await self._fetch(entry, lister, hops, asker)
+            return await self._fetch(entry, lister, hops, requester)
         finally:
-            self._coming.pop(entry).set()
+            self._in_flight.pop(entry).set()
 
     async def _fetch(
-        self, entry: bytes, lister: bytes, hops: int, asker: PeerId | None
+        self, entry: bytes, lister: bytes, hops: int, requester: PeerId | None
     ) -> bytes | None:
-        peers = [peer for peer in self._network.peers() if peer != asker]
+        peers = [peer for peer in self._network.peers() if peer != requester]
         peers.sort(key=lambda peer: self._identities.of(peer) != lister)
         del peers[HISTORY_PEERS_ASKED:]
-        for further in (0, hops) if hops else (0,):
+        for request_hops in (0, hops) if hops else (0,):
             for peer in peers:
-                if found := await self._ask(peer, entry, further):
-                    self._keep(entry, found)
-                    return found
+                if encoded := await self._request(peer, entry, request_hops):
+                    self._keep(entry, encoded)
+                    return encoded
         return None
 
-    async def _ask(self, peer: PeerId, entry: bytes, hops: int) -> bytes:
+    async def _request(self, peer: PeerId, entry: bytes, hops: int) -> bytes:
         """Request a history from one peer and verify it. Return b"" if it is missing or invalid."""
-        question = bytes([hops]) + entry
-        framed = encode_uvarint(len(question)) + question
+        request = bytes([hops]) + entry
+        framed = encode_uvarint(len(request)) + request
         try:
-            answer = await ask(self._network, peer, THING_PROTOCOL, framed, THING_HISTORY_MAX)
+            response = await ask(self._network, peer, THING_PROTOCOL, framed, THING_HISTORY_MAX)
         except RemoteError as error:
-            answer = self._refused(peer, error)
-        self.bytes_asked += max(len(answer), HISTORY_ASKED_BYTES)
+            response = self._handle_peer_error(peer, error)
+        self.bytes_asked += max(len(response), HISTORY_ASKED_BYTES)
         try:
-            if answer:
-                history, _ = await _checked(answer)
+            if response:
+                history, _ = await _verify(response)
                 if history.thing.id != entry:
                     raise RemoteError(Code.BAD_FIELD, "another history than was asked for")
         except RemoteError as error:
@@ -164,10 +164,10 @@ class Histories:
                 self._false[entry, author] = error.code, error.detail
                 if len(self._false) > HISTORIES_FALSE_MAX:
                     self._false.popitem(last=False)
-            return self._refused(peer, error)
-        return answer
+            return self._handle_peer_error(peer, error)
+        return response
 
-    def _refused(self, peer: PeerId, error: RemoteError) -> bytes:
+    def _handle_peer_error(self, peer: PeerId, error: RemoteError) -> bytes:
         log.debug("%s gives no history: %s", peer, error)
         if error.penalty:
             self._network.penalise(peer, error.penalty)
@@ -175,47 +175,47 @@ class Histories:
 
     def _keep(self, entry: bytes, history: bytes) -> None:
         self._kept[entry] = history
-        self._kept_bytes += len(history)
-        while self._kept_bytes > HISTORIES_KEPT_BYTES:
-            _, gone = self._kept.popitem(last=False)
-            self._kept_bytes -= len(gone)
+        self._cache_bytes += len(history)
+        while self._cache_bytes > HISTORIES_KEPT_BYTES:
+            _, evicted = self._kept.popitem(last=False)
+            self._cache_bytes -= len(evicted)
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
-            question = await read_framed(stream, 1 + HASH_BYTES)
-            if len(question) != 1 + HASH_BYTES or question[0] > HISTORY_HOPS_MAX:
+            request = await read_framed(stream, 1 + HASH_BYTES)
+            if len(request) != 1 + HASH_BYTES or request[0] > HISTORY_HOPS_MAX:
                 raise RemoteError(Code.MALFORMED, "no question for a history")
-            hops, entry = question[0], question[1:]
-            said = b""
+            hops, entry = request[0], request[1:]
+            response = b""
             # The lookup is charged too, even if the response then exceeds the peer's rate limit.
-            if self._given.take(stream.peer, trio.current_time(), HISTORY_QUESTION_BYTES):
-                said = await self._said(entry, hops, stream.peer)
-            if not self._given.take(stream.peer, trio.current_time(), len(said)):
-                said = b""
-            await stream.send_all(encode_uvarint(len(said)) + said)
+            if self._serve_limits.take(stream.peer, trio.current_time(), HISTORY_QUESTION_BYTES):
+                response = await self._lookup_for_peer(entry, hops, stream.peer)
+            if not self._serve_limits.take(stream.peer, trio.current_time(), len(response)):
+                response = b""
+            await stream.send_all(encode_uvarint(len(response)) + response)
 
-    async def _said(self, entry: bytes, hops: int, asker: PeerId) -> bytes:
-        found = await self.own(entry) or self._kept.get(entry)
-        if not found and hops and self._passed.take(asker, trio.current_time()):
-            found = await self._find(entry, b"", hops - 1, asker)
-        return found or b""
+    async def _lookup_for_peer(self, entry: bytes, hops: int, requester: PeerId) -> bytes:
+        encoded = await self.own(entry) or self._kept.get(entry)
+        if not encoded and hops and self._forward_limits.take(requester, trio.current_time()):
+            encoded = await self._find(entry, b"", hops - 1, requester)
+        return encoded or b""
 
 
-async def _none(_entry: bytes) -> None:
+async def _no_history(_entry: bytes) -> None:
     return None
 
 
-async def _no(_lot: bytes) -> bool:
+async def _no_warning(_lot: bytes) -> bool:
     return False
 
 
-async def _checked(data: bytes) -> tuple[ThingHistory, CheckedHistory]:
+async def _verify(data: bytes) -> tuple[ThingHistory, CheckedHistory]:
     """Parse and verify an encoded history, in a worker thread if it is large."""
 
-    def read() -> tuple[ThingHistory, CheckedHistory]:
+    def parse_and_verify() -> tuple[ThingHistory, CheckedHistory]:
         history = read_history(data)
         return history, check(history)
 
     if len(data) <= HISTORY_CHECKED_AT_ONCE:
-        return read()
-    return await trio.to_thread.run_sync(read)
+        return parse_and_verify()
+    return await trio.to_thread.run_sync(parse_and_verify)
