@@ -1,1 +1,1 @@
-"""Who said what, in which order, for good."""
+"""The ledger: validation, storage, sync and auditing of signed, append-only chains."""
