@@ -1,1 +1,4 @@
-"""What participants may say, and the rules they say it by."""
+"""Wire formats and validation rules of the passby protocol, without any I/O.
+
+The specification is in docs/reference/protocol/.
+"""

@@ -1,14 +1,15 @@
-"""Backups that others keep: what two nodes say when one is left, or fetched again.
+"""Messages for storing an encrypted backup on another node (the keeper) and fetching it.
 
     KEEP  = msgpack [1, certificate, made_at_ms, size, digest b32, signature b64]
-    FETCH = msgpack [2, root b32, device]        the first hex digits of its key, "" for any
+    FETCH = msgpack [2, root b32, device]        device: hex prefix of its key, "" for any
 
-A backup is sealed for its person's root, and anybody can seal something for a root. So the device
-that made it signs for it, and its certificate says whose device it is: the keeper hands out the
-KEEP as it came, and who restores knows that no keeper has made the backup up.
+A backup is encrypted to its owner's public root key, which anyone can do, so successful decryption
+does not prove that it is authentic. The device that made the backup therefore signs the KEEP
+header, and the certificate in the header links that device to the root key. The keeper returns the
+header unchanged, so the owner can verify that the keeper did not forge the backup.
 
-Who fetches signs with the root key what only this stream has: the keeper's nonce, and who both ends
-are.
+To fetch a backup, the client signs the keeper's nonce and both peer ids with the root key. The
+signature is thus valid for one stream only.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ KEEP_PREFIX: Final = b"\x01PK1"
 NONCE_BYTES: Final = 32
 DIGEST_BYTES: Final = 32
 KEEP_MAX: Final = STATEMENT_MAX + 2 * SIGNATURE_BYTES + DIGEST_BYTES + 32
-"""A KEEP: a certificate, a signature and a digest, two numbers, and what msgpack adds."""
+"""Maximum size of a KEEP header in bytes.
+
+Leaves room for a certificate, a signature, a digest, two integers and msgpack overhead.
+"""
 _KEEP: Final = 1
 _FETCH: Final = 2
 _TIME_MAX: Final = 2**53
@@ -42,64 +46,71 @@ _HEX: Final = frozenset("0123456789abcdef")
 
 
 class KeepStatus(IntEnum):
-    """What a keeper answers."""
+    """Status with which a node that stores backups for others (the keeper) answers a request."""
 
     KEPT = 0
-    """It is on the keeper's disk, in place of the one before."""
+    """The backup is on the keeper's disk and has replaced the device's previous backup."""
     SEND = 1
-    """It may be sent now."""
+    """The keeper accepted the header and is ready to receive the backup."""
     NOT_SERVED = 2
-    """Nothing is kept here for this device."""
+    """The keeper does not store backups for this device."""
     TOO_LARGE = 3
-    """It is larger than this keeper takes."""
+    """The backup exceeds the keeper's size limit."""
     NOT_NOW = 4
-    """No room, too much at once, or not newer than the one that is kept."""
+    """The keeper is full or busy, or the backup is not newer than the stored one."""
 
 
 @dataclass(frozen=True, slots=True)
 class KeepBackup:
-    """A device's word about a backup that it has made."""
+    """Signed header with which a device asks another node to store its encrypted backup."""
 
     certificate: Certificate
     made_at_ms: int
     size: int
-    """Bytes of the sealed backup."""
+    """Size of the encrypted backup in bytes."""
     digest: bytes
     signature: bytes
 
     @classmethod
     def sign(cls, certificate: Certificate, key: SigningKey, made_at_ms: int, data: bytes) -> Self:
-        """Return the word of the device with this `key` about the sealed backup `data`."""
+        """Return a header for the encrypted backup `data`, signed with the device key `key`."""
         digest = hashlib.sha256(data).digest()
         signature = key.sign(_keeping(made_at_ms, len(data), digest))
         return cls(certificate, made_at_ms, len(data), digest, signature)
 
     def encode(self) -> bytes:
-        """Return it as it travels, without its length."""
+        """Return the header's wire bytes, without a length prefix."""
         return encode(
             [_KEEP, self.certificate.raw, self.made_at_ms, self.size, self.digest, self.signature]
         )
 
     def is_about(self, data: bytes) -> bool:
-        """Tell whether `data` is the backup that was signed for."""
+        """Return whether `data` has the size and SHA-256 digest that this header states."""
         return len(data) == self.size and hashlib.sha256(data).digest() == self.digest
 
 
 @dataclass(frozen=True, slots=True)
 class FetchBackup:
-    """Somebody says to be the person with this root, and will have to prove it."""
+    """Request for a stored backup of the owner of `root`.
+
+    The client must then prove that it has the private root key.
+    """
 
     root: bytes
     device: str = ""
-    """The first digits, in hex, of the key of the device whose backup is wanted; "" for any."""
+    """Hex prefix of the key of the device whose backup is requested. Empty matches any device."""
 
     def encode(self) -> bytes:
-        """Return it as it travels, without its length."""
+        """Return the request's wire bytes, without a length prefix."""
         return encode([_FETCH, self.root, self.device])
 
 
 def parse_keeper_request(data: bytes) -> KeepBackup | FetchBackup:
-    """Return what a keeper is asked."""
+    """Parse a request to store or fetch a backup, verifying the signature of a KEEP header.
+
+    Raises:
+        RemoteError: the request is malformed, or its certificate or signature is invalid.
+    """
     match decode(data, KEEP_MAX):
         case [int(kind), bytes(root), str(device)] if (
             kind == _FETCH and is_point(root) and len(device) <= 2 * KEY_BYTES and {*device} <= _HEX
@@ -131,17 +142,24 @@ def parse_keeper_request(data: bytes) -> KeepBackup | FetchBackup:
 
 
 def fetching_backup(nonce: bytes, keeper: str, fetcher: str) -> bytes:
-    """Return what a person's root signs to fetch a backup over one stream between two peers."""
+    """Return the challenge that a client signs with the root key to fetch a backup.
+
+    It contains the keeper's nonce and both peer ids, so the signature cannot be replayed on another
+    stream.
+    """
     return KEEP_PREFIX + encode(["fetch", nonce, keeper, fetcher])
 
 
 def parse_fetched(label: bytes, data: bytes, root: bytes) -> KeepBackup:
-    """Return the word of the device that made a fetched backup.
+    """Verify that a fetched backup was made by a device of `root`, and return its header.
 
     Args:
-        label: the KEEP that came with it.
-        data: the sealed backup.
-        root: the public root key of who has fetched it.
+        label: the encoded KEEP header that came with the backup.
+        data: the encrypted backup.
+        root: the public root key of the user who fetched the backup.
+
+    Raises:
+        RemoteError: the header is invalid, belongs to another root key or does not match `data`.
     """
     found = parse_keeper_request(label)
     if not isinstance(found, KeepBackup) or found.certificate.root != root:

@@ -1,9 +1,9 @@
-"""Canonical msgpack and unsigned varints: one value, one encoding.
+"""Canonical msgpack and unsigned varints, in which each value has exactly one encoding.
 
-Whatever is signed or hashed must have exactly one encoding, or two honest nodes could read
-the same bytes differently. Decoders of msgpack accept duplicate keys, over-long integers,
-NaN and extension types without a word, so bytes are accepted only if encoding what was read
-gives the same bytes again. Floats have no place in anything signed; text is NFC.
+Signed or hashed data must be unambiguous, or two honest nodes could interpret the same bytes
+differently. msgpack decoders silently accept duplicate keys, over-long integers, NaN and extension
+types, so `decode` accepts input only if re-encoding the result reproduces it. Floats are not
+allowed, and text must be in Unicode normal form NFC.
 """
 
 from __future__ import annotations
@@ -25,16 +25,21 @@ _PLAIN = {int, bool, bytes, type(None)}
 
 
 def encode(value: Value) -> bytes:
-    """Return the one encoding of `value`, map keys sorted by code point.
+    """Return the canonical msgpack encoding of `value`, with map keys sorted by code point.
 
     Raises:
-        ValueError: the value holds a float, text that is not NFC, or nests too deep.
+        ValueError: the value contains an unsupported type such as a float, an integer beyond 64
+            bits or text that is not NFC, or is nested too deeply.
     """
     return bytes(msgpack.packb(_ordered(value, NESTING_MAX), use_bin_type=True))
 
 
 def decode(data: bytes, max_bytes: int) -> Value:
-    """Return the value of canonical `data`; lists for arrays, dicts for maps."""
+    """Decode canonical msgpack. Arrays become lists and maps become dicts.
+
+    Raises:
+        RemoteError: `data` is longer than `max_bytes`, malformed or not canonical.
+    """
     if len(data) > max_bytes:
         raise RemoteError(Code.TOO_LARGE, f"{len(data)} bytes where at most {max_bytes} may be")
     try:
@@ -47,19 +52,23 @@ def decode(data: bytes, max_bytes: int) -> Value:
             max_ext_len=0,
         )
         _check((value,), NESTING_MAX)
-        # Maps keep the order in which they were read, which has just been checked.
+        # Decoded maps preserve their key order, which has just been checked.
         again = msgpack.packb(value, use_bin_type=True)
-    # msgpack raises ValueError and its children for bad bytes, TypeError for unhashable keys
-    # and RecursionError where nesting outruns its own stack check.
+    # msgpack raises ValueError or a subclass for invalid bytes, TypeError for unhashable keys, and
+    # RecursionError when nesting exceeds its own stack check.
     except (ValueError, TypeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"not canonical msgpack: {error}") from None
     if again != data:
         raise RemoteError(Code.NOT_CANONICAL, "msgpack with a second encoding")
-    return value  # type: ignore[no-any-return]  # every member has just been checked
+    return value  # type: ignore[no-any-return]  # _check validated every member
 
 
 def _check(members: Iterable[object], depth: int) -> None:
-    """Hold what msgpack has read against what may be signed, each container in one call."""
+    """Check recursively that decoded values are allowed in canonical msgpack.
+
+    `depth` is the number of container levels still allowed. Takes all members of a container at
+    once, so that there is one call per container.
+    """
     for member in members:
         if isinstance(member, str):
             _check_text(member)
@@ -82,7 +91,7 @@ def _check(members: Iterable[object], depth: int) -> None:
 
 
 def _check_text(text: str) -> None:
-    # ASCII is NFC, and most of what is said.
+    # Fast path: most text is ASCII, which is always NFC.
     if not text.isascii() and not unicodedata.is_normalized("NFC", text):
         raise ValueError("text is not in NFC")
 
@@ -91,7 +100,7 @@ def _ordered(value: object, depth: int) -> object:
     if isinstance(value, str):
         _check_text(value)
         return value
-    if isinstance(value, int):  # a bool is one, and fits
+    if isinstance(value, int):  # includes bool, which is always in range
         if not _INT_MIN <= value <= _INT_MAX:
             raise ValueError(f"{value} does not fit in 64 bits")
         return value
@@ -109,7 +118,10 @@ def _ordered(value: object, depth: int) -> object:
 
 
 def encode_uvarint(number: int) -> bytes:
-    """Return `number` (0 to 2**63 - 1) in 7-bit groups, least first (multiformats uvarint)."""
+    """Encode `number` (0 to 2**63 - 1) as a multiformats unsigned varint.
+
+    Each byte carries 7 bits, least significant group first.
+    """
     if not 0 <= number < 2**63:
         raise ValueError(f"{number} is no uvarint")
     out = bytearray()
@@ -121,8 +133,12 @@ def encode_uvarint(number: int) -> bytes:
 
 
 def read_uvarint(data: bytes, offset: int, largest: int) -> tuple[int, int]:
-    """Return (number, offset behind it) for the minimal uvarint at `offset`."""
-    # Nearly every length has two bytes.
+    """Read the unsigned varint at `offset` and return (its value, the offset after it).
+
+    Raises:
+        RemoteError: the varint is truncated, not minimally encoded or greater than `largest`.
+    """
+    # Fast path: nearly every length takes two bytes.
     if offset + 1 < len(data) and data[offset] >= 0x80 > data[offset + 1] > 0:
         number = data[offset] & 0x7F | data[offset + 1] << 7
         if number <= largest:
@@ -147,7 +163,11 @@ def read_uvarint(data: bytes, offset: int, largest: int) -> tuple[int, int]:
 
 
 def read_bytes(data: bytes, offset: int, length: int) -> tuple[bytes, int]:
-    """Return (the bytes, offset behind them)."""
+    """Read `length` bytes at `offset` and return (the bytes, the offset after them).
+
+    Raises:
+        RemoteError: `data` is too short.
+    """
     end = offset + length
     if end > len(data):
         raise RemoteError(Code.MALFORMED, "bytes are cut off")

@@ -1,14 +1,20 @@
-"""Talk: what two devices say to each other beside the ledger, signed, then sealed to one of them.
+"""End-to-end encrypted direct messages between devices, and the mailbox protocol.
 
-    signed  = signature[64] ‖ 0x01 'P' 'T' '1' ‖ msgpack [author, to, at_ms, receipt, kind, about,
-              body]
-    sealed  = first 8 bytes of the reader's box key ‖ crypto_box_seal(signed)
-    message = uvarint length ‖ sealed
-    answer  = status u8 ‖ receipt[16] where the reader has opened it
+Direct messages are not part of the ledger. The sender signs a message and then encrypts it to the
+recipient's box key (X25519) as a libsodium sealed box:
 
-The reader is named within the signature, so that nobody can pass a message on as meant for
-another. The receipt is drawn for one message and known only to who opens it: an answer that
-names it comes from the reader, whoever carries it. Neither author nor kind is seen outside.
+    signed   = signature[64] ‖ 0x01 'P' 'T' '1'
+               ‖ msgpack [author, to, at_ms, receipt, kind, about, body]
+    sealed   = first 8 bytes of the recipient's box key ‖ crypto_box_seal(signed)
+    message  = uvarint length ‖ sealed
+    response = status u8 ‖ receipt[16]        the receipt only with TAKEN and REFUSED
+
+The signature covers the recipient, so nobody can pass a message off as addressed to another device.
+The receipt is a random value that only the sender and the recipient know. A response that contains
+it therefore comes from the recipient, whichever node relays it. The author and the kind are inside
+the encryption.
+
+See docs/reference/protocol/messaging.md.
 """
 
 from __future__ import annotations
@@ -37,7 +43,11 @@ _ID_BYTES: Final = 32
 
 
 class MessageKind(IntEnum):
-    """What a message is about: a request or a lot (QUOTE), a lot (BID, SEEK, FLOORS), a trade."""
+    """Kind of a direct message, which determines the type of its body.
+
+    `Message.about` is the id of a request, offer or trade for QUOTE, of an offer for BID, SEEK and
+    FLOORS, of a trade for PLACE and PAYMENT, and of a trade or listing for SAY (chat).
+    """
 
     QUOTE = 1
     PLACE = 2
@@ -49,16 +59,16 @@ class MessageKind(IntEnum):
 
 
 class Status(IntEnum):
-    """What becomes of a message."""
+    """Delivery status with which the recipient responds to a direct message."""
 
     TAKEN = 0
-    """Stored for the person; again is the same."""
+    """The recipient has stored the message. A duplicate gets the same status."""
     NOT_MINE = 1
-    """Sealed to somebody else."""
+    """The message is encrypted to another device's key."""
     NOT_NOW = 2
-    """To be said again later: too many, or what it is about has not arrived."""
+    """Retry later: the sender is rate limited, or the listing or trade is not synced yet."""
     REFUSED = 3
-    """Read, and not wanted: it will not help to say it again."""
+    """The recipient decrypted the message and rejected it. Retrying will not help."""
 
 
 Total = Annotated[int, Meta(ge=0, le=AMOUNT_MAX)]
@@ -66,15 +76,19 @@ Currency = Annotated[str, Meta(pattern=r"^[A-Z]{3}\Z")]
 
 
 class Order(msgspec.Struct, frozen=True):
-    """What one device has another of the same person do: a request to its local API."""
+    """Request to run a local API call on another device of the same user."""
 
     path: Annotated[str, Meta(min_length=1, max_length=200)]
     body: Annotated[bytes, Meta(max_length=ORDER_MAX)]
-    """JSON."""
+    """Body of the API request, as JSON."""
 
 
 class OrderResult(msgspec.Struct, frozen=True):
-    """What came of the order that a message brought: the API's answer, JSON."""
+    """API response to an `Order`, a request that was run on another device of the same user.
+
+    `order` is the id of the message that carried the request, `status` is the HTTP status code, and
+    `body` is JSON.
+    """
 
     order: Hash
     status: Annotated[int, Meta(ge=100, le=599)]
@@ -82,20 +96,19 @@ class OrderResult(msgspec.Struct, frozen=True):
 
 
 class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a person says; of a PLACE, where to come.
+    """Body of a chat message (SAY) or of a message that gives the meeting place (PLACE).
 
     Attributes:
-        text: words for people, whatever else is said.
-        until_ms: asks, about a trade, for another day: the hand-over is put off until then once
-            every party has said the same.
-        refunded_minor: tells, about a trade, how much of what was paid its author has given back,
-            in all.
-        paid_minor: tells, about a trade, how much its author has paid. It settles nothing: only
-            the receipt of whoever gets the money does.
-        order: between devices of one person.
-        outcome: the answer to it.
-        codes: the secret from which the sender's hand-over codes are made, for its person's other
-            devices.
+        text: human-readable text, required even if other fields are set.
+        until_ms: a request to postpone the trade's handover until this time. It takes effect once
+            every party has sent the same time.
+        refunded_minor: the total that the sender has refunded in this trade so far.
+        paid_minor: the sum that the sender claims to have paid in this trade. Only the payee's
+            receipt settles the trade.
+        order: an API request for another device of the same user.
+        outcome: the response to such a request.
+        codes: the secret from which the sender derives its handover codes, shared with the same
+            user's other devices.
     """
 
     text: Annotated[str, Meta(min_length=1, max_length=1500)]
@@ -108,7 +121,7 @@ class MessageText(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Payment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """How to pay: an account, or words."""
+    """Payment details sent to a buyer: the payee's name, with an IBAN or free-text instructions."""
 
     name: Annotated[str, Meta(min_length=1, max_length=70)]
     iban: Annotated[str, Meta(pattern=r"^[A-Z]{2}[0-9]{2}[A-Z0-9]{10,30}\Z")] | None = None
@@ -116,7 +129,7 @@ class Payment(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 MICRODEGREES: Final = 1_000_000
-"""In one degree: coordinates are whole numbers of them, some 11 cm."""
+"""Microdegrees per degree. Coordinates are sent as whole microdegrees (about 11 cm)."""
 ExactPlace = tuple[
     Annotated[int, Meta(ge=-90 * MICRODEGREES, le=90 * MICRODEGREES)],
     Annotated[int, Meta(ge=-180 * MICRODEGREES, le=180 * MICRODEGREES)],
@@ -125,9 +138,10 @@ ExactPlace = tuple[
 
 
 class Quote(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A lister's answer to a request or bid: so much of a lot for so much, if proposed in time.
+    """A seller's price for an amount of an offer, sent in response to a request or a bid.
 
-    `at` is the exact place of the lot, for a reader who has to know what the way there costs.
+    The price applies if the recipient proposes a trade by `valid_until_ms`. `at` is the exact
+    location of the goods, for a recipient that needs to calculate the cost of travelling there.
     """
 
     lot: Hash
@@ -141,7 +155,10 @@ class Quote(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Bid(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a taker would give for so much of a lot; a quote answers it."""
+    """The total price that a buyer would pay for an amount of an offer.
+
+    The seller can respond with a `Quote`.
+    """
 
     amount: Amount
     total_minor: Total
@@ -150,7 +167,7 @@ class Bid(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Seek(msgspec.Struct, frozen=True):
-    """A node's bid for a place in a lot's queue; of amount 0, that it wants none any more."""
+    """A node's bid for a place in the queue for an offer. An amount of 0 withdraws the bid."""
 
     amount: Total
     total_minor: Total
@@ -158,13 +175,13 @@ class Seek(msgspec.Struct, frozen=True):
 
 
 class QueueTotals(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a queue answers: whether the bid holds a place, and what each amount takes now.
+    """State of the queue for an offer, which the seller's node sends to a bidder.
 
     Attributes:
-        held: whether it does.
-        totals: amounts and the totals that would have a place, in ascending order of amounts;
-            others are not had.
-        closes_ms: until when bids are collected.
+        held: whether the recipient's bid currently has a place in the queue.
+        totals: pairs of an amount and the lowest total price that would win it, by ascending
+            amount. Amounts that are not listed cannot be won.
+        closes_ms: when bidding closes, in Unix milliseconds.
     """
 
     held: bool
@@ -186,7 +203,7 @@ _BODIES: Final[dict[MessageKind, type[MessageBody]]] = {
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """One message, its signature verified or made."""
+    """A direct message between two devices, decrypted and with a valid signature."""
 
     author: bytes
     to: bytes
@@ -196,11 +213,11 @@ class Message:
     about: bytes
     body: MessageBody
     raw: bytes
-    """As it was signed."""
+    """The signature followed by the signed bytes."""
 
     @property
     def id(self) -> bytes:
-        """SHA-256(0x06 ‖ what is signed): a message said again is the same."""
+        """The message id, SHA-256(0x06 ‖ signed bytes). A resent message has the same id."""
         return hashlib.sha256(b"\x06" + self.raw[SIGNATURE_BYTES:]).digest()
 
 
@@ -213,14 +230,18 @@ def compose(
     about: bytes,
     body: MessageBody,
 ) -> Message:
-    """Sign a message to the device `to`."""
+    """Build and sign a direct message to the device key `to`. The result is not encrypted yet."""
     plain = msgspec.to_builtins(body, builtin_types=(bytes,))
     said = TALK_PREFIX + encode([key.public, to, at_ms, receipt, int(kind), about, plain])
     return parse(key.sign(said) + said)
 
 
 def parse(raw: bytes) -> Message:
-    """Return the message in `raw`, whose signature holds."""
+    """Parse a decrypted direct message and verify its signature.
+
+    Raises:
+        RemoteError: the message is malformed or its signature is invalid.
+    """
     start = SIGNATURE_BYTES + len(TALK_PREFIX)
     if raw[SIGNATURE_BYTES:start] != TALK_PREFIX:
         raise RemoteError(Code.MALFORMED, "not a message")
@@ -255,7 +276,11 @@ def parse(raw: bytes) -> Message:
 
 
 def seal_message(message: Message, box: bytes, entropy: Callable[[int], bytes]) -> bytes:
-    """Return the message as it travels, its length before it, sealed to the box key `box`."""
+    """Encrypt `message` to the recipient's box key `box` and return it with a length prefix.
+
+    Raises:
+        RemoteError: `box` is not a valid X25519 public key.
+    """
     public, secret = crypto_box_seed_keypair(entropy(KEY_BYTES))
     nonce = hashlib.blake2b(public + box, digest_size=24).digest()
     try:
@@ -267,25 +292,33 @@ def seal_message(message: Message, box: bytes, entropy: Callable[[int], bytes]) 
 
 
 def open_message(framed: bytes, own: BoxKey) -> Message | None:
-    """Return the message in a frame, None where it is sealed to somebody else.
+    """Decrypt and parse a direct message, or return None if the key `own` cannot decrypt it.
+
+    `framed` is the encrypted message without its length prefix.
 
     Raises:
-        RemoteError: sealed to this key, and no message.
+        RemoteError: decryption succeeded, but the content is not a valid message.
     """
     if framed[:KEY_ID_BYTES] != own.public[:KEY_ID_BYTES]:
         return None
     raw = own.unseal(framed[KEY_ID_BYTES:])
-    # Eight bytes may be another's, too; or somebody has garbled it on its way.
+    # Decryption can fail if another key has the same 8-byte id, or the data was corrupted in
+    # transit.
     return None if raw is None else parse(raw)
 
 
 def encode_status(status: Status, receipt: bytes = b"") -> bytes:
-    """Return an answer with its length before it."""
+    """Encode the response to a direct message, with a length prefix."""
     return encode_uvarint(1 + len(receipt)) + bytes([status]) + receipt
 
 
 def parse_status(answer: bytes, message: Message) -> Status:
-    """Return what became of `message`; only who opened it can say that it was taken or refused."""
+    """Parse the recipient's response to `message` and return the delivery status.
+
+    Raises:
+        RemoteError: the response is malformed, or reports TAKEN or REFUSED without the message's
+            receipt, which only the real recipient can know.
+    """
     if not answer or answer[0] not in set(Status):
         raise RemoteError(Code.MALFORMED, "an answer that is none")
     status = Status(answer[0])
@@ -297,26 +330,27 @@ def parse_status(answer: bytes, message: Message) -> Status:
     return status
 
 
-# Mail: sealed messages left with a node that holds them for a device that is away.
+# Mailbox protocol: a node (the holder) stores encrypted messages for an offline device (the owner).
 #
-#     request  = uvarint length ‖ kind u8 ‖ what follows
-#     PUT   1    owner b32 ‖ sealed                     a message of `talk`, as it would travel
-#     ASK   2    owner b32 ‖ id b32                     what became of it
-#     NAMED 3    owner b32 ‖ author b32 ‖ signature b64 ‖ sealed
-#     FETCH 4    owner b32
-#     BACK  5    owner b32 ‖ id b32                     do not hold it any more
+#     request  = uvarint length ‖ kind u8 ‖ arguments
+#     PUT   1    owner b32 ‖ sealed                     deposit an encrypted direct message
+#     ASK   2    owner b32 ‖ id b32                     query the status of a message
+#     NAMED 3    owner b32 ‖ author b32 ‖ signature b64 ‖ sealed        a signed PUT
+#     FETCH 4    owner b32                              collect the owner's messages
+#     BACK  5    owner b32 ‖ id b32                     withdraw a message
 #     id       = SHA-256(0x07 ‖ owner ‖ sealed)
-#     answer   = uvarint length ‖ status u8 ‖ (receipt b16)[status 0 or 3]
+#     response = uvarint length ‖ status u8 ‖ (receipt b16)[status 0 or 3]
 #
-# The holder learns to whom, how big and when; by whose hand only where the sender signs, to get a
-# room of its own in a box that others have filled. Its answers 0 and 3 carry the receipt that
-# only who has opened the message knows, so they are the owner's, passed on.
+# The holder learns the recipient, size and time of each message. It learns the author only if the
+# sender signs the request, which a sender does to get its own quota in a mailbox that others have
+# filled. Statuses 0 and 3 carry the receipt from inside the encrypted message, which proves that
+# they come from the owner.
 #
-# Only who has the message can name its id, so whoever does may ask what became of it, and take it
-# back.
+# Computing an id requires the encrypted message, so knowing the id is sufficient authorisation to
+# query or withdraw the message.
 #
-# Who fetches proves the owner's key, by a signature over what only this stream has: the holder's
-# nonce, and who both ends are.
+# To fetch messages, a node signs the holder's nonce and both peer ids with the owner's key. The
+# signature is thus valid for one stream only.
 
 MAIL_PREFIX: Final = b"\x01PM1"
 ID_BYTES: Final = 32
@@ -328,26 +362,26 @@ ANSWER_MAX: Final = 1 + RECEIPT_BYTES
 
 
 class MailStatus(IntEnum):
-    """What becomes of a message that was left; 0 to 3 as `talk.Status`."""
+    """Status with which a mailbox responds to a request. Codes 0, 2 and 3 match `Status`."""
 
     TAKEN = 0
-    """Fetched, and kept by whom it is for."""
+    """The recipient has fetched and stored the message."""
     NOT_NOW = 2
-    """No room, or too much at once: to be tried again later."""
+    """Retry later: the mailbox is full or the sender is rate limited."""
     REFUSED = 3
-    """Fetched, and not wanted."""
+    """The recipient has fetched and rejected the message."""
     HELD = 4
-    """It is on the holder's disk; again is the same."""
+    """The message is on the mailbox's disk. A duplicate gets the same status."""
     CROWDED = 5
-    """No room for who does not say who they are."""
+    """The mailbox's quota for anonymous and unvouched senders is used up."""
     NOT_SERVED = 6
-    """Nothing is held here for this device."""
+    """This node does not run a mailbox for the recipient."""
     UNKNOWN = 7
-    """No such message is held, and no answer to it."""
+    """The mailbox has neither this message nor a delivery result for it."""
     TAKEN_BACK = 9
-    """It was held, and is erased; its owner has not said that it had it."""
+    """The mailbox erased the message on request, before the recipient had acknowledged it."""
     WELCOME = 8
-    """Who fetches is who it says; what is held follows."""
+    """The fetching node has authenticated as the mailbox's owner. The stored messages follow."""
 
 
 _RECEIPTED: Final = frozenset({MailStatus.TAKEN, MailStatus.REFUSED})
@@ -355,7 +389,10 @@ _RECEIPTED: Final = frozenset({MailStatus.TAKEN, MailStatus.REFUSED})
 
 @dataclass(frozen=True, slots=True)
 class MailPut:
-    """A message to be held; `author` where the sender has proven who it is."""
+    """Request to store an encrypted message in the mailbox of the device `owner`.
+
+    `author` is the sender's verified device key, or None if the request was anonymous.
+    """
 
     owner: bytes
     sealed: bytes
@@ -364,7 +401,7 @@ class MailPut:
 
 @dataclass(frozen=True, slots=True)
 class MailAsk:
-    """What became of a message?"""
+    """Request for the delivery status of a message that was deposited in a mailbox."""
 
     owner: bytes
     id: bytes
@@ -372,7 +409,7 @@ class MailAsk:
 
 @dataclass(frozen=True, slots=True)
 class MailBack:
-    """A message that its sender wants back."""
+    """Request by the sender to withdraw a message from a mailbox."""
 
     owner: bytes
     id: bytes
@@ -380,7 +417,7 @@ class MailBack:
 
 @dataclass(frozen=True, slots=True)
 class MailFetch:
-    """Somebody says to be this owner, and will have to prove it."""
+    """Request to collect the messages for `owner`. The client must then prove that it has the key."""
 
     owner: bytes
 
@@ -389,38 +426,45 @@ MailRequest = MailPut | MailAsk | MailBack | MailFetch
 
 
 def mail_id(owner: bytes, sealed: bytes) -> bytes:
-    """Return by what a message that was left is known."""
+    """Return the id that identifies an encrypted message in the mailbox of `owner`."""
     return hashlib.sha256(b"\x07" + owner + sealed).digest()
 
 
 def encode_put(owner: bytes, sealed: bytes) -> bytes:
-    """Return a PUT, its length before it."""
+    """Encode a length-prefixed PUT request, which deposits a message in a mailbox anonymously."""
     return _framed(1, owner, sealed)
 
 
 def encode_ask(owner: bytes, message: bytes) -> bytes:
-    """Return an ASK, its length before it."""
+    """Encode a length-prefixed ASK request for the status of the mail with the id `message`."""
     return _framed(2, owner, message)
 
 
 def encode_back(owner: bytes, message: bytes) -> bytes:
-    """Return a BACK, its length before it."""
+    """Encode a length-prefixed BACK request, which withdraws the mail with the id `message`."""
     return _framed(5, owner, message)
 
 
 def encode_named(owner: bytes, sealed: bytes, key: SigningKey, holder: str) -> bytes:
-    """Return a NAMED, signed for this holder and this message, its length before it."""
+    """Encode a length-prefixed NAMED request, which deposits a message under the sender's key.
+
+    The signature is valid only for this message and for the mailbox with the peer id `holder`.
+    """
     said = _naming(holder, owner, sealed)
     return _framed(3, owner, key.public, key.sign(said), sealed)
 
 
 def encode_fetch(owner: bytes) -> bytes:
-    """Return a FETCH, its length before it."""
+    """Encode a length-prefixed FETCH request, which collects the messages for `owner`."""
     return _framed(4, owner)
 
 
 def parse_request(data: bytes, holder: str) -> MailRequest:
-    """Return a request as the node with the peer id `holder` reads it."""
+    """Parse a mailbox request received by the node with the peer id `holder`.
+
+    Raises:
+        RemoteError: the request is malformed, or contains an invalid key or signature.
+    """
     kind, owner, rest = data[:1], data[1 : 1 + KEY_BYTES], data[1 + KEY_BYTES :]
     if not is_point(owner):
         raise RemoteError(Code.BAD_KEY, "mail for nobody")
@@ -456,17 +500,25 @@ def _naming(holder: str, owner: bytes, sealed: bytes) -> bytes:
 
 
 def fetching(nonce: bytes, holder: str, fetcher: str, owner: bytes) -> bytes:
-    """Return what an owner signs to fetch its mail over one stream between two peers."""
+    """Return the challenge that a mailbox's owner signs to fetch its messages.
+
+    It contains the mailbox's nonce and both peer ids, so the signature cannot be replayed on
+    another stream.
+    """
     return MAIL_PREFIX + encode(["fetch", nonce, holder, fetcher, owner])
 
 
 def encode_answer(status: MailStatus, receipt: bytes = b"") -> bytes:
-    """Return an answer, its length before it."""
+    """Encode a mailbox's response, with a length prefix."""
     return encode_uvarint(1 + len(receipt)) + bytes([status]) + receipt
 
 
 def parse_answer(answer: bytes, receipt: bytes) -> MailStatus:
-    """Return what a holder says of a message with this receipt."""
+    """Parse a mailbox's response about the message whose receipt is `receipt`.
+
+    Raises:
+        RemoteError: the response is malformed, or reports TAKEN or REFUSED without that receipt.
+    """
     if not answer or answer[0] not in set(MailStatus):
         raise RemoteError(Code.MALFORMED, "a mailbox's answer that is none")
     status = MailStatus(answer[0])

@@ -1,11 +1,15 @@
-"""What neighbours tell each other of where others are: peer exchange, the shared table, dial back.
+"""Wire formats for peer discovery: peer exchange, the DHT, dial-back and address updates.
 
-    peers    asker  [cell, own addresses]          answerer  addresses
-    table    asker  [kind, key b32, own addresses] answerer  [addresses of providers, of nodes]
-    reach    asker  port u16                       answerer  status u8 ‖ IP address text
+    protocol   request                            response
+    peers      [cell, own addresses]              addresses
+    table      [kind, key b32, own addresses]     [addresses of providers, of nodes]
+    reach      port u16                           status u8 ‖ IP address as text
 
-The first two are canonical msgpack. An address that is not of the one kind read here is passed
-over: a later version may know more.
+`peers` (peer exchange) and `table` (the DHT) use canonical msgpack. Addresses in an unsupported
+form are skipped, not rejected, because a later version may support more forms.
+
+The module also defines identity proofs, signed peer records and observed addresses. See
+docs/reference/protocol/discovery.md.
 """
 
 from __future__ import annotations
@@ -42,17 +46,20 @@ _ADDRESS: Final = re.compile(
     r"/(?:ip4/[0-9.]{7,15}|ip6/[0-9a-f:]{2,39})/tcp/[0-9]{1,5}/p2p/([1-9A-HJ-NP-Za-km-z]{32,63})",
     re.ASCII,
 )
-"""No names, which would make a resolver ask, and no relays."""
+"""Matches a direct TCP multiaddr and captures its peer id.
+
+Excludes relayed addresses, and host names because they would trigger DNS queries.
+"""
 
 
 def peer_in(address: str) -> str | None:
-    """Return whom an address leads to; None for one of a kind that is not told."""
+    """Return the peer id in a direct IP and TCP multiaddr, or None for any other form."""
     match = _ADDRESS.fullmatch(address)
     return None if match is None else match[1]
 
 
 def _told(members: object, most: int) -> tuple[str, ...]:
-    """Return the addresses of a list of texts that are of the kind that is told."""
+    """Validate a list of multiaddrs from a peer and return those in the supported form."""
     if not isinstance(members, list) or len(members) > most:
         raise RemoteError(Code.BAD_FIELD, "no list of addresses")
     if not all(isinstance(text, str) and len(text) <= MULTIADDR_MAX for text in members):
@@ -70,19 +77,22 @@ def _list(addresses: Sequence[str], most: int) -> list[Value]:
 
 @dataclass(frozen=True, slots=True)
 class PeersAsked:
-    """A question about others of a cell, 0 for any, and where the asker may be said to be."""
+    """Peer exchange request for the addresses of nodes near an H3 cell, or anywhere if `cell` is 0.
+
+    `own` lists the client's own addresses, which the server may pass on to other nodes.
+    """
 
     cell: int
     own: tuple[str, ...] = ()
 
 
 def encode_peers_asked(asked: PeersAsked) -> bytes:
-    """Return the question's bytes."""
+    """Encode a peer exchange request."""
     return encode([asked.cell, _list(asked.own, EXCHANGE_OWN_MAX)])
 
 
 def parse_peers_asked(packed: bytes) -> PeersAsked:
-    """Read a question."""
+    """Parse a peer exchange request, skipping addresses in an unsupported form."""
     match decode(packed, EXCHANGE_MAX):
         case [int(cell), own] if 0 <= cell < 2**64 and not isinstance(cell, bool):
             return PeersAsked(cell, _told(own, EXCHANGE_OWN_MAX))
@@ -91,29 +101,29 @@ def parse_peers_asked(packed: bytes) -> PeersAsked:
 
 
 def encode_peers_told(addresses: Sequence[str]) -> bytes:
-    """Return the answer's bytes; of too many addresses the first ones."""
+    """Encode a peer exchange response with the first EXCHANGE_TOLD_MAX supported addresses."""
     return encode(_list(addresses, EXCHANGE_TOLD_MAX))
 
 
 def parse_peers_told(packed: bytes) -> tuple[str, ...]:
-    """Read an answer."""
+    """Parse a peer exchange response, skipping addresses in an unsupported form."""
     return _told(decode(packed, EXCHANGE_MAX), EXCHANGE_TOLD_MAX)
 
 
-# --- the shared table --------------------------------------------------------------------
+# --- distributed hash table (DHT) --------------------------------------------------------
 
 
 class TableKind(IntEnum):
-    """What is asked of the table."""
+    """Kind of a request to the distributed hash table (DHT)."""
 
     FIND = 0
     PROVIDE = 1
-    """Find, and keep the asker as a provider."""
+    """Look up the key, and also register the client as one of its providers."""
 
 
 @dataclass(frozen=True, slots=True)
 class TableAsked:
-    """A question to the table, and where the asker can be dialled."""
+    """DHT request for a key. `own` lists the addresses at which the client can be dialled."""
 
     kind: TableKind
     key: bytes
@@ -122,38 +132,38 @@ class TableAsked:
 
 @dataclass(frozen=True, slots=True)
 class TableTold:
-    """What a node of the table knows: who provides the key, and which nodes are nearer to it."""
+    """DHT response: the addresses of the key's providers, and of nodes close to the key."""
 
     providers: tuple[str, ...]
     nodes: tuple[str, ...]
 
 
 def cell_key(network_id: bytes, cell: int, at_ms: int) -> bytes:
-    """Return the key under which nodes of a topic cell are found on the day of `at_ms`, UTC."""
+    """Return the DHT key for finding the nodes in a topic cell on the UTC day of `at_ms`."""
     day = at_ms // DAY_MS
     said = b"passby cell" + network_id + cell.to_bytes(8, "big") + day.to_bytes(4, "big")
     return sha256(said).digest()
 
 
 def peer_key(network_id: bytes, peer: str, at_ms: int) -> bytes:
-    """Return the key under which a peer is found, by who knows its id, on the day of `at_ms`."""
+    """Return the DHT key for finding a node by its peer id on the UTC day of `at_ms`."""
     day = at_ms // DAY_MS
     said = b"passby peer" + network_id + peer.encode() + day.to_bytes(4, "big")
     return sha256(said).digest()
 
 
 def table_distance(peer: str, key: bytes) -> int:
-    """Return how far a peer's point is from a key: XOR, as Kademlia has it."""
+    """Return the Kademlia XOR distance between the SHA-256 hash of a peer id and a DHT key."""
     return int.from_bytes(sha256(peer.encode()).digest(), "big") ^ int.from_bytes(key, "big")
 
 
 def encode_table_asked(asked: TableAsked) -> bytes:
-    """Return the question's bytes."""
+    """Encode a DHT request."""
     return encode([int(asked.kind), asked.key, _list(asked.own, EXCHANGE_OWN_MAX)])
 
 
 def parse_table_asked(packed: bytes) -> TableAsked:
-    """Read a question."""
+    """Parse a DHT request, skipping addresses in an unsupported form."""
     match decode(packed, EXCHANGE_MAX):
         case [int(kind), bytes(key), own] if (
             kind in tuple(TableKind) and not isinstance(kind, bool) and len(key) == KEY_BYTES
@@ -164,12 +174,12 @@ def parse_table_asked(packed: bytes) -> TableAsked:
 
 
 def encode_table_told(told: TableTold) -> bytes:
-    """Return the answer's bytes; of too many addresses the first ones."""
+    """Encode a DHT response, truncating each list to TABLE_TOLD_MAX addresses."""
     return encode([_list(told.providers, TABLE_TOLD_MAX), _list(told.nodes, TABLE_TOLD_MAX)])
 
 
 def parse_table_told(packed: bytes) -> TableTold:
-    """Read an answer."""
+    """Parse a DHT response, skipping addresses in an unsupported form."""
     match decode(packed, TABLE_ANSWER_MAX):
         case [providers, nodes]:
             return TableTold(_told(providers, TABLE_TOLD_MAX), _told(nodes, TABLE_TOLD_MAX))
@@ -177,7 +187,7 @@ def parse_table_told(packed: bytes) -> TableTold:
             raise RemoteError(Code.BAD_FIELD, "no answer of the table")
 
 
-# --- whose node a peer is ----------------------------------------------------------------
+# --- identity proof: which device key a peer has -----------------------------------------
 
 WHO_PREFIX: Final = b"\x01PW1"
 NONCE_BYTES: Final = 32
@@ -189,19 +199,26 @@ def _who(author: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
 
 
 def parse_nonce(packed: bytes) -> bytes:
-    """Return what an asker drew."""
+    """Check the length of the nonce in an identity proof request, and return the nonce."""
     if len(packed) != NONCE_BYTES:
         raise RemoteError(Code.BAD_FIELD, "no nonce")
     return packed
 
 
 def encode_who(key: SigningKey, peer: str, asker: str, nonce: bytes) -> bytes:
-    """Return the device's word, to this asker alone, that `peer` is its node."""
+    """Return a signed proof that the node with the peer id `peer` has the device key `key`.
+
+    The proof is valid only for the requesting peer `asker` and its nonce.
+    """
     return key.public + key.sign(_who(key.public, peer, asker, nonce))
 
 
 def parse_who(packed: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
-    """Return whose node a peer has proven to be."""
+    """Verify a peer's identity proof and return the peer's device key.
+
+    Raises:
+        RemoteError: the proof is malformed, or was not signed for these peer ids and this nonce.
+    """
     author, signature = packed[:KEY_BYTES], packed[KEY_BYTES:]
     if (
         len(packed) != WHO_BYTES
@@ -212,25 +229,25 @@ def parse_who(packed: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
     return author
 
 
-# --- dial back ---------------------------------------------------------------------------
+# --- dial-back ---------------------------------------------------------------------------
 
 
 class ReachStatus(IntEnum):
-    """What became of a dial back."""
+    """Result of a dial-back, in which a peer tests whether the client's port is reachable."""
 
     REACHED = 0
     NOT_REACHED = 1
     NOT_NOW = 2
-    """Asked too often, or it cannot be said from there."""
+    """The peer cannot run the test now, for example because the client is rate limited."""
 
 
 def encode_reach_asked(port: int) -> bytes:
-    """Return the question's bytes."""
+    """Encode a dial-back request, which asks a peer to test whether `port` is reachable."""
     return port.to_bytes(2, "big")
 
 
 def parse_reach_asked(packed: bytes) -> int:
-    """Return the port that is asked about."""
+    """Parse a dial-back request and return the TCP port to test."""
     port = int.from_bytes(packed, "big")
     if len(packed) != 2 or not port:
         raise RemoteError(Code.BAD_FIELD, "no port")
@@ -238,12 +255,12 @@ def parse_reach_asked(packed: bytes) -> int:
 
 
 def encode_reach_told(status: ReachStatus, seen_at: str) -> bytes:
-    """Return the answer's bytes; `seen_at` is empty where the asker is seen at no IP address."""
+    """Encode a dial-back response. `seen_at` is the client's IP address, or "" if unknown."""
     return bytes([status]) + seen_at.encode("ascii")
 
 
 def parse_reach_told(packed: bytes) -> tuple[ReachStatus, str]:
-    """Return what became of it, and the IP address at which the asker is seen, or ""."""
+    """Parse a dial-back response into (status, our IP address as the peer sees it, or "")."""
     try:
         status, seen_at = ReachStatus(packed[0]), packed[1:].decode("ascii")
         if seen_at and str(ip_address(seen_at)) != seen_at:
@@ -253,35 +270,39 @@ def parse_reach_told(packed: bytes) -> tuple[ReachStatus, str]:
     return status, seen_at
 
 
-# Where peers say that they are, so that neighbours who lost each other meet again.
+# Address updates, which let nodes reconnect to peers whose addresses have changed.
 #
 #     record   signature b64 ‖ 01 'P' 'P' '1' ‖ msgpack [key b32, at_ms, multiaddr text]
-#     news     msgpack [IP address text, [multiaddr text], [record b], [peer id text]]
+#     update   msgpack [IP address text, [multiaddr text], [record b], [peer id text]]
 #
-# A record is a peer's own word on one of its addresses, signed by the key of its peer id: so
-# anybody may hand it on, and nobody can make one up. It has one address, since whoever hands it
-# on vouches that its owner was seen there, and of several that may be so for one.
+# A peer record states one address of a node and is signed with the key of that node's peer id, so
+# anyone can forward a record but nobody can forge one. Each record has a single address because the
+# forwarding node vouches that it saw the owner there, which may be true of only one of several
+# addresses.
 
 RECORD_PREFIX: Final = b"\x01PP1"
 _CIRCUIT: Final = "/p2p-circuit/p2p/"
 _PEER_ID: Final = re.compile(r"[1-9A-HJ-NP-Za-km-z]{32,63}", re.ASCII)
 _ED25519_ID: Final = b"\x00\x24\x08\x01\x12\x20"
-"""What libp2p has before an Ed25519 key in a peer id: an identity multihash of a protobuf."""
+"""Bytes that precede the Ed25519 key in a libp2p peer id (identity multihash of a protobuf)."""
 
 
 def peer_id_of(public: bytes) -> str:
-    """Return the peer id of an Ed25519 key."""
+    """Return the libp2p peer id of an Ed25519 public key."""
     return b58encode(_ED25519_ID + public).decode("ascii")
 
 
 def relay_in(address: str) -> str | None:
-    """Return the relay's own address in one that leads through a relay; None for any other."""
+    """Return the relay's own multiaddr from a relayed address, or None if it is not relayed."""
     relay, found, _peer = address.rpartition(_CIRCUIT)
     return relay if found else None
 
 
 def owner_in(address: str) -> str | None:
-    """Return whom an address leads to, directly or by one relay; None for one of another kind."""
+    """Return the destination's peer id in a multiaddr that is direct or goes through one relay.
+
+    Returns None for any other form of address.
+    """
     relay, found, peer = address.rpartition(_CIRCUIT)
     if not found:
         return peer_in(address)
@@ -290,14 +311,14 @@ def owner_in(address: str) -> str | None:
 
 @dataclass(frozen=True, slots=True)
 class PeerRecord:
-    """A peer's signed and dated word that it can be dialled at an address.
+    """A node's signed, dated statement that it can be dialled at an address.
 
     Attributes:
-        peer: whose word it is, and whom the address leads to.
+        peer: the peer id of the signing node, which is also the destination of `address`.
         address: a full multiaddr.
-        at_ms: when it was signed, Unix milliseconds by its owner's clock. All that were signed at
-            once are valid together, and replace those of before.
-        raw: as on the wire.
+        at_ms: the time of signing by the node's own clock, in Unix milliseconds. Records with the
+            same time are valid together and replace all earlier records.
+        raw: the record's wire bytes.
     """
 
     peer: str
@@ -307,13 +328,18 @@ class PeerRecord:
 
     @classmethod
     def issue(cls, key: SigningKey, address: str, at_ms: int) -> Self:
-        """Sign that the node whose transport key this is can be dialled at `address`."""
+        """Sign a record stating that the node with the transport key `key` is at `address`."""
         message = RECORD_PREFIX + encode([key.public, at_ms, address])
         return cls(peer_id_of(key.public), address, at_ms, key.sign(message) + message)
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
-        """Read and verify a record."""
+        """Parse a peer record and verify its signature.
+
+        Raises:
+            RemoteError: the record is malformed, its signature is invalid, or its address leads to
+                a node other than the signer.
+        """
         start = SIGNATURE_BYTES + len(RECORD_PREFIX)
         if raw[SIGNATURE_BYTES:start] != RECORD_PREFIX:
             raise RemoteError(Code.MALFORMED, "not a peer's word on its address")
@@ -336,14 +362,14 @@ class PeerRecord:
 
 @dataclass(frozen=True, slots=True)
 class AddressNews:
-    """What one neighbour tells the other, as a question and as its answer.
+    """Address update that two peers exchange. Request and response have the same format.
 
     Attributes:
-        seen_at: the IP address at which the reader is seen; empty where it is seen at none.
-        own: where the writer can be dialled.
-        records: signed addresses: the writer's, if others may hear of them, and those of peers that
-            the reader misses.
-        missed: peers that the writer was connected with, and would like to find again.
+        seen_at: the recipient's IP address as the sender sees it, or "" if unknown.
+        own: the addresses at which the sender can be dialled.
+        records: signed addresses of the sender, if it allows them to be forwarded, and of former
+            peers that the recipient is looking for.
+        missed: the ids of former peers that the sender wants to reconnect to.
     """
 
     seen_at: str = ""
@@ -353,7 +379,7 @@ class AddressNews:
 
 
 def encode_address_news(news: AddressNews) -> bytes:
-    """Return the bytes; of too much the first."""
+    """Encode an address update, truncating each list to its limit."""
     own: list[Value] = [text for text in news.own if owner_in(text) is not None]
     records: list[Value] = [record.raw for record in news.records]
     missed: list[Value] = list(news.missed)
@@ -368,7 +394,13 @@ def encode_address_news(news: AddressNews) -> bytes:
 
 
 def parse_address_news(packed: bytes) -> AddressNews:
-    """Read what a neighbour tells; addresses of a kind not known here are passed over."""
+    """Parse an address update and verify its peer records.
+
+    Addresses in an unsupported form are skipped.
+
+    Raises:
+        RemoteError: the update is malformed or a peer record is invalid.
+    """
     match decode(packed, NEWS_MAX):
         case [str(seen_at), list(own), list(records), list(missed)] if (
             len(own) <= EXCHANGE_OWN_MAX
@@ -414,19 +446,19 @@ def _peer(text: Value) -> str:
     return text
 
 
-# Where a peer is seen: an IP address and a TCP port, in the bytes that libp2p has for them.
+# Observed addresses: the IP address and TCP port that a peer connects from, as a binary multiaddr.
 #
-# 04 ‖ address b4 ‖ 06 ‖ port u16 /ip4/192.0.2.7/tcp/4411 29 ‖ address b16 ‖ 06 ‖ port u16
-# /ip6/2001:db8::1/tcp/4411
+#     04 ‖ address b4 ‖ 06 ‖ port u16        /ip4/192.0.2.7/tcp/4411
+#     29 ‖ address b16 ‖ 06 ‖ port u16       /ip6/2001:db8::1/tcp/4411
 
 SEEN_ADDRESS_MAX: Final = 20
-"""Bytes of one, of IPv6."""
+"""Maximum size in bytes of an encoded `SeenAddress`, reached by IPv6 addresses."""
 _V4, _V6, _TCP = b"\x04", b"\x29", b"\x06"
 
 
 @dataclass(frozen=True, slots=True)
 class SeenAddress:
-    """One end of a TCP connection, as the other end sees it."""
+    """IP address and port of one end of a TCP connection, as observed by the other end."""
 
     ip: IPv4Address | IPv6Address
     port: int
@@ -441,7 +473,11 @@ class SeenAddress:
 
 
 def parse_seen_address(packed: bytes) -> SeenAddress:
-    """Read an address."""
+    """Parse a binary multiaddr that consists of an IP address and a non-zero TCP port.
+
+    Raises:
+        RemoteError: `packed` has any other form.
+    """
     family, ip, tcp, port = packed[:1], packed[1:-3], packed[-3:-2], packed[-2:]
     number = int.from_bytes(port, "big")
     if tcp == _TCP and number:

@@ -1,4 +1,4 @@
-"""The entry, the one signed thing, and the record that carries it with its payload.
+"""Wire format of ledger entries, and of the records that carry an entry with its payload.
 
     entry  = signature[64] ‖ body
     body   = 0x00 'P' 'B' '1' ‖ msgpack [author, seq, prev, at_ms, type, refs, stock, facts,
@@ -6,12 +6,14 @@
     id     = SHA-256(0x00 ‖ body)
     record = uvarint ‖ entry ‖ uvarint ‖ (nothing | salt16 ‖ payload)
 
-The id leaves the signature out, since a key's owner can make many valid signatures of one
-message: signing again must not look like a fork. The payload is committed to by a salted
-hash, so that it can be erased while the chain stays whole.
+The id does not cover the signature. A key's owner can make many valid signatures for one message,
+and signing a body again must not look like a fork. The body contains only a salted hash of the
+payload, so a payload can be erased without breaking the chain.
 
-A record says both lengths. So a reader can skip it without parsing it, and can tell a payload
-that is not carried from one that was cut off.
+A record states the lengths of both parts. A reader can therefore skip a record without parsing it,
+and can distinguish an omitted payload from a truncated one.
+
+See docs/reference/protocol/entries.md.
 """
 
 from __future__ import annotations
@@ -43,7 +45,10 @@ ENTRY_MAX: Final = SIGNATURE_BYTES + BODY_MAX
 _BODY_AT: Final = SIGNATURE_BYTES + len(PREFIX)
 _ID_BEGUN: Final = sha256(b"\x00" + PREFIX)
 _CARRIED_BEGUN: Final = sha256(b"\x02")
-"""Copied for each entry and payload, which costs less than to begin."""
+"""SHA-256 states that have already consumed the prefix of an entry id or payload hash.
+
+Copying one is cheaper than starting a new hash.
+"""
 
 _Key = Annotated[bytes, Meta(min_length=KEY_BYTES, max_length=KEY_BYTES)]
 _Hash = Annotated[bytes, Meta(min_length=HASH_BYTES, max_length=HASH_BYTES)]
@@ -53,9 +58,10 @@ _Fixed = Annotated[bytes, Meta(min_length=SALT_BYTES, max_length=HASH_BYTES)]
 
 
 class Body(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
-    """What an author signs; the wire order is the field order.
+    """The signed fields of a ledger entry, in wire order.
 
-    The bounds hold for what was read; what is composed here goes through `types.check_shape`.
+    The annotated bounds are enforced only when decoding. Validate a locally built body with
+    `entry_types.check_shape`.
     """
 
     author: _Key
@@ -71,7 +77,11 @@ class Body(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
 
 
 class Entry(msgspec.Struct, frozen=True, gc=False):
-    """A parsed entry: `raw` is signature ‖ body as it travels, `id` the hash others name."""
+    """A parsed ledger entry.
+
+    `raw` is its wire form (signature ‖ body), and `id` is the hash by which other entries reference
+    it.
+    """
 
     raw: bytes
     id: bytes
@@ -79,22 +89,25 @@ class Entry(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def author(self) -> bytes:
-        """The device key that signed it."""
+        """The public key of the device that signed the entry."""
         return self.body.author
 
     @property
     def seq(self) -> int:
-        """Its place in the author's chain, from 1."""
+        """The entry's sequence number in its author's chain, starting at 1."""
         return self.body.seq
 
     @property
     def at_ms(self) -> int:
-        """The author's clock, Unix milliseconds."""
+        """The entry's timestamp by its author's clock, in Unix milliseconds."""
         return self.body.at_ms
 
 
 class Record(msgspec.Struct, frozen=True, gc=False):
-    """An entry with, where it is carried, its payload and the salt of the payload's hash."""
+    """A ledger entry together with its payload and the salt of the payload hash.
+
+    `salt` and `payload` are None if the entry has no payload or the payload is omitted.
+    """
 
     entry: Entry
     salt: bytes | None = None
@@ -102,41 +115,47 @@ class Record(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def size(self) -> int:
-        """Bytes of entry and payload, without the two lengths."""
+        """Size in bytes of the entry, salt and payload, excluding the two length prefixes."""
         return len(self.entry.raw) + (SALT_BYTES + len(self.payload) if self.payload else 0)
 
 
-# The fields of a body are known, so msgspec reads them straight into their types. A payload is an
-# open map whose unknown keys must survive: `codec` reads it.
+# A body has fixed fields, so msgspec decodes it directly into typed values. A payload is an open
+# map whose unknown keys must be preserved, so it goes through `codec` instead.
 _encode_body = msgspec.msgpack.Encoder().encode
 _decode_body = msgspec.msgpack.Decoder(Body).decode
 
 
 def entry_id(body: bytes) -> bytes:
-    """Return SHA-256(0x00 ‖ body): also the RFC 6962 leaf hash of the body."""
+    """Return the id of an entry, SHA-256(0x00 ‖ body), which is also its RFC 6962 leaf hash."""
     return sha256(b"\x00" + body).digest()
 
 
 def payload_hash(salt: bytes, payload: bytes) -> bytes:
-    """Return SHA-256(0x02 ‖ salt16 ‖ payload)."""
+    """Return the salted hash of a payload, SHA-256(0x02 ‖ salt16 ‖ payload)."""
     return carried_hash(salt + payload)
 
 
 def carried_hash(carried: bytes) -> bytes:
-    """Return the payload hash of salt16 ‖ payload in one piece, as a record carries them."""
+    """Return the payload hash of `carried`, which is salt16 ‖ payload as stored in a record."""
     digest = _CARRIED_BEGUN.copy()
     digest.update(carried)
     return digest.digest()
 
 
 def sign(key: SigningKey, body: Body) -> Entry:
-    """Sign `body`; the caller has checked it."""
+    """Sign `body` and return the entry. The caller must have validated the body."""
     signed = PREFIX + _encode_body(body)
     return Entry(key.sign(signed) + signed, entry_id(signed), body)
 
 
 def parse_entry(raw: bytes) -> Entry:
-    """Read one entry strictly; neither its signature nor its type's form is checked."""
+    """Parse one entry, requiring the canonical encoding.
+
+    Does not verify the signature or apply the rules of the entry's type.
+
+    Raises:
+        RemoteError: the entry is too large, malformed or not canonical.
+    """
     if len(raw) > ENTRY_MAX:
         raise RemoteError(Code.TOO_LARGE, f"an entry of {len(raw)} bytes")
     if raw[SIGNATURE_BYTES:_BODY_AT] != PREFIX:
@@ -144,7 +163,7 @@ def parse_entry(raw: bytes) -> Entry:
     packed = raw[_BODY_AT:]
     try:
         body = _decode_body(packed)
-    # UnicodeDecodeError: text where bytes belong is read before its type is refused.
+    # UnicodeDecodeError: a string in place of bytes is decoded before its type is rejected.
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"not an entry: {error}") from None
     if _encode_body(body) != packed:
@@ -164,7 +183,13 @@ def encode_record(record: Record) -> bytes:
 
 
 def read_record(data: bytes, offset: int) -> tuple[Record, int]:
-    """Return (record, offset behind it); a carried payload has been held against its hash."""
+    """Parse the record at `offset` and return (the record, the offset after it).
+
+    An included payload is checked against the entry's payload hash. The signature is not verified.
+
+    Raises:
+        RemoteError: the record is malformed or truncated, or the payload does not match.
+    """
     length, start = read_uvarint(data, offset, ENTRY_MAX)
     end = start + length
     if end > len(data):
@@ -184,7 +209,11 @@ def read_record(data: bytes, offset: int) -> tuple[Record, int]:
 
 
 def read_records(data: bytes, most: int) -> list[Record]:
-    """Return all records in `data`, which they must fill exactly."""
+    """Parse `data` as a concatenation of at most `most` records.
+
+    Raises:
+        RemoteError: a record is invalid or truncated, or there are too many.
+    """
     records: list[Record] = []
     offset = 0
     while offset < len(data):

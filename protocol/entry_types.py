@@ -1,7 +1,11 @@
-"""Entry types and the shape of each: refs, stock and facts.
+"""Entry types, and the stateless validation of entries and gossip messages.
 
-The table is the whole of what a stateless reader may demand of an entry besides its
-canonical form. Types not in it are kept and passed on: later versions add some.
+`SHAPES` lists the refs, stock and facts that each type must have. Apart from canonical encoding, it
+is everything that a reader may require of an entry without looking at other entries. Entries of
+unknown types are stored and forwarded, so that later versions can add types.
+
+The module also maps H3 cells to gossip topics. See docs/reference/protocol/entries.md and
+gossip.md.
 """
 
 from __future__ import annotations
@@ -44,7 +48,7 @@ UINT64_MAX: Final = 2**64 - 1
 
 
 class EntryType(IntEnum):
-    """The codes of the types that this version understands."""
+    """Wire codes of the entry types that this version supports."""
 
     GENESIS = 1
     OFFER = 2
@@ -72,7 +76,7 @@ class EntryType(IntEnum):
 
 
 class FlagReason(IntEnum):
-    """Why somebody thinks that an offer should not be there."""
+    """Reason for reporting an offer in a FLAG entry. TAKEN_BACK retracts an earlier report."""
 
     TAKEN_BACK = 0
     UNSAFE = 1
@@ -90,20 +94,24 @@ NOTED_TYPES: Final = frozenset(
         EntryType.FLAG,
     }
 )
-"""Types that say one thing of the entry that they name: a request is withdrawn, a mailbox or a name
-is another one now, a trade is rated, an offer is flagged."""
+"""Entry types that annotate the one entry that they reference.
+
+They withdraw a request, replace the author's mailbox or display name, rate a trade or flag an
+offer.
+"""
 TRADE_TYPES: Final = frozenset(range(EntryType.PROPOSE, EntryType.CANCEL + 1))
-"""Types whose first ref is a propose (a propose is its own)."""
+"""Entry types that make up a trade. Except in the proposal itself, the first ref is the proposal.
+"""
 FINISHING_TYPES: Final = frozenset(range(EntryType.HANDOVER, EntryType.CANCEL + 1))
-"""Types that end what was agreed: hand-over, receipt, release, cancel."""
+"""Entry types that complete or end a trade: handover, receipt, release and cancel."""
 PLACED_TYPES: Final = frozenset({EntryType.OFFER, EntryType.REQUEST})
-"""Types whose facts name the topic cell."""
+"""Entry types whose first fact is a topic cell, that is, offers and requests."""
 GOSSIPED_TYPES: Final = PLACED_TYPES | {EntryType.ADJUST, EntryType.CLOSE}
-"""Types that are news to a neighbourhood; all else travels on streams to whom it concerns."""
+"""Entry types that are broadcast by gossip. All other types are distributed only by sync."""
 
 
 class Receipted(IntEnum):
-    """What a receipt is for."""
+    """Whether a RECEIPT entry acknowledges the goods or the payment."""
 
     GOODS = 1
     MONEY = 2
@@ -113,7 +121,11 @@ Facts = tuple[int | bytes, ...]
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """Bounds on one type: refs between two counts, stock or none, facts that fit."""
+    """Constraints on the refs, stock and facts of one entry type.
+
+    `stock` is the set of allowed lengths of the stock field. `facts` is a predicate that takes the
+    facts and the number of refs.
+    """
 
     refs_min: int
     refs_max: int
@@ -125,16 +137,17 @@ def _none(facts: Facts, _refs: int) -> bool:
     return not facts
 
 
-# Loops: a generator for each entry would cost as much as reading it.
+# The next two functions use plain loops because a generator would cost as much as parsing the
+# entry.
 def _uints(facts: Facts) -> bool:
-    for fact in facts:  # noqa: SIM110  # see above
+    for fact in facts:  # noqa: SIM110 - see above
         if type(fact) is not int:
             return False
     return True
 
 
 def _hashes(facts: Facts) -> bool:
-    for fact in facts:  # noqa: SIM110  # see above
+    for fact in facts:  # noqa: SIM110 - see above
         if type(fact) is not bytes or len(fact) != HASH_BYTES:
             return False
     return True
@@ -149,9 +162,10 @@ def _cell_until(facts: Facts, _refs: int) -> bool:
 
 
 def _propose(facts: Facts, refs: int) -> bool:
-    """terms_hash, respond_by, then (amount, to, handover_until) for each lot.
+    """Return whether `facts` are valid for a proposal that references `refs` offers.
 
-    The lots' `to` must lead every lot to the taker, number 0, without a circle.
+    The facts are terms_hash, respond_by, and then (amount, to, handover_until) for each offer.
+    Following `to` from any offer must reach the buyer, party 0, without a cycle.
     """
     if len(facts) != 2 + 3 * refs or not _hashes(facts[:1]) or not _uints(facts[1:]):
         return False
@@ -245,8 +259,8 @@ SHAPES: Final[dict[int, Shape]] = {
     EntryType.HANDOVER: Shape(3, REFS_MAX, _EITHER, _secret_amount),
     EntryType.RECEIPT: Shape(2, 2, _WITHOUT, _receipt),
     EntryType.RELEASE: Shape(2, REFS_MAX, _WITH, _one_number),
-    # Names the propose and every commit that the taker has seen: one ref could not say that of
-    # several lots.
+    # References the proposal and every commit that the buyer has seen, which takes one ref per
+    # offer.
     EntryType.CANCEL: Shape(1, REFS_MAX, _WITHOUT, _one_number),
     EntryType.STATEMENT: Shape(0, 0, _WITHOUT, _none),
     EntryType.WITHDRAW: Shape(1, 1, _WITHOUT, _seq),
@@ -262,7 +276,13 @@ SHAPES: Final[dict[int, Shape]] = {
 
 
 def check_shape(body: Body) -> None:
-    """Hold any body, composed or read, against every bound that needs no state."""
+    """Validate the field ranges of an entry body, then apply `check_form`.
+
+    Use this for a locally built body, whose ranges have not been checked by decoding.
+
+    Raises:
+        RemoteError: the body is invalid.
+    """
     if (
         len(body.author) != KEY_BYTES
         or not 1 <= body.seq <= SEQ_MAX
@@ -289,7 +309,13 @@ def check_shape(body: Body) -> None:
 
 
 def check_form(body: Body) -> None:
-    """Hold a body that was read by `parse_entry`, field by field in bounds, against its type."""
+    """Check that the fields of an entry body are consistent and have the shape of its type.
+
+    Assumes that each field is within its range, as it is after `parse_entry`.
+
+    Raises:
+        RemoteError: the body is invalid.
+    """
     refs, facts, kind = body.refs, body.facts, body.type
     first = body.seq == 1
     if (
@@ -317,41 +343,47 @@ def check_form(body: Body) -> None:
 
 
 def trade_of(entry: Entry) -> bytes:
-    """Return the id of the propose that an entry of TRADE_TYPES belongs to."""
+    """Return the trade id (the id of the proposal) of an entry whose type is in TRADE_TYPES."""
     return entry.id if entry.body.type == EntryType.PROPOSE else entry.body.refs[0]
 
 
 def noted_key(kind: int, subject: bytes) -> bytes:
-    """Return the key by which entries of NOTED_TYPES about `subject` are looked up."""
+    """Return the index key for entries of the type `kind` that annotate the entry `subject`.
+
+    `kind` is one of NOTED_TYPES, such as a rating or a flag.
+    """
     return hashlib.sha256(bytes([kind]) + subject).digest()
 
 
-# The stateless judge: bytes, topic, now -> Accept | Ignore | Reject.
+# Stateless gossip validation: `judge` maps (bytes, topic, time) to Accept, Ignore or Reject.
 #
-# Reject only what every honest node judges alike, whatever it knows: the sender is charged for
-# it. Ignore what another honest node may see otherwise, as clocks differ. Whether an entry is
-# new, wanted or fits its chain is not for this module, and the signature is checked by its
-# caller only after cheaper questions ("do I have it?") have been asked.
+# Reject penalises the sender, so it is only for messages that every honest node rejects, regardless
+# of its state. Ignore is for messages on which honest nodes may disagree, for example because their
+# clocks differ. The caller decides whether an entry is new, wanted and consistent with its chain.
+# It verifies the signature last, after cheaper checks such as whether it already has the entry.
 
-# Gossip topics: one per cell of resolution 5, and how a cell's bits say where it lies.
+# Gossip topics: there is one for each H3 cell of resolution 5.
 #
-# Only the bit layout of H3 indexes is used here (its specification, "H3 Index Bit Layout"), so
-# that a judge needs no library to hold a cell against a topic.
+# This code uses only the bit layout of H3 indexes ("H3 Index Bit Layout" in the H3 specification),
+# so that validating a cell needs no H3 library.
 
 TOPIC_RESOLUTION: Final = 5
-"""About 250 km²: all that subscribing tells a peer."""
+"""H3 resolution of the cells that have a gossip topic.
+
+Each covers about 250 km², and a subscription reveals a node's location no more precisely.
+"""
 TOPIC_PREFIX: Final = "passby/1/"
 _FINEST: Final = 15
 _MODE_CELL: Final = 1
 
 
 def topic_for(cell: int) -> str:
-    """Return the topic of a resolution-5 `cell`."""
+    """Return the name of the gossip topic of an H3 cell of resolution 5."""
     return f"{TOPIC_PREFIX}{cell:x}"
 
 
 def topic_cell(topic: str) -> int | None:
-    """Return the cell that `topic` names, or None where it is not one of ours."""
+    """Return the H3 cell of a gossip topic, or None if `topic` is not a valid passby topic."""
     text = topic.removeprefix(TOPIC_PREFIX)
     if text == topic or len(text) != 15 or not set(text) <= set("0123456789abcdef"):
         return None
@@ -360,10 +392,10 @@ def topic_cell(topic: str) -> int | None:
 
 
 def is_cell_at(cell: int, resolution: int) -> bool:
-    """Tell whether `cell` has the bit layout of a cell at `resolution`.
+    """Return whether `cell` has the bit layout of an H3 cell index at `resolution`.
 
-    The mode and the resolution are right, the base cell exists, every digit above the
-    resolution is a child and every digit below it is unused.
+    Checks the mode, the reserved bits, the resolution and the base cell. The digits up to
+    `resolution` must be in use, and all finer digits must have the unused value 7.
     """
     if cell >> 59 != _MODE_CELL or cell >> 52 & 0xF != resolution or cell >> 56 & 7:
         return False
@@ -377,27 +409,30 @@ def is_cell_at(cell: int, resolution: int) -> bool:
 
 
 def resolution_of(cell: int) -> int:
-    """Return the resolution field of `cell`."""
+    """Return the resolution field of an H3 cell index."""
     return cell >> 52 & 0xF
 
 
 @dataclass(frozen=True, slots=True)
 class Accept:
-    """Every record in the bundle is well formed and timely; signatures are still unchecked."""
+    """Verdict that all records in a gossip message are well formed and recent.
+
+    Their signatures have not been verified yet.
+    """
 
     records: tuple[Record, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Ignore:
-    """Not for us, or not now; nobody is to blame."""
+    """Verdict to drop a gossip message without penalising its sender."""
 
     reason: str
 
 
 @dataclass(frozen=True, slots=True)
 class Reject:
-    """No honest node sends this."""
+    """Verdict that a gossip message is invalid and could not have come from an honest node."""
 
     error: RemoteError
 
@@ -406,7 +441,11 @@ Judgement = Accept | Ignore | Reject
 
 
 def judge(data: bytes, topic: str, now_ms: int) -> Judgement:
-    """Judge one gossip message, a bundle of at most sixteen records (docs/PROTOCOL, Gossip)."""
+    """Validate a gossip message of up to 16 records, without verifying their signatures.
+
+    Returns Reject for an invalid message, and Ignore for an unknown topic or a timestamp too far
+    from `now_ms`. See docs/reference/protocol/gossip.md.
+    """
     cell = topic_cell(topic)
     if cell is None:
         return Ignore("not a topic of ours")
@@ -419,8 +458,8 @@ def judge(data: bytes, topic: str, now_ms: int) -> Judgement:
         for record in records:
             check_record(record)
             _check_topic(record.entry, cell)
-            # The signature covers the payload's hash alone: whoever passes news on without what
-            # it says would have everybody take it for known.
+            # The signature covers only the payload's hash. A peer that forwarded the entry without
+            # its payload would make every recipient treat the entry as already known.
             if record.payload is None and record.entry.body.payload_len:
                 raise RemoteError(Code.BAD_PAYLOAD, "news without its payload")
     except RemoteError as error:
@@ -435,7 +474,11 @@ def judge(data: bytes, topic: str, now_ms: int) -> Judgement:
 
 
 def check_record(record: Record) -> None:
-    """Hold one record against every bound that needs no state, signature excepted."""
+    """Run all stateless checks on a parsed record, except signature verification.
+
+    Raises:
+        RemoteError: the record is invalid.
+    """
     check_form(record.entry.body)
     body = record.entry.body
     if body.type in PLACED_TYPES:
@@ -447,7 +490,13 @@ def check_record(record: Record) -> None:
 
 
 def check_signature(entry: Entry) -> None:
-    """Check the author's key and signature (55 µs: the dearest check, so the last)."""
+    """Verify the author's key and the signature of an entry.
+
+    This is the most expensive check (55 µs), so run it last.
+
+    Raises:
+        RemoteError: the key or the signature is invalid.
+    """
     if not is_point(entry.author):
         raise RemoteError(Code.BAD_KEY, "an author that is no curve point")
     if not verify(entry.author, entry.raw):
@@ -457,6 +506,6 @@ def check_signature(entry: Entry) -> None:
 def _check_topic(entry: Entry, cell: int) -> None:
     if entry.body.type not in GOSSIPED_TYPES:
         raise RemoteError(Code.WRONG_TOPIC, "a type that is not gossiped")
-    # An adjust or a close names its lot, not a cell: only who holds the lot can place it.
+    # An adjust or close references an offer, not a cell, so its topic cannot be checked here.
     if entry.body.type in PLACED_TYPES and entry.body.facts[0] != cell:
         raise RemoteError(Code.WRONG_TOPIC, "a lot gossiped under another cell")
