@@ -42,7 +42,7 @@ Leaves room for a certificate, a signature, a digest, two integers and msgpack o
 _KEEP: Final = 1
 _FETCH: Final = 2
 _TIME_MAX: Final = 2**53
-_HEX: Final = frozenset("0123456789abcdef")
+_HEX_DIGITS: Final = frozenset("0123456789abcdef")
 
 
 class KeepStatus(IntEnum):
@@ -75,7 +75,7 @@ class KeepBackup:
     def sign(cls, certificate: Certificate, key: SigningKey, made_at_ms: int, data: bytes) -> Self:
         """Return a header for the encrypted backup `data`, signed with the device key `key`."""
         digest = hashlib.sha256(data).digest()
-        signature = key.sign(_keeping(made_at_ms, len(data), digest))
+        signature = key.sign(_keep_signing_input(made_at_ms, len(data), digest))
         return cls(certificate, made_at_ms, len(data), digest, signature)
 
     def encode(self) -> bytes:
@@ -113,7 +113,10 @@ def parse_keeper_request(data: bytes) -> KeepBackup | FetchBackup:
     """
     match decode(data, KEEP_MAX):
         case [int(kind), bytes(root), str(device)] if (
-            kind == _FETCH and is_point(root) and len(device) <= 2 * KEY_BYTES and {*device} <= _HEX
+            kind == _FETCH
+            and is_point(root)
+            and len(device) <= 2 * KEY_BYTES
+            and {*device} <= _HEX_DIGITS
         ):
             return FetchBackup(root, device)
         case [
@@ -133,10 +136,12 @@ def parse_keeper_request(data: bytes) -> KeepBackup | FetchBackup:
             and len(digest) == DIGEST_BYTES
             and len(signature) == SIGNATURE_BYTES
         ):
-            by = Certificate.parse(certificate)
-            if not verify(by.device, signature + _keeping(made_at_ms, size, digest)):
+            device_certificate = Certificate.parse(certificate)
+            if not verify(
+                device_certificate.device, signature + _keep_signing_input(made_at_ms, size, digest)
+            ):
                 raise RemoteError(Code.BAD_SIGNATURE, "a backup that its device has not signed")
-            return KeepBackup(by, made_at_ms, size, digest, signature)
+            return KeepBackup(device_certificate, made_at_ms, size, digest, signature)
         case _:
             raise RemoteError(Code.MALFORMED, "no request about a backup")
 
@@ -161,13 +166,13 @@ def parse_fetched(label: bytes, data: bytes, root: bytes) -> KeepBackup:
     Raises:
         RemoteError: the header is invalid, belongs to another root key or does not match `data`.
     """
-    found = parse_keeper_request(label)
-    if not isinstance(found, KeepBackup) or found.certificate.root != root:
+    header = parse_keeper_request(label)
+    if not isinstance(header, KeepBackup) or header.certificate.root != root:
         raise RemoteError(Code.BAD_FIELD, "a backup of somebody else")
-    if not found.is_about(data):
+    if not header.is_about(data):
         raise RemoteError(Code.BAD_FIELD, "another backup than its device has signed for")
-    return found
+    return header
 
 
-def _keeping(made_at_ms: int, size: int, digest: bytes) -> bytes:
+def _keep_signing_input(made_at_ms: int, size: int, digest: bytes) -> bytes:
     return KEEP_PREFIX + encode(["keep", made_at_ms, size, digest])

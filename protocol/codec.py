@@ -20,8 +20,8 @@ Value = None | bool | int | bytes | str | Sequence["Value"] | Mapping[str, "Valu
 
 _INT_MIN = -(2**63)
 _INT_MAX = 2**64 - 1
-_TEXT = {str}
-_PLAIN = {int, bool, bytes, type(None)}
+_KEY_TYPES = {str}
+_SCALAR_TYPES = {int, bool, bytes, type(None)}
 
 
 def encode(value: Value) -> bytes:
@@ -31,7 +31,7 @@ def encode(value: Value) -> bytes:
         ValueError: the value contains an unsupported type such as a float, an integer beyond 64
             bits or text that is not NFC, or is nested too deeply.
     """
-    return bytes(msgpack.packb(_ordered(value, NESTING_MAX), use_bin_type=True))
+    return bytes(msgpack.packb(_canonicalise(value, NESTING_MAX), use_bin_type=True))
 
 
 def decode(data: bytes, max_bytes: int) -> Value:
@@ -51,19 +51,19 @@ def decode(data: bytes, max_bytes: int) -> Value:
             max_map_len=CONTAINER_MAX,
             max_ext_len=0,
         )
-        _check((value,), NESTING_MAX)
+        _check_members((value,), NESTING_MAX)
         # Decoded maps preserve their key order, which has just been checked.
-        again = msgpack.packb(value, use_bin_type=True)
+        reencoded = msgpack.packb(value, use_bin_type=True)
     # msgpack raises ValueError or a subclass for invalid bytes, TypeError for unhashable keys, and
     # RecursionError when nesting exceeds its own stack check.
     except (ValueError, TypeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"not canonical msgpack: {error}") from None
-    if again != data:
+    if reencoded != data:
         raise RemoteError(Code.NOT_CANONICAL, "msgpack with a second encoding")
     return value  # type: ignore[no-any-return]  # _check validated every member
 
 
-def _check(members: Iterable[object], depth: int) -> None:
+def _check_members(members: Iterable[object], depth: int) -> None:
     """Check recursively that decoded values are allowed in canonical msgpack.
 
     `depth` is the number of container levels still allowed. Takes all members of a container at
@@ -72,20 +72,20 @@ def _check(members: Iterable[object], depth: int) -> None:
     for member in members:
         if isinstance(member, str):
             _check_text(member)
-        elif type(member) in _PLAIN:
+        elif type(member) in _SCALAR_TYPES:
             pass
         elif depth == 0:
             raise ValueError(f"nested deeper than {NESTING_MAX}")
         elif isinstance(member, list):
-            _check(member, depth - 1)
+            _check_members(member, depth - 1)
         elif isinstance(member, dict):
-            if not set(map(type, member)) <= _TEXT:
+            if not set(map(type, member)) <= _KEY_TYPES:
                 raise ValueError("a map key is not text")
             keys = list(member)
             if keys != sorted(keys):
                 raise RemoteError(Code.NOT_CANONICAL, "a map whose keys are not in order")
-            _check(keys, 0)
-            _check(member.values(), depth - 1)
+            _check_members(keys, 0)
+            _check_members(member.values(), depth - 1)
         else:
             raise ValueError(f"{type(member).__name__} has no place in a signed value")
 
@@ -96,7 +96,7 @@ def _check_text(text: str) -> None:
         raise ValueError("text is not in NFC")
 
 
-def _ordered(value: object, depth: int) -> object:
+def _canonicalise(value: object, depth: int) -> object:
     if isinstance(value, str):
         _check_text(value)
         return value
@@ -109,11 +109,13 @@ def _ordered(value: object, depth: int) -> object:
     if depth == 0:
         raise ValueError(f"nested deeper than {NESTING_MAX}")
     if isinstance(value, Mapping):
-        if not set(map(type, value)) <= _TEXT:
+        if not set(map(type, value)) <= _KEY_TYPES:
             raise ValueError("a map key is not text")
-        return {_ordered(key, 0): _ordered(value[key], depth - 1) for key in sorted(value)}
+        return {
+            _canonicalise(key, 0): _canonicalise(value[key], depth - 1) for key in sorted(value)
+        }
     if isinstance(value, list | tuple):
-        return [_ordered(member, depth - 1) for member in value]
+        return [_canonicalise(member, depth - 1) for member in value]
     raise ValueError(f"{type(value).__name__} has no place in a signed value")
 
 
@@ -124,12 +126,12 @@ def encode_uvarint(number: int) -> bytes:
     """
     if not 0 <= number < 2**63:
         raise ValueError(f"{number} is no uvarint")
-    out = bytearray()
+    encoded = bytearray()
     while number >= 0x80:
-        out.append(number & 0x7F | 0x80)
+        encoded.append(number & 0x7F | 0x80)
         number >>= 7
-    out.append(number)
-    return bytes(out)
+    encoded.append(number)
+    return bytes(encoded)
 
 
 def read_uvarint(data: bytes, offset: int, largest: int) -> tuple[int, int]:

@@ -190,7 +190,7 @@ class QueueTotals(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 MessageBody: TypeAlias = MessageText | Payment | Quote | Bid | Seek | QueueTotals
-_BODIES: Final[dict[MessageKind, type[MessageBody]]] = {
+_BODY_TYPES: Final[dict[MessageKind, type[MessageBody]]] = {
     MessageKind.QUOTE: Quote,
     MessageKind.PLACE: MessageText,
     MessageKind.SAY: MessageText,
@@ -231,9 +231,9 @@ def compose(
     body: MessageBody,
 ) -> Message:
     """Build and sign a direct message to the device key `to`. The result is not encrypted yet."""
-    plain = msgspec.to_builtins(body, builtin_types=(bytes,))
-    said = TALK_PREFIX + encode([key.public, to, at_ms, receipt, int(kind), about, plain])
-    return parse(key.sign(said) + said)
+    fields = msgspec.to_builtins(body, builtin_types=(bytes,))
+    content = TALK_PREFIX + encode([key.public, to, at_ms, receipt, int(kind), about, fields])
+    return parse(key.sign(content) + content)
 
 
 def parse(raw: bytes) -> Message:
@@ -251,23 +251,23 @@ def parse(raw: bytes) -> Message:
             bytes(to),
             int(at_ms),
             bytes(receipt),
-            int(number),
+            int(kind_code),
             bytes(about),
-            dict(plain),
+            dict(fields),
         ] if (
             len(author) == len(to) == KEY_BYTES
             and len(receipt) == RECEIPT_BYTES
             and len(about) == _ID_BYTES
             and not isinstance(at_ms, bool)
-            and not isinstance(number, bool)
+            and not isinstance(kind_code, bool)
             and 0 <= at_ms <= AT_MS_MAX
-            and number in set(MessageKind)
+            and kind_code in set(MessageKind)
         ):
-            kind = MessageKind(number)
+            kind = MessageKind(kind_code)
         case _:
             raise RemoteError(Code.BAD_FIELD, "a message of no known form")
     try:
-        body = msgspec.convert(plain, _BODIES[kind], strict=True)
+        body = msgspec.convert(fields, _BODY_TYPES[kind], strict=True)
     except msgspec.ValidationError as error:
         raise RemoteError(Code.BAD_FIELD, f"{kind.name.lower()}: {error}") from None
     if not verify(author, raw):
@@ -384,7 +384,7 @@ class MailStatus(IntEnum):
     """The fetching node has authenticated as the mailbox's owner. The stored messages follow."""
 
 
-_RECEIPTED: Final = frozenset({MailStatus.TAKEN, MailStatus.REFUSED})
+_STATUSES_WITH_RECEIPT: Final = frozenset({MailStatus.TAKEN, MailStatus.REFUSED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -432,17 +432,17 @@ def mail_id(owner: bytes, sealed: bytes) -> bytes:
 
 def encode_put(owner: bytes, sealed: bytes) -> bytes:
     """Encode a length-prefixed PUT request, which deposits a message in a mailbox anonymously."""
-    return _framed(1, owner, sealed)
+    return _frame_request(1, owner, sealed)
 
 
 def encode_ask(owner: bytes, message: bytes) -> bytes:
     """Encode a length-prefixed ASK request for the status of the mail with the id `message`."""
-    return _framed(2, owner, message)
+    return _frame_request(2, owner, message)
 
 
 def encode_back(owner: bytes, message: bytes) -> bytes:
     """Encode a length-prefixed BACK request, which withdraws the mail with the id `message`."""
-    return _framed(5, owner, message)
+    return _frame_request(5, owner, message)
 
 
 def encode_named(owner: bytes, sealed: bytes, key: SigningKey, holder: str) -> bytes:
@@ -450,13 +450,13 @@ def encode_named(owner: bytes, sealed: bytes, key: SigningKey, holder: str) -> b
 
     The signature is valid only for this message and for the mailbox with the peer id `holder`.
     """
-    said = _naming(holder, owner, sealed)
-    return _framed(3, owner, key.public, key.sign(said), sealed)
+    signing_input = _named_signing_input(holder, owner, sealed)
+    return _frame_request(3, owner, key.public, key.sign(signing_input), sealed)
 
 
 def encode_fetch(owner: bytes) -> bytes:
     """Encode a length-prefixed FETCH request, which collects the messages for `owner`."""
-    return _framed(4, owner)
+    return _frame_request(4, owner)
 
 
 def parse_request(data: bytes, holder: str) -> MailRequest:
@@ -470,15 +470,15 @@ def parse_request(data: bytes, holder: str) -> MailRequest:
         raise RemoteError(Code.BAD_KEY, "mail for nobody")
     match kind:
         case b"\x01":
-            return MailPut(owner, _checked(rest))
+            return MailPut(owner, _check_sealed_size(rest))
         case b"\x02" if len(rest) == ID_BYTES:
             return MailAsk(owner, rest)
         case b"\x03":
             author, signature = rest[:KEY_BYTES], rest[KEY_BYTES : KEY_BYTES + SIGNATURE_BYTES]
-            sealed = _checked(rest[KEY_BYTES + SIGNATURE_BYTES :])
+            sealed = _check_sealed_size(rest[KEY_BYTES + SIGNATURE_BYTES :])
             if not is_point(author):
                 raise RemoteError(Code.BAD_KEY, "mail by nobody")
-            if not verify(author, signature + _naming(holder, owner, sealed)):
+            if not verify(author, signature + _named_signing_input(holder, owner, sealed)):
                 raise RemoteError(Code.BAD_SIGNATURE, "mail in another's name")
             return MailPut(owner, sealed, author)
         case b"\x04" if not rest:
@@ -489,13 +489,13 @@ def parse_request(data: bytes, holder: str) -> MailRequest:
             raise RemoteError(Code.MALFORMED, "no request to a mailbox")
 
 
-def _checked(sealed: bytes) -> bytes:
+def _check_sealed_size(sealed: bytes) -> bytes:
     if not SEALED_MIN <= len(sealed) <= SEALED_MAX:
         raise RemoteError(Code.BAD_FIELD, "mail that is no sealed message")
     return sealed
 
 
-def _naming(holder: str, owner: bytes, sealed: bytes) -> bytes:
+def _named_signing_input(holder: str, owner: bytes, sealed: bytes) -> bytes:
     return MAIL_PREFIX + encode(["put", holder, owner, mail_id(owner, sealed)])
 
 
@@ -522,7 +522,7 @@ def parse_answer(answer: bytes, receipt: bytes) -> MailStatus:
     if not answer or answer[0] not in set(MailStatus):
         raise RemoteError(Code.MALFORMED, "a mailbox's answer that is none")
     status = MailStatus(answer[0])
-    if status in _RECEIPTED:
+    if status in _STATUSES_WITH_RECEIPT:
         if answer[1:] != receipt:
             raise RemoteError(Code.BAD_FIELD, "mail acknowledged by who has not read it")
     elif len(answer) > 1:
@@ -530,6 +530,6 @@ def parse_answer(answer: bytes, receipt: bytes) -> MailStatus:
     return status
 
 
-def _framed(kind: int, *parts: bytes) -> bytes:
-    said = bytes([kind]) + b"".join(parts)
-    return encode_uvarint(len(said)) + said
+def _frame_request(kind: int, *parts: bytes) -> bytes:
+    request = bytes([kind]) + b"".join(parts)
+    return encode_uvarint(len(request)) + request

@@ -42,7 +42,7 @@ from passby.protocol.limits import (
 )
 
 DAY_MS: Final = 24 * 3600 * 1000
-_ADDRESS: Final = re.compile(
+_DIRECT_ADDRESS: Final = re.compile(
     r"/(?:ip4/[0-9.]{7,15}|ip6/[0-9a-f:]{2,39})/tcp/[0-9]{1,5}/p2p/([1-9A-HJ-NP-Za-km-z]{32,63})",
     re.ASCII,
 )
@@ -54,7 +54,7 @@ Excludes relayed addresses, and host names because they would trigger DNS querie
 
 def peer_in(address: str) -> str | None:
     """Return the peer id in a direct IP and TCP multiaddr, or None for any other form."""
-    match = _ADDRESS.fullmatch(address)
+    match = _DIRECT_ADDRESS.fullmatch(address)
     return None if match is None else match[1]
 
 
@@ -62,14 +62,14 @@ def _told(members: object, most: int) -> tuple[str, ...]:
     """Validate a list of multiaddrs from a peer and return those in the supported form."""
     if not isinstance(members, list) or len(members) > most:
         raise RemoteError(Code.BAD_FIELD, "no list of addresses")
-    if not all(isinstance(text, str) and len(text) <= MULTIADDR_MAX for text in members):
+    if not all(isinstance(address, str) and len(address) <= MULTIADDR_MAX for address in members):
         raise RemoteError(Code.BAD_FIELD, "an address that is no text")
-    return tuple(text for text in members if peer_in(text) is not None)
+    return tuple(address for address in members if peer_in(address) is not None)
 
 
-def _list(addresses: Sequence[str], most: int) -> list[Value]:
-    fit: list[Value] = [text for text in addresses if peer_in(text) is not None]
-    return fit[:most]
+def _supported_addresses(addresses: Sequence[str], max_count: int) -> list[Value]:
+    supported: list[Value] = [address for address in addresses if peer_in(address) is not None]
+    return supported[:max_count]
 
 
 # --- peer exchange -----------------------------------------------------------------------
@@ -88,7 +88,7 @@ class PeersAsked:
 
 def encode_peers_asked(asked: PeersAsked) -> bytes:
     """Encode a peer exchange request."""
-    return encode([asked.cell, _list(asked.own, EXCHANGE_OWN_MAX)])
+    return encode([asked.cell, _supported_addresses(asked.own, EXCHANGE_OWN_MAX)])
 
 
 def parse_peers_asked(packed: bytes) -> PeersAsked:
@@ -102,7 +102,7 @@ def parse_peers_asked(packed: bytes) -> PeersAsked:
 
 def encode_peers_told(addresses: Sequence[str]) -> bytes:
     """Encode a peer exchange response with the first EXCHANGE_TOLD_MAX supported addresses."""
-    return encode(_list(addresses, EXCHANGE_TOLD_MAX))
+    return encode(_supported_addresses(addresses, EXCHANGE_TOLD_MAX))
 
 
 def parse_peers_told(packed: bytes) -> tuple[str, ...]:
@@ -141,15 +141,15 @@ class TableTold:
 def cell_key(network_id: bytes, cell: int, at_ms: int) -> bytes:
     """Return the DHT key for finding the nodes in a topic cell on the UTC day of `at_ms`."""
     day = at_ms // DAY_MS
-    said = b"passby cell" + network_id + cell.to_bytes(8, "big") + day.to_bytes(4, "big")
-    return sha256(said).digest()
+    preimage = b"passby cell" + network_id + cell.to_bytes(8, "big") + day.to_bytes(4, "big")
+    return sha256(preimage).digest()
 
 
 def peer_key(network_id: bytes, peer: str, at_ms: int) -> bytes:
     """Return the DHT key for finding a node by its peer id on the UTC day of `at_ms`."""
     day = at_ms // DAY_MS
-    said = b"passby peer" + network_id + peer.encode() + day.to_bytes(4, "big")
-    return sha256(said).digest()
+    preimage = b"passby peer" + network_id + peer.encode() + day.to_bytes(4, "big")
+    return sha256(preimage).digest()
 
 
 def table_distance(peer: str, key: bytes) -> int:
@@ -159,7 +159,7 @@ def table_distance(peer: str, key: bytes) -> int:
 
 def encode_table_asked(asked: TableAsked) -> bytes:
     """Encode a DHT request."""
-    return encode([int(asked.kind), asked.key, _list(asked.own, EXCHANGE_OWN_MAX)])
+    return encode([int(asked.kind), asked.key, _supported_addresses(asked.own, EXCHANGE_OWN_MAX)])
 
 
 def parse_table_asked(packed: bytes) -> TableAsked:
@@ -175,7 +175,12 @@ def parse_table_asked(packed: bytes) -> TableAsked:
 
 def encode_table_told(told: TableTold) -> bytes:
     """Encode a DHT response, truncating each list to TABLE_TOLD_MAX addresses."""
-    return encode([_list(told.providers, TABLE_TOLD_MAX), _list(told.nodes, TABLE_TOLD_MAX)])
+    return encode(
+        [
+            _supported_addresses(told.providers, TABLE_TOLD_MAX),
+            _supported_addresses(told.nodes, TABLE_TOLD_MAX),
+        ]
+    )
 
 
 def parse_table_told(packed: bytes) -> TableTold:
@@ -194,7 +199,7 @@ NONCE_BYTES: Final = 32
 WHO_BYTES: Final = KEY_BYTES + SIGNATURE_BYTES
 
 
-def _who(author: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
+def _identity_signing_input(author: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
     return WHO_PREFIX + encode([author, peer, asker, nonce])
 
 
@@ -210,7 +215,7 @@ def encode_who(key: SigningKey, peer: str, asker: str, nonce: bytes) -> bytes:
 
     The proof is valid only for the requesting peer `asker` and its nonce.
     """
-    return key.public + key.sign(_who(key.public, peer, asker, nonce))
+    return key.public + key.sign(_identity_signing_input(key.public, peer, asker, nonce))
 
 
 def parse_who(packed: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
@@ -223,7 +228,7 @@ def parse_who(packed: bytes, peer: str, asker: str, nonce: bytes) -> bytes:
     if (
         len(packed) != WHO_BYTES
         or not is_point(author)
-        or not verify(author, signature + _who(author, peer, asker, nonce))
+        or not verify(author, signature + _identity_signing_input(author, peer, asker, nonce))
     ):
         raise RemoteError(Code.BAD_SIGNATURE, "it is nobody's node whose key it has")
     return author
@@ -283,19 +288,19 @@ def parse_reach_told(packed: bytes) -> tuple[ReachStatus, str]:
 RECORD_PREFIX: Final = b"\x01PP1"
 _CIRCUIT: Final = "/p2p-circuit/p2p/"
 _PEER_ID: Final = re.compile(r"[1-9A-HJ-NP-Za-km-z]{32,63}", re.ASCII)
-_ED25519_ID: Final = b"\x00\x24\x08\x01\x12\x20"
+_ED25519_ID_PREFIX: Final = b"\x00\x24\x08\x01\x12\x20"
 """Bytes that precede the Ed25519 key in a libp2p peer id (identity multihash of a protobuf)."""
 
 
 def peer_id_of(public: bytes) -> str:
     """Return the libp2p peer id of an Ed25519 public key."""
-    return b58encode(_ED25519_ID + public).decode("ascii")
+    return b58encode(_ED25519_ID_PREFIX + public).decode("ascii")
 
 
 def relay_in(address: str) -> str | None:
     """Return the relay's own multiaddr from a relayed address, or None if it is not relayed."""
-    relay, found, _peer = address.rpartition(_CIRCUIT)
-    return relay if found else None
+    relay, separator, _peer = address.rpartition(_CIRCUIT)
+    return relay if separator else None
 
 
 def owner_in(address: str) -> str | None:
@@ -303,8 +308,8 @@ def owner_in(address: str) -> str | None:
 
     Returns None for any other form of address.
     """
-    relay, found, peer = address.rpartition(_CIRCUIT)
-    if not found:
+    relay, separator, peer = address.rpartition(_CIRCUIT)
+    if not separator:
         return peer_in(address)
     return peer if peer_in(relay) is not None and _PEER_ID.fullmatch(peer) else None
 
@@ -380,7 +385,7 @@ class AddressNews:
 
 def encode_address_news(news: AddressNews) -> bytes:
     """Encode an address update, truncating each list to its limit."""
-    own: list[Value] = [text for text in news.own if owner_in(text) is not None]
+    own: list[Value] = [address for address in news.own if owner_in(address) is not None]
     records: list[Value] = [record.raw for record in news.records]
     missed: list[Value] = list(news.missed)
     return encode(
@@ -412,11 +417,11 @@ def parse_address_news(packed: bytes) -> AddressNews:
             raise RemoteError(Code.BAD_FIELD, "no news of addresses")
     if seen_at and not _is_ip(seen_at):
         raise RemoteError(Code.BAD_FIELD, "seen at what is no IP address")
-    signed = [PeerRecord.parse(_bytes(raw)) for raw in records]
+    verified_records = [PeerRecord.parse(_check_record_bytes(raw)) for raw in records]
     return AddressNews(
         seen_at,
         tuple(text for text in map(_address, own) if owner_in(text) is not None),
-        tuple(record for record in signed if owner_in(record.address) is not None),
+        tuple(record for record in verified_records if owner_in(record.address) is not None),
         tuple(_peer(text) for text in missed),
     )
 
@@ -434,7 +439,7 @@ def _address(text: Value) -> str:
     return text
 
 
-def _bytes(raw: Value) -> bytes:
+def _check_record_bytes(raw: Value) -> bytes:
     if not isinstance(raw, bytes):
         raise RemoteError(Code.BAD_FIELD, "a record that is no bytes")
     return raw
@@ -479,10 +484,10 @@ def parse_seen_address(packed: bytes) -> SeenAddress:
         RemoteError: `packed` has any other form.
     """
     family, ip, tcp, port = packed[:1], packed[1:-3], packed[-3:-2], packed[-2:]
-    number = int.from_bytes(port, "big")
-    if tcp == _TCP and number:
+    port_number = int.from_bytes(port, "big")
+    if tcp == _TCP and port_number:
         if family == _V4 and len(ip) == 4:
-            return SeenAddress(IPv4Address(ip), number)
+            return SeenAddress(IPv4Address(ip), port_number)
         if family == _V6 and len(ip) == 16:
-            return SeenAddress(IPv6Address(ip), number)
+            return SeenAddress(IPv6Address(ip), port_number)
     raise RemoteError(Code.BAD_FIELD, "no address of a TCP connection")

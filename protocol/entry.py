@@ -42,9 +42,9 @@ SALT_BYTES: Final = 16
 HASH_BYTES: Final = 32
 STOCK_FIELDS: Final = 6
 ENTRY_MAX: Final = SIGNATURE_BYTES + BODY_MAX
-_BODY_AT: Final = SIGNATURE_BYTES + len(PREFIX)
-_ID_BEGUN: Final = sha256(b"\x00" + PREFIX)
-_CARRIED_BEGUN: Final = sha256(b"\x02")
+_FIELDS_OFFSET: Final = SIGNATURE_BYTES + len(PREFIX)
+_ID_HASHER: Final = sha256(b"\x00" + PREFIX)
+_PAYLOAD_HASHER: Final = sha256(b"\x02")
 """SHA-256 states that have already consumed the prefix of an entry id or payload hash.
 
 Copying one is cheaper than starting a new hash.
@@ -54,7 +54,7 @@ _Key = Annotated[bytes, Meta(min_length=KEY_BYTES, max_length=KEY_BYTES)]
 _Hash = Annotated[bytes, Meta(min_length=HASH_BYTES, max_length=HASH_BYTES)]
 _Stock = Annotated[int, Meta(ge=0, le=AMOUNT_MAX)]
 _Uint = Annotated[int, Meta(ge=0)]
-_Fixed = Annotated[bytes, Meta(min_length=SALT_BYTES, max_length=HASH_BYTES)]
+_BytesFact = Annotated[bytes, Meta(min_length=SALT_BYTES, max_length=HASH_BYTES)]
 
 
 class Body(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):
@@ -71,7 +71,7 @@ class Body(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=T
     type: Annotated[int, Meta(ge=1, le=255)]
     refs: Annotated[tuple[_Hash, ...], Meta(max_length=REFS_MAX)] = ()
     stock: Annotated[tuple[_Stock, ...], Meta(max_length=STOCK_FIELDS)] = ()
-    facts: Annotated[tuple[_Uint | _Fixed, ...], Meta(max_length=FACTS_MAX)] = ()
+    facts: Annotated[tuple[_Uint | _BytesFact, ...], Meta(max_length=FACTS_MAX)] = ()
     payload_len: Annotated[int, Meta(ge=0, le=PAYLOAD_MAX)] = 0
     payload_hash: _Hash | None = None
 
@@ -137,7 +137,7 @@ def payload_hash(salt: bytes, payload: bytes) -> bytes:
 
 def carried_hash(carried: bytes) -> bytes:
     """Return the payload hash of `carried`, which is salt16 ‖ payload as stored in a record."""
-    digest = _CARRIED_BEGUN.copy()
+    digest = _PAYLOAD_HASHER.copy()
     digest.update(carried)
     return digest.digest()
 
@@ -158,9 +158,9 @@ def parse_entry(raw: bytes) -> Entry:
     """
     if len(raw) > ENTRY_MAX:
         raise RemoteError(Code.TOO_LARGE, f"an entry of {len(raw)} bytes")
-    if raw[SIGNATURE_BYTES:_BODY_AT] != PREFIX:
+    if raw[SIGNATURE_BYTES:_FIELDS_OFFSET] != PREFIX:
         raise RemoteError(Code.MALFORMED, "not an entry")
-    packed = raw[_BODY_AT:]
+    packed = raw[_FIELDS_OFFSET:]
     try:
         body = _decode_body(packed)
     # UnicodeDecodeError: a string in place of bytes is decoded before its type is rejected.
@@ -168,7 +168,7 @@ def parse_entry(raw: bytes) -> Entry:
         raise RemoteError(Code.MALFORMED, f"not an entry: {error}") from None
     if _encode_body(body) != packed:
         raise RemoteError(Code.NOT_CANONICAL, "an entry with a second encoding")
-    digest = _ID_BEGUN.copy()
+    digest = _ID_HASHER.copy()
     digest.update(packed)
     return Entry(raw, digest.digest(), body)
 

@@ -133,31 +133,31 @@ class Shape(msgspec.Struct, frozen=True):
     facts: Callable[[Facts, int], bool]
 
 
-def _none(facts: Facts, _refs: int) -> bool:
+def _no_facts(facts: Facts, _refs: int) -> bool:
     return not facts
 
 
 # The next two functions use plain loops because a generator would cost as much as parsing the
 # entry.
-def _uints(facts: Facts) -> bool:
+def _all_uints(facts: Facts) -> bool:
     for fact in facts:  # noqa: SIM110 - see above
         if type(fact) is not int:
             return False
     return True
 
 
-def _hashes(facts: Facts) -> bool:
+def _all_hashes(facts: Facts) -> bool:
     for fact in facts:  # noqa: SIM110 - see above
         if type(fact) is not bytes or len(fact) != HASH_BYTES:
             return False
     return True
 
 
-def _commitment(facts: Facts, _refs: int) -> bool:
-    return len(facts) == 1 and _hashes(facts)
+def _valid_genesis_facts(facts: Facts, _refs: int) -> bool:
+    return len(facts) == 1 and _all_hashes(facts)
 
 
-def _cell_until(facts: Facts, _refs: int) -> bool:
+def _valid_listing_facts(facts: Facts, _refs: int) -> bool:
     return len(facts) == 2 and type(facts[0]) is int and type(facts[1]) is int
 
 
@@ -167,32 +167,34 @@ def _propose(facts: Facts, refs: int) -> bool:
     The facts are terms_hash, respond_by, and then (amount, to, handover_until) for each offer.
     Following `to` from any offer must reach the buyer, party 0, without a cycle.
     """
-    if len(facts) != 2 + 3 * refs or not _hashes(facts[:1]) or not _uints(facts[1:]):
+    if len(facts) != 2 + 3 * refs or not _all_hashes(facts[:1]) or not _all_uints(facts[1:]):
         return False
-    onward: dict[int, int] = {}
+    receiver_of: dict[int, int] = {}
     for number in range(1, refs + 1):
         amount, to = facts[3 * number - 1], facts[3 * number]
         if not isinstance(amount, int) or not 1 <= amount <= AMOUNT_MAX:
             return False
         if not isinstance(to, int) or to > refs:
             return False
-        onward[number] = to
-    for number in onward:
-        at = number
-        for _ in onward:
-            at = onward.get(at, 0)
-        if at != 0:
+        receiver_of[number] = to
+    for number in receiver_of:
+        party = number
+        for _ in receiver_of:
+            party = receiver_of.get(party, 0)
+        if party != 0:
             return False
     return True
 
 
-def _deadline_hashes(facts: Facts, _refs: int) -> bool:
+def _valid_deadline_and_hashes(facts: Facts, _refs: int) -> bool:
     return (
-        2 <= len(facts) <= LOTS_PER_PROPOSE_MAX + 2 and type(facts[0]) is int and _hashes(facts[1:])
+        2 <= len(facts) <= LOTS_PER_PROPOSE_MAX + 2
+        and type(facts[0]) is int
+        and _all_hashes(facts[1:])
     )
 
 
-def _secret_amount(facts: Facts, _refs: int) -> bool:
+def _valid_handover_facts(facts: Facts, _refs: int) -> bool:
     return (
         len(facts) == 2
         and isinstance(facts[0], bytes)
@@ -202,7 +204,7 @@ def _secret_amount(facts: Facts, _refs: int) -> bool:
     )
 
 
-def _receipt(facts: Facts, _refs: int) -> bool:
+def _valid_receipt_facts(facts: Facts, _refs: int) -> bool:
     return (
         len(facts) == 2
         and facts[0] in (Receipted.GOODS, Receipted.MONEY)
@@ -215,63 +217,67 @@ def _seq(facts: Facts, _refs: int) -> bool:
     return len(facts) == 1 and type(facts[0]) is int and 1 <= facts[0] <= SEQ_MAX
 
 
-def _stars(facts: Facts, _refs: int) -> bool:
+def _valid_rating_facts(facts: Facts, _refs: int) -> bool:
     return len(facts) == 1 and type(facts[0]) is int and 1 <= facts[0] <= STARS_MAX
 
 
-def _key_stands(facts: Facts, _refs: int) -> bool:
-    return len(facts) == 2 and _hashes(facts[:1]) and facts[1] in (0, 1) and _uints(facts[1:])
+def _valid_vouch_facts(facts: Facts, _refs: int) -> bool:
+    return (
+        len(facts) == 2 and _all_hashes(facts[:1]) and facts[1] in (0, 1) and _all_uints(facts[1:])
+    )
 
 
 def _thing(facts: Facts, _refs: int) -> bool:
     return (
         len(facts) == 3
-        and _hashes(facts[:2])
+        and _all_hashes(facts[:2])
         and isinstance(facts[2], int)
         and 1 <= facts[2] <= AMOUNT_MAX
     )
 
 
-def _root_count(facts: Facts, _refs: int) -> bool:
-    return len(facts) == 2 and _hashes(facts[:1]) and isinstance(facts[1], int) and facts[1] >= 1
+def _valid_mint_facts(facts: Facts, _refs: int) -> bool:
+    return (
+        len(facts) == 2 and _all_hashes(facts[:1]) and isinstance(facts[1], int) and facts[1] >= 1
+    )
 
 
-def _one_number(facts: Facts, _refs: int) -> bool:
+def _single_uint(facts: Facts, _refs: int) -> bool:
     return len(facts) == 1 and type(facts[0]) is int
 
 
 _GENESIS: Final = int(EntryType.GENESIS)
-_FIXED: Final = frozenset({SALT_BYTES, HASH_BYTES})
-_WITH: Final = frozenset({STOCK_FIELDS})
-_WITHOUT: Final = frozenset({0})
-_EITHER: Final = _WITH | _WITHOUT
+_BYTES_FACT_SIZES: Final = frozenset({SALT_BYTES, HASH_BYTES})
+_WITH_STOCK: Final = frozenset({STOCK_FIELDS})
+_NO_STOCK: Final = frozenset({0})
+_OPTIONAL_STOCK: Final = _WITH_STOCK | _NO_STOCK
 
 SHAPES: Final[dict[int, Shape]] = {
-    EntryType.GENESIS: Shape(0, 0, _WITHOUT, _commitment),
-    EntryType.OFFER: Shape(0, 1, _WITH, _cell_until),
-    EntryType.REQUEST: Shape(0, 1, _WITHOUT, _cell_until),
-    EntryType.ADJUST: Shape(1, 2, _WITH, _none),
-    EntryType.CLOSE: Shape(1, 1, _WITH, _none),
-    EntryType.PROPOSE: Shape(1, LOTS_PER_PROPOSE_MAX, _WITHOUT, _propose),
-    EntryType.RESERVE: Shape(2, 2, _WITH, _deadline_hashes),
-    EntryType.CONFIRM: Shape(2, 1 + LOTS_PER_PROPOSE_MAX, _WITHOUT, _deadline_hashes),
-    EntryType.COMMIT: Shape(3, 3, _WITHOUT, _none),
-    EntryType.HANDOVER: Shape(3, REFS_MAX, _EITHER, _secret_amount),
-    EntryType.RECEIPT: Shape(2, 2, _WITHOUT, _receipt),
-    EntryType.RELEASE: Shape(2, REFS_MAX, _WITH, _one_number),
+    EntryType.GENESIS: Shape(0, 0, _NO_STOCK, _valid_genesis_facts),
+    EntryType.OFFER: Shape(0, 1, _WITH_STOCK, _valid_listing_facts),
+    EntryType.REQUEST: Shape(0, 1, _NO_STOCK, _valid_listing_facts),
+    EntryType.ADJUST: Shape(1, 2, _WITH_STOCK, _no_facts),
+    EntryType.CLOSE: Shape(1, 1, _WITH_STOCK, _no_facts),
+    EntryType.PROPOSE: Shape(1, LOTS_PER_PROPOSE_MAX, _NO_STOCK, _propose),
+    EntryType.RESERVE: Shape(2, 2, _WITH_STOCK, _valid_deadline_and_hashes),
+    EntryType.CONFIRM: Shape(2, 1 + LOTS_PER_PROPOSE_MAX, _NO_STOCK, _valid_deadline_and_hashes),
+    EntryType.COMMIT: Shape(3, 3, _NO_STOCK, _no_facts),
+    EntryType.HANDOVER: Shape(3, REFS_MAX, _OPTIONAL_STOCK, _valid_handover_facts),
+    EntryType.RECEIPT: Shape(2, 2, _NO_STOCK, _valid_receipt_facts),
+    EntryType.RELEASE: Shape(2, REFS_MAX, _WITH_STOCK, _single_uint),
     # References the proposal and every commit that the buyer has seen, which takes one ref per
     # offer.
-    EntryType.CANCEL: Shape(1, REFS_MAX, _WITHOUT, _one_number),
-    EntryType.STATEMENT: Shape(0, 0, _WITHOUT, _none),
-    EntryType.WITHDRAW: Shape(1, 1, _WITHOUT, _seq),
-    EntryType.MAILBOX: Shape(1, 1, _WITHOUT, _none),
-    EntryType.NAME: Shape(1, 1, _WITHOUT, _none),
-    EntryType.RATING: Shape(1, 1, _WITHOUT, _stars),
-    EntryType.FLAG: Shape(1, 1, _WITHOUT, _one_number),
-    EntryType.THING: Shape(0, 1, _WITHOUT, _thing),
-    EntryType.MINT: Shape(0, 0, _WITHOUT, _root_count),
-    EntryType.MAKER_NOTICE: Shape(0, REFS_MAX, _WITHOUT, _one_number),
-    EntryType.VOUCH: Shape(0, 0, _WITHOUT, _key_stands),
+    EntryType.CANCEL: Shape(1, REFS_MAX, _NO_STOCK, _single_uint),
+    EntryType.STATEMENT: Shape(0, 0, _NO_STOCK, _no_facts),
+    EntryType.WITHDRAW: Shape(1, 1, _NO_STOCK, _seq),
+    EntryType.MAILBOX: Shape(1, 1, _NO_STOCK, _no_facts),
+    EntryType.NAME: Shape(1, 1, _NO_STOCK, _no_facts),
+    EntryType.RATING: Shape(1, 1, _NO_STOCK, _valid_rating_facts),
+    EntryType.FLAG: Shape(1, 1, _NO_STOCK, _single_uint),
+    EntryType.THING: Shape(0, 1, _NO_STOCK, _thing),
+    EntryType.MINT: Shape(0, 0, _NO_STOCK, _valid_mint_facts),
+    EntryType.MAKER_NOTICE: Shape(0, REFS_MAX, _NO_STOCK, _single_uint),
+    EntryType.VOUCH: Shape(0, 0, _NO_STOCK, _valid_vouch_facts),
 }
 
 
@@ -317,26 +323,26 @@ def check_form(body: Body) -> None:
         RemoteError: the body is invalid.
     """
     refs, facts, kind = body.refs, body.facts, body.type
-    first = body.seq == 1
+    is_first = body.seq == 1
     if (
-        (body.prev is None) is not first
-        or (kind == _GENESIS) is not first
+        (body.prev is None) is not is_first
+        or (kind == _GENESIS) is not is_first
         or (body.payload_hash is None) is not (body.payload_len == 0)
     ):
         raise RemoteError(Code.BAD_FIELD, "fields that do not go together")
-    count = len(refs)
-    if count > 1 and (refs[0] == refs[1] or (count > 2 and len({*refs}) != count)):
+    ref_count = len(refs)
+    if ref_count > 1 and (refs[0] == refs[1] or (ref_count > 2 and len({*refs}) != ref_count)):
         raise RemoteError(Code.BAD_FIELD, "a ref named twice")
     shape = SHAPES.get(kind)
     if shape is None:
         for fact in facts:
-            if type(fact) is bytes and len(fact) not in _FIXED:
+            if type(fact) is bytes and len(fact) not in _BYTES_FACT_SIZES:
                 raise RemoteError(Code.BAD_FIELD, "a fact that is neither a number nor a hash")
         return
     if (
-        not shape.refs_min <= count <= shape.refs_max
+        not shape.refs_min <= ref_count <= shape.refs_max
         or len(body.stock) not in shape.stock
-        or not shape.facts(facts, count)
+        or not shape.facts(facts, ref_count)
     ):
         name = EntryType(kind).name.lower()
         raise RemoteError(Code.BAD_FIELD, f"{name} with refs, stock or facts amiss")
@@ -373,7 +379,7 @@ TOPIC_RESOLUTION: Final = 5
 Each covers about 250 km², and a subscription reveals a node's location no more precisely.
 """
 TOPIC_PREFIX: Final = "passby/1/"
-_FINEST: Final = 15
+_FINEST_RESOLUTION: Final = 15
 _MODE_CELL: Final = 1
 
 
@@ -401,8 +407,8 @@ def is_cell_at(cell: int, resolution: int) -> bool:
         return False
     if cell >> 45 & 0x7F > 121:
         return False
-    for level in range(1, _FINEST + 1):
-        digit = cell >> 3 * (_FINEST - level) & 7
+    for level in range(1, _FINEST_RESOLUTION + 1):
+        digit = cell >> 3 * (_FINEST_RESOLUTION - level) & 7
         if (digit == 7) != (level > resolution):
             return False
     return True
