@@ -1,1 +1,1 @@
-"""The languages that passby speaks besides English: a catalogue of texts for each."""
+"""Translations of passby's messages: one gettext catalogue for each language besides English."""

@@ -1,7 +1,10 @@
-"""Which language a person reads, and its catalogue.
+"""Detect the user's language and load its gettext catalogue.
 
-Texts stand in the code in English (`passby.protocol.i18n.say`). `locale/` holds the others in
-gettext's own form; `scripts/texts.py` collects what is to be said and compiles what is written.
+Messages are written in English in the source code and translated at run time by
+`passby.protocol.i18n.gettext`. The translations are standard gettext files in `locale/`.
+`scripts/texts.py` extracts the messages and compiles the translations.
+
+This module also provides two pseudo-locales for testing, `PseudoTexts` and `MarkedTexts`.
 """
 
 from __future__ import annotations
@@ -23,7 +26,11 @@ ENGLISH: Final = "en"
 
 
 def of_system(environment: Mapping[str, str] = os.environ) -> str:
-    """Return the language that the system is set to, as a tag: "de", "pt-BR"; English if none."""
+    """Return the system language as a tag such as "de" or "pt-BR", or "en" if none is set.
+
+    The language comes from the first of LANGUAGE, LC_ALL, LC_MESSAGES and LANG that names a locale
+    other than "C" or "POSIX".
+    """
     for variable in ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG"):
         named = environment.get(variable, "").split(":")[0].split(".")[0].split("@")[0]
         if named and named not in {"C", "POSIX"}:
@@ -32,7 +39,11 @@ def of_system(environment: Mapping[str, str] = os.environ) -> str:
 
 
 def catalogue(tag: str) -> Catalogue | None:
-    """Return the texts of a language; None for English, and for one that nobody has written yet."""
+    """Load the translation catalogue for a language tag such as "de" or "pt-BR".
+
+    Returns None for English and for languages that have no translation. The tags "qps" and
+    "de-marked" select the pseudo-locales for testing.
+    """
     parts = tag.replace("_", "-").split("-")
     if parts[0] == "qps":
         return PseudoTexts()
@@ -40,7 +51,7 @@ def catalogue(tag: str) -> Catalogue | None:
         return MarkedTexts(HomeLanguage("de"))
     if parts[0].lower() == ENGLISH or not parts[0].isalpha():
         return None
-    # A command that speaks English starts without it.
+    # # Imported lazily, so that commands that run in English start without gettext.
     import gettext
 
     names = ["_".join([parts[0].lower(), *parts[1:]]), parts[0].lower()]
@@ -53,7 +64,11 @@ def catalogue(tag: str) -> Catalogue | None:
 
 
 class _FormForOne:
-    """Finds a label that is counted elsewhere, "cell": a catalogue has it once, with its plural."""
+    """Fallback catalogue that looks up a singular message among the plural entries.
+
+    A label such as "cell" may be used both alone and with a count. The catalogue then stores it
+    only once, as a plural entry, which a plain `gettext` lookup does not find.
+    """
 
     def __init__(self, texts: Catalogue) -> None:
         self._texts = texts
@@ -66,81 +81,94 @@ class _FormForOne:
 
 
 class HomeLanguage:
-    """The texts of a language, for whoever keeps them for long: it can become another one."""
+    """A translation catalogue whose language can be switched at run time.
+
+    Long-lived components keep a reference to this object, so they pick up a change of the node's
+    language setting.
+    """
 
     def __init__(self, tag: str) -> None:
         self.become(tag)
 
     def become(self, tag: str) -> None:
-        """Speak this language from now on."""
+        """Switch to the language `tag`, or to English if there is no translation for it."""
         self._texts = catalogue(tag)
 
     def info(self) -> dict[str, str]:
-        """Return what it says of itself."""
+        """Return the catalogue's metadata, which includes its language tag under "language"."""
         return self._texts.info() if self._texts else {"language": ENGLISH}
 
     def gettext(self, message: str) -> str:
-        """Return a text in the language."""
+        """Return the translation of `message` in the current language."""
         return self._texts.gettext(message) if self._texts else message
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
-        """Return the form for that number."""
+        """Return the translated singular or plural form that matches the count `n`."""
         if self._texts:
             return self._texts.ngettext(msgid1, msgid2, n)
         return msgid1 if n == 1 else msgid2
 
 
-# A language that nobody speaks, 40 % longer than English and written from the right.
+# Language tag of a right-to-left pseudo-locale whose messages are 40 % longer than in English.
 #
-# Pages are tried in it: what fits there fits in German and in Arabic. Browsers ask for it as "qps".
+# It is used to test the web UI: a layout that works in it also works in German and Arabic. A
+# browser selects it by requesting the language "qps".
 
 TAG: Final = "qps"
 _VOWELS: Final = frozenset("aeiouAEIOU")
 
 
 class PseudoTexts:
-    """Says each text with its vowels doubled; what stands in braces stays."""
+    """Pseudo-locale catalogue that lengthens each message by doubling its vowels.
+
+    Placeholders in braces are left unchanged.
+    """
 
     def info(self) -> dict[str, str]:
-        """Return what it says of itself."""
+        """Return the catalogue's metadata, which contains only the language tag "qps"."""
         return {"language": TAG}
 
     def gettext(self, message: str) -> str:
-        """Return a text, longer."""
+        """Return `message` with its vowels doubled."""
         return _rewritten(message, lambda letter: 2 * letter if letter in _VOWELS else letter)
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
-        """Return the form for that number, longer."""
+        """Return the singular or plural form for the count `n`, with its vowels doubled."""
         return self.gettext(msgid1 if n == 1 else msgid2)
 
 
-# German in letters of full width, so that a test sees at a glance what no catalogue has said.
+# Language tag of a pseudo-locale that writes German in full-width letters. Tests use it to detect
+# untranslated text, which stays in ASCII.
 
 MARKED: Final = "de-marked"
 _TO_FULL_WIDTH: Final = ord("\N{FULLWIDTH LATIN SMALL LETTER A}") - ord("a")
 
 
 class MarkedTexts:
-    """Marks each text that `texts` has; one that it lacks, and all values, keep their letters."""
+    """Catalogue wrapper for tests that converts translated messages to full-width letters.
+
+    Messages that the wrapped catalogue lacks are left unchanged, and so are placeholders.
+    """
 
     def __init__(self, texts: Catalogue) -> None:
         self._texts = texts
 
     def info(self) -> dict[str, str]:
-        """Return what it says of itself."""
+        """Return the catalogue's metadata, which contains only the language tag "de-marked"."""
         return {"language": MARKED}
 
     def gettext(self, message: str) -> str:
-        """Return a text, marked."""
+        """Return the translation in full-width letters, or `message` if it is untranslated."""
         return _marked(self._texts.gettext(message), message)
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
-        """Return the form for that number, marked."""
+        """Return the singular or plural form for `n`, in full-width letters if translated."""
         return _marked(self._texts.ngettext(msgid1, msgid2, n), msgid1, msgid2)
 
 
 def _marked(said: str, *asked: str) -> str:
-    # A text that the catalogue lacks comes back itself; one that is the same in German does not.
+    # Compare by identity: gettext returns the same object for a missing translation, but a
+    # different object for a translation that happens to equal the English text.
     if any(said is one for one in asked):
         return said
     return _rewritten(
@@ -149,10 +177,10 @@ def _marked(said: str, *asked: str) -> str:
 
 
 def _rewritten(template: str, write: Callable[[str], str]) -> str:
-    """Return a template with each letter written otherwise, but for what stands in braces."""
+    """Apply `transform` to each character of a format string, except in its placeholders."""
     try:
         parts = list(Formatter().parse(template))
-    except ValueError:  # braces that hold no value
+    except ValueError:  # the braces do not form a valid placeholder
         return template
     said = ""
     for text, name, form, how in parts:

@@ -1,7 +1,9 @@
-"""Notices: what the person is told, once, from what happens in the node.
+"""User notifications: creating them from node events, storing them and delivering each once.
 
-news            makes them; begin reading here
-notice_book     what one is; keeps them, and knows which were told and seen
-teller          tells them, in time and not too often
-ways            the desktop, and a command of the person's own; features add others
+The code calls a notification a `Notice`.
+
+- `from_events` creates notifications from trades, messages and deadlines. Start reading there.
+- `notice_store` defines `Notice`, stores notifications and tracks which were delivered and seen.
+- `notifier` batches notifications and delivers them to the desktop and to the user's own command.
+  Features can add other delivery channels.
 """

@@ -1,4 +1,7 @@
-"""The notices of this home: none is made twice, and none is lost before it is told."""
+"""Persistent store for user notifications, with deduplication and delivery tracking.
+
+A notification is stored at most once per id, and is saved to disk before it is delivered.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +23,13 @@ from passby.node.parsing.json_value import Json
 from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext_plural
 
-# A notice: what happened, in words for people and as a fixed kind for programs.
+# A notification (`Notice`) describes an event twice: as text for people and as a kind for programs.
 
 TEXT_SHOWN_MAX: Final = 300
-"""Characters of a notice: what a desktop shows; the message itself has the rest."""
+"""Maximum length of a notification's text in characters, which is about what a desktop shows.
+
+The user can read the rest of a long chat message in the conversation itself.
+"""
 Kind = Literal[
     "recall",
     "ask",
@@ -43,12 +49,25 @@ Kind = Literal[
     "hint",
     "reminder",
 ]
-"""recall: something at home is dangerous or faulty. ask: somebody wants something. yes: and gets
-it. ended: a request came to nothing. day: another day is asked for. message, price: words, or a bid
-or quote. changed, gone: a thing of which one has spoken. wish: one is on offer. ends: something
-does so soon. maker: the maker of something at home has news of it. rule: one of one's rules
-proposes something, or has done it. flag: somebody warns of an offer. mailbox: a neighbour no longer
-keeps one's messages. hint: an offer that may suit. reminder: what one wanted to be told now."""
+"""Machine-readable category of a notification.
+
+- recall: an item in the user's inventory is dangerous or faulty.
+- ask: a buyer has proposed a trade.
+- yes: the seller has accepted the user's proposal.
+- ended: a proposal or trade has fallen through.
+- day: a party has requested or agreed to a new deadline.
+- message: a chat message has arrived.
+- price: a bid or quote has arrived.
+- changed, gone: an offer that the user enquired about was edited, or is no longer available.
+- wish: an offer matches a saved search.
+- ends: a listing expires soon, or an answer or a loan is due soon.
+- maker: the maker of one of the user's items has sent a notice or a reply.
+- rule: one of the user's rules suggests an action or has carried it out.
+- flag: someone has reported an offer.
+- mailbox: a neighbour no longer stores the user's messages.
+- hint: an offer may interest the user.
+- reminder: a reminder that the user scheduled, or a follow-up to a finished trade.
+"""
 
 _COUNTED: Final[dict[str, tuple[str, str]]] = {
     "reminder": ("{number} reminder of yours.", "{number} reminders of yours."),
@@ -69,22 +88,23 @@ _COUNTED: Final[dict[str, tuple[str, str]]] = {
     "maker": ("{number} word of a maker.", "{number} words of makers."),
     "hint": ("{number} offer may suit you.", "{number} offers may suit you."),
 }
-"""The most urgent first."""
+"""Singular and plural summary text for each notification kind, ordered most urgent first."""
 
 
 class Notice(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One thing that the person is told.
+    """A notification for the user.
 
     Attributes:
-        id: the same for the same thing, so that it is told once.
-        kind: for programs.
-        text: a whole sentence for people; names and words of others stand in it as they are.
-        at_ms: when this node noticed it, Unix milliseconds.
-        who: by whose doing, hex of a device's key.
-        lot: what it is about, hex of its first id.
-        trade: the trade, hex.
-        thing: the own thing that it is about, hex.
-        told: whether the person was told, or did not want to be.
+        id: derived from the event (see `notice_id`), so that each event is notified only once.
+        kind: the machine-readable category.
+        text: a complete sentence for display. It may contain unescaped names and text from other
+            people.
+        at_ms: when this node created the notification, in Unix milliseconds.
+        who: hex key of the device that caused the event, or "".
+        lot: hex of the original id of the related listing, or "".
+        trade: hex id of the related trade, or "".
+        thing: hex id of the related item in the user's inventory, or "".
+        told: whether the notification has been delivered or no longer needs to be.
     """
 
     id: str
@@ -99,19 +119,26 @@ class Notice(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 def notice_id(*parts: bytes | str) -> str:
-    """Return the id of the notice about something, which `parts` name."""
+    """Return a deterministic notification id: a hash of the `parts` that identify the event."""
     named = b"\0".join(part.encode() if isinstance(part, str) else part for part in parts)
     return hashlib.blake2b(named, digest_size=8, person=b"passby notice").hexdigest()
 
 
 def shortened(text: str) -> str:
-    """Return a text on one line, as long as a notice may be; controls are left out."""
+    """Return `text` as a single line of at most `TEXT_SHOWN_MAX` characters.
+
+    Non-printable characters become spaces, and truncated text ends in an ellipsis.
+    """
     plain = "".join(letter if letter.isprintable() else " " for letter in text)
     return plain if len(plain) <= TEXT_SHOWN_MAX else plain[: TEXT_SHOWN_MAX - 1] + "…"
 
 
 def in_one(notices: Sequence[Notice]) -> str:
-    """Return the text of one notice; of several, what stands alone and how many there are else."""
+    """Return one summary text for a batch of notifications, with the most urgent kinds first.
+
+    A notification that is the only one of its kind appears in full. Several of the same kind are
+    replaced by a count, such as "3 new messages."
+    """
     by_kind = {kind: [one for one in notices if one.kind == kind] for kind in _COUNTED}
     return " ".join(
         found[0].text if len(found) == 1 else gettext_plural(len(found), *_COUNTED[kind])
@@ -121,7 +148,11 @@ def in_one(notices: Sequence[Notice]) -> str:
 
 
 def told_as(notices: Sequence[Notice]) -> Json:
-    """Return what a program is told: the text, the kind or "several", and each notice."""
+    """Return the JSON payload that delivery channels receive for a batch of notifications.
+
+    It has the summary under "text", the common kind (or "several") under "kind", and the individual
+    notifications under "notices".
+    """
     kinds = {one.kind for one in notices}
     return {
         "text": in_one(notices),
@@ -131,7 +162,7 @@ def told_as(notices: Sequence[Notice]) -> Json:
 
 
 def shown(notice: Notice) -> Json:
-    """Return a notice for programs; null for what it is not about."""
+    """Return a notification as JSON, with null for the ids that do not apply to it."""
     return {
         "id": notice.id,
         "kind": notice.kind,
@@ -145,31 +176,40 @@ def shown(notice: Notice) -> Json:
 
 
 NOTICES_KEPT_MAX: Final = 200
-"""Notices that can be read again: a busy fortnight. Whoever caused most loses the oldest first."""
+"""Maximum number of notifications stored for reading later: enough for a busy fortnight.
+
+When the store is full, it evicts the oldest notification of the sender who has the most.
+"""
 NOTICES_KNOWN_MAX: Final = 4000
-"""Notices remembered by their ids, so that none is told again: more than all messages that are
-kept, and 80 kB of a file that is written whole."""
+"""Maximum number of notification ids remembered for deduplication.
+
+This exceeds the number of stored chat messages. The ids take 80 kB in a file that is rewritten on
+each save.
+"""
 NEWS_FOR_MS: Final = 14 * 24 * 3600 * 1000
-"""What is older is no news: a holiday of two weeks."""
+"""Maximum age in milliseconds of an event that is still notified. Covers a two-week holiday."""
 FIRST_LOOK_BACK_MS: Final = 24 * 3600 * 1000
-"""At the first start only what is younger is told: a home may have years of trades."""
+"""Maximum age in milliseconds of the events that are notified when the store is first created.
+
+An existing data directory may contain years of trades, which should not all be notified.
+"""
 log = logging.getLogger(__name__)
 
 
 class _KeptNotices(msgspec.Struct, frozen=True):
     since_ms: int = 0
-    """What happened before is no news; 0 before the first start."""
+    """Events before this Unix time in milliseconds are not notified. 0 until the first save."""
     seen_ms: int = 0
-    """When the person last looked at the news."""
+    """When the user last viewed the notifications, in Unix milliseconds."""
     notices: tuple[Notice, ...] = ()
     known: tuple[str, ...] = ()
-    """Ids of all that was ever noticed, the oldest first."""
+    """Ids of past notifications, oldest first, used to drop duplicates."""
 
 
 class NoticeStore:
-    """Notices, and which of them were told and seen.
+    """Stores notifications and tracks which of them have been delivered and seen.
 
-    A change is in memory at once, and on disk when `save` returns.
+    Changes take effect in memory immediately and are durable once `save` returns.
     """
 
     def __init__(self, path: Path | None, clock: Clock) -> None:
@@ -184,17 +224,21 @@ class NoticeStore:
         self._is_saved = bool(kept.since_ms)
         self._news = trio.Event()
         self.on_added = Callbacks[Callable[[Notice], None]]()
-        """Called with each notice that is new."""
+        """Callbacks that are called with each newly added notification."""
 
     def is_news(self, at_ms: int) -> bool:
-        """Tell whether what happened then may still be told."""
+        """Return whether an event at `at_ms` (Unix milliseconds) is recent enough to notify."""
         return at_ms >= max(self._since_ms, self._clock() - NEWS_FOR_MS)
 
     def knows(self, notice_id: str) -> bool:
         return notice_id in self._known
 
     def add(self, notice: Notice, also: Iterable[str] = ()) -> None:
-        """Keep a notice, unless it was noticed before; `also` are others that it says as well."""
+        """Store a notification and call the `on_added` callbacks, unless its id is already known.
+
+        `also` lists the ids of other notifications that this one covers. They are treated as
+        duplicates from now on.
+        """
         if notice.id in self._known:
             return
         self._is_saved = False
@@ -210,7 +254,10 @@ class NoticeStore:
         self._news.set()
 
     def forget(self, author: str, trade: str) -> None:
-        """Drop all that `author` has caused, and what is about a trade; none of it comes again."""
+        """Delete the notifications caused by `author` and those about `trade` (both in hex).
+
+        Their ids are still remembered, so the notifications are not created again.
+        """
         self._is_saved = False
         self._notices = {
             notice.id: notice
@@ -219,26 +266,27 @@ class NoticeStore:
         }
 
     def latest(self) -> list[Notice]:
-        """Return what is kept, the latest first."""
+        """Return all stored notifications, newest first."""
         return list(reversed(self._notices.values()))
 
     def unseen(self) -> list[Notice]:
-        """Return what was noticed since the person last looked, the latest first."""
+        """Return the notifications added since the user last viewed them, newest first."""
         return [notice for notice in self.latest() if notice.at_ms > self.seen_ms]
 
     async def wait(self) -> None:
-        """Return once there is something to tell."""
+        """Wait until there is at least one undelivered notification."""
         while not any(not notice.told for notice in self._notices.values()):
             self._news = trio.Event()
             await self._news.wait()
 
     async def take(self) -> list[Notice]:
-        """Return what was not told yet, the oldest first; on disk it counts as told from now on.
+        """Return the undelivered notifications, oldest first, and durably mark them as delivered.
 
-        So a crash while it is told does not tell it again; the person finds it among the news.
+        Delivery is therefore at most once. After a crash during delivery, a notification is not
+        sent again, but the user can still find it in the list of notifications.
 
         Raises:
-            LocalError: the disk; nothing counts as told then.
+            LocalError: the file could not be written. The notifications then remain undelivered.
         """
         taken = [notice for notice in self._notices.values() if not notice.told]
         before = dict(self._notices)
@@ -253,10 +301,11 @@ class NoticeStore:
         return taken
 
     async def see(self, shown: Collection[str] | None = None) -> None:
-        """Note that the person has looked: there is no need to tell it any more.
+        """Record that the user has viewed the notifications, so that they need no delivery.
 
         Args:
-            shown: ids of the latest notices, as they were shown; what came since stays new.
+            shown: ids of the notifications that were displayed. Any newer notifications remain
+                unseen. None marks all as seen.
         """
         latest = self.latest()
         since = [] if shown is None else list(takewhile(lambda one: one.id not in shown, latest))
@@ -266,7 +315,10 @@ class NoticeStore:
         await self.save()
 
     async def see_about(self, who: str, lot: str) -> None:
-        """Note that the person has read what `who` has said about a thing."""
+        """Skip delivery of notifications for chat messages that the user has already read.
+
+        This applies to the messages from the device `who` about the listing `lot` (both in hex).
+        """
         read = [
             notice
             for notice in self._notices.values()
@@ -277,7 +329,7 @@ class NoticeStore:
             await self.save()
 
     async def save(self) -> None:
-        """Return when all of this is on disk."""
+        """Write any unsaved changes to disk. Raises `LocalError` if the write fails."""
         async with self._writing:
             if self._is_saved:
                 return
@@ -292,7 +344,7 @@ class NoticeStore:
                 raise
 
     async def try_save(self) -> bool:
-        """Save, and return whether that worked; a failure is logged."""
+        """Save the store and return whether that succeeded. A failure is logged, not raised."""
         try:
             await self.save()
         except LocalError as error:

@@ -1,4 +1,7 @@
-"""Telling the person what is new: together where several things happen, and each once."""
+"""Deliver notifications in batches to the desktop, the user's command and other channels.
+
+Each notification is delivered at most once, and delivery is postponed during quiet hours.
+"""
 
 from __future__ import annotations
 
@@ -26,37 +29,46 @@ from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 GATHER_S: Final = 1.0
-"""How long news gather after the first: sync brings what was missed at one go."""
+"""Seconds to wait for further notifications before delivering a batch.
+
+Sync delivers missed events in a burst, and they should be notified together.
+"""
 TELL_PAUSE_S: Final = 5.0
-"""From one telling to the next, so that what comes meanwhile is told together."""
+"""Minimum seconds between two deliveries. Notifications that arrive in between are batched."""
 QUIET_LOOK_S: Final = 60
-"""How often it is seen whether the quiet hours are over: a machine may sleep in them."""
+"""Seconds between checks whether the quiet hours have ended.
+
+Polling is used instead of one long timer because the machine may be suspended in the meantime.
+"""
 DESKTOP_LOOK_S: Final = 30
-"""When a desktop that was not there is tried again: a node starts before it, and most news come in
-its first seconds."""
+"""Seconds before the first retry of notifications that failed because no desktop was running.
+
+A node can start before the desktop does, and most notifications arise in its first seconds.
+"""
 DESKTOP_LOOK_MAX_S: Final = 600
-"""The wait is doubled up to this: a machine may never get a desktop."""
+"""Maximum seconds between desktop retries. The delay doubles, as a desktop may never appear."""
 log = logging.getLogger(__name__)
 
 
 class NotificationChannel(NamedTuple):
-    """A way to tell the person what is new."""
+    """A method of delivering notifications to the user, such as the desktop or Web Push."""
 
     words: Callable[[], str]
-    """Returns how people call it."""
+    """Returns a translated description of the channel for status output, e.g. "on the desktop"."""
     is_on: Callable[[Config], bool]
     tell: Callable[[Config, Json], Awaitable[str | None]]
-    """Tells what `notice.told_as` returns; returns what went wrong, or None."""
+    """Delivers a `notice_store.told_as` payload. Returns an error message, or None on success."""
 
 
 class Notifier:
-    """Tells what the book holds, by the ways that the settings name.
+    """Delivers pending notifications through all the channels that are enabled in the settings.
 
     Args:
-        book: what is to be told.
-        home: the home of this node.
-        config: reads the settings; asked each time, so that a change counts at once.
-        pause_s: from one telling to the next.
+        book: the store that supplies the notifications.
+        home: the node's data directory, which is passed to the user's notification command.
+        config: returns the current settings. It is called on each use, so changes apply
+            immediately.
+        pause_s: minimum seconds between two deliveries.
     """
 
     def __init__(
@@ -73,9 +85,9 @@ class Notifier:
         self._telling = trio.Lock()
         self._desktop = Desktop()
         self._missed: set[str] = set()
-        """The ids of unseen notices that have found no desktop."""
+        """Ids of unseen notifications to retry because no desktop was available."""
         self.faults: dict[str, str] = {}
-        """What went wrong the last time, by way."""
+        """Error message of the last delivery, by channel name, for the channels where it failed."""
         self.by = {
             "desktop": NotificationChannel(
                 lambda: _("on the desktop"),
@@ -88,7 +100,7 @@ class Notifier:
                 lambda config, told: run_command(config.notify_command or "", home, told),
             ),
         }
-        """Every way by its name; features add theirs."""
+        """All delivery channels by name. Features register their own channels here."""
 
     async def run(self) -> None:
         async with aclosing(self._desktop):
@@ -104,10 +116,11 @@ class Notifier:
                 look_s = min(2 * look_s, DESKTOP_LOOK_MAX_S) if self._missed else DESKTOP_LOOK_S
                 continue
             await trio.sleep(GATHER_S)
-            while self.is_quiet():  # the clock on the wall sets no event
+            while self.is_quiet():  # poll, because the wall clock triggers no event
                 await self._book.try_save()
                 await trio.sleep(QUIET_LOOK_S)
-            # What cannot be kept as told would be told for ever.
+            # Deliver only if the store is writable. Otherwise the same notifications would be
+            # repeated for ever.
             if await self._book.try_save():
                 notices = await self._book.take()
                 if notices:
@@ -115,7 +128,7 @@ class Notifier:
             await trio.sleep(self._pause_s)
 
     async def _tell_missed(self) -> None:
-        """Show on the desktop what came before it was there, unless the person has seen it."""
+        """Retry the notifications that found no desktop earlier and that the user has not seen."""
         async with self._telling:
             missed = [one for one in self._book.unseen() if one.id in self._missed]
             self._missed = {one.id for one in missed if "desktop" in self.ways()}
@@ -126,14 +139,18 @@ class Notifier:
                     self._missed.clear()
 
     def ways(self) -> list[str]:
-        """Return by which ways the person is told now, as `by` names them."""
+        """Return the names of the currently enabled delivery channels (keys of `by`)."""
         config = self._config
         return [name for name, way in self.by.items() if way.is_on(config)]
 
     async def tell(self, notices: list[Notice]) -> Json:
-        """Tell these by every way, one after the other; return what went wrong, by way.
+        """Deliver a batch of notifications through each enabled channel in turn.
 
-        One that fails is logged, and named by `passby doctor`. Nothing is told twice for that.
+        A failure is logged and reported by `passby doctor`. It is not retried, except when no
+        desktop was available yet.
+
+        Returns:
+            For each channel name, an error message, or None if the delivery succeeded.
         """
         async with self._telling:
             told, outcome = told_as(notices), {}
@@ -150,9 +167,12 @@ class Notifier:
             return outcome
 
     def check(self) -> tuple[bool, str]:
-        """Return whether the last notices could be told, and how that is done."""
+        """Return whether the last deliveries succeeded, together with a status message.
+
+        The message lists the working channels on success, and the errors otherwise.
+        """
         ways = self.ways()
-        # A session without a desktop is no fault where nobody has asked for one.
+        # A missing desktop is an error only if the user explicitly enabled desktop notifications.
         unasked = set() if self._config.notify == "on" else {"desktop"}
         faults = [fault for way, fault in self.faults.items() if way in {*ways} - unasked]
         if faults:
@@ -162,7 +182,7 @@ class Notifier:
 
     @property
     def _config(self) -> Config:
-        """The settings; as they were last, while there is a mistake in them."""
+        """The current settings, or the last valid ones while the settings file has an error."""
         try:
             self._last = self._read()
         except LocalError as error:
@@ -170,78 +190,89 @@ class Notifier:
         return self._last
 
     def is_quiet(self) -> bool:
-        """Tell whether the person is to be told nothing now."""
+        """Return whether the local time is within the user's configured quiet hours."""
         hours = self._config.notify_quiet
         return hours is not None and is_within(datetime.now().astimezone(), hours)
 
 
 def is_within(now: datetime, hours: str) -> bool:
-    """Tell whether a moment is within hours such as "22:00-07:00", on its own clock."""
+    """Return whether the time of day of `now` is in a range such as "22:00-07:00".
+
+    The range includes its start, excludes its end, and may cross midnight.
+    """
     begins, _, ends = hours.partition("-")
     shown = f"{now:%H:%M}"
     return begins <= shown < ends if begins <= ends else shown >= begins or shown < ends
 
 
-# Ways to tell the person: the desktop, and a command of their own.
+# The built-in delivery channels: the desktop and the user's own command.
 #
-# Names and words of others stand in a notice. Wherever they go they stay text: nothing here is
-# given to a shell, no text can be taken for an option, and what a desktop would read as markup is
-# escaped.
+# Notifications contain untrusted text from other people. To prevent injection, the text is never
+# passed to a shell or placed where it could be parsed as an option, and it is escaped for desktops
+# that interpret markup.
 
 COMMAND_WITHIN_S: Final = 10.0
-"""The person's command: it hands a few words on, and is then ended with all that it has started."""
+"""Timeout in seconds for the user's notification command, which only has to forward a message.
+
+After the timeout, the command and its child processes are killed.
+"""
 DESKTOP_WITHIN_S: Final = 3.0
-"""A desktop answers at once, or is not there."""
+"""Timeout in seconds for showing a desktop notification. A running desktop responds at once."""
 _NOTIFICATIONS: Final = "org.freedesktop.Notifications"
 _SHOWN: Final = ("who", "lot", "trade")
 
 
 def has_desktop(environment: Mapping[str, str] = os.environ) -> bool:
-    """Tell whether the node was started within somebody's session at a screen, or may get one.
+    """Return whether the process runs in a graphical session, or may get one later.
 
-    A user's systemd, which sets MANAGERPID, starts its units before any desktop has named a screen.
+    A systemd user manager, recognised by MANAGERPID, starts its units before the desktop has set
+    DISPLAY or WAYLAND_DISPLAY.
     """
     if sys.platform == "darwin":
-        return "__CFBundleIdentifier" in environment  # set for all that a window has started
+        return "__CFBundleIdentifier" in environment  # set in processes started by a GUI app
     may_show = any(environment.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "MANAGERPID"))
     return may_show and bool(_bus_address(environment))
 
 
 def _bus_address(environment: Mapping[str, str]) -> str:
-    """Return where the session's bus is: as named, or where systemd has it; "" for nowhere."""
+    """Return the D-Bus session bus address, or "" if there is none.
+
+    Uses DBUS_SESSION_BUS_ADDRESS, and falls back to systemd's socket in XDG_RUNTIME_DIR.
+    """
     path = Path(environment.get("XDG_RUNTIME_DIR", ""), "bus")
     usual = f"unix:path={quote(str(path))}" if path.is_absolute() and path.is_socket() else ""
     return environment.get("DBUS_SESSION_BUS_ADDRESS") or usual
 
 
 class Desktop:
-    """Shows notices, and stays on the session's bus until it is closed.
+    """Shows desktop notifications through D-Bus, or through `osascript` on macOS.
 
-    GNOME takes back the notices of an app whose sender leaves the bus, and knows an app by the name
-    of its desktop file (gnome-shell, js/ui/notificationDaemon.js, `_onNameVanished`).
+    The D-Bus connection stays open until `aclose`, because GNOME withdraws an app's notifications
+    when the sender leaves the bus. GNOME identifies an app by the name of its desktop file
+    (gnome-shell, js/ui/notificationDaemon.js, `_onNameVanished`).
 
     Args:
-        name: of the program, as the desktop is told it.
+        name: the application name that is sent to the desktop.
     """
 
     def __init__(self, name: str = "passby") -> None:
         self._name = name
         self._bus: Any = None
         self.is_absent = False
-        """The last notice has reached nobody: there was no bus, or nothing on it shows any."""
+        """Whether the last attempt found no session bus or no notification service on it."""
 
     async def tell(self, told: Json) -> str | None:
-        """Show a notice; return what went wrong, or None."""
+        """Show `told["text"]` on the desktop. Return an error message, or None on success."""
         with trio.move_on_after(DESKTOP_WITHIN_S):
             if sys.platform == "darwin":
                 return await _run(_by_osascript(told["text"]), b"", dict(os.environ))
             if self._bus is not None:
-                with suppress(Exception):  # the bus of a session that has ended
+                with suppress(Exception):  # the connection may belong to an ended session
                     return await self._by_dbus(told["text"])
                 await self.aclose()
             try:
                 return await self._by_dbus(told["text"])
-            except Exception as error:  # noqa: BLE001  # jeepney's, trio's, the system's
+            except Exception as error:  # noqa: BLE001 - from jeepney, trio or the OS
                 why = str(error) or repr(error)
                 return _("The desktop cannot be reached: {error}.", error=why)
         return _("The desktop does not answer.")
@@ -252,9 +283,10 @@ class Desktop:
             await trio.aclose_forcefully(bus)
 
     async def _by_dbus(self, text: str) -> str | None:
-        """Show a text as the desktop's specification of notifications says.
+        """Show `text` using the freedesktop.org Desktop Notifications protocol.
 
-        The summary is plain text. The body may be read as markup, if the desktop says so.
+        The summary is plain text. The body is escaped if the desktop has the "body-markup"
+        capability. Returns an error message, or None on success.
         """
         self.is_absent = True
         is_error, can = await self._call("GetCapabilities")
@@ -267,8 +299,8 @@ class Desktop:
         return _("The desktop refuses the notice: {error}.", error=said) if is_error else None
 
     async def _call(self, *call: Any) -> tuple[bool, Any]:
-        """Return whether the desktop answers a call with an error, and its first value."""
-        # Most nodes never need it.
+        """Call a D-Bus notification method and return `(is_error, first value of the reply)`."""
+        # Imported lazily, because most nodes never show a desktop notification.
         from jeepney import DBusAddress, HeaderFields, MessageType, new_method_call
         from jeepney.io.trio import open_dbus_connection
 
@@ -277,30 +309,34 @@ class Desktop:
         desktop = DBusAddress("/org/freedesktop/Notifications", _NOTIFICATIONS, _NOTIFICATIONS)
         serial = next(self._bus.outgoing_serial)
         await self._bus.send(new_method_call(desktop, *call), serial=serial)
-        while True:  # past signals, and answers that came too late
+        while True:  # skip signals and late replies to earlier calls
             answer = await self._bus.receive()
             if answer.header.fields.get(HeaderFields.reply_serial) == serial:
                 return answer.header.message_type is MessageType.error, answer.body[0]
 
 
 async def tell_desktop(told: Json) -> str | None:
-    """Show a notice of a program that ends; return what went wrong, or None."""
-    # By a name that no desktop file has, so that the notice stays.
+    """Show a desktop notification that stays visible after this process exits.
+
+    Returns an error message, or None on success.
+    """
+    # Use an app name that has no desktop file, so that GNOME does not withdraw the notification.
     async with aclosing(Desktop("passby node")) as desktop:
         return await desktop.tell(told)
 
 
 async def run_command(command: str, home: Path, told: Json) -> str | None:
-    """Run the person's command with a notice; return what went wrong, or None.
+    """Run the user's notification command. Return an error message, or None on success.
 
-    It gets the notice as JSON on stdin, and its parts as variables: PASSBY_TEXT, PASSBY_KIND, and
-    for a single one PASSBY_WHO, PASSBY_LOT and PASSBY_TRADE. With PASSBY_HOME, `passby` speaks to
-    this node.
+    The command receives the payload as JSON on stdin. It also gets the environment variables
+    PASSBY_TEXT and PASSBY_KIND and, for a single notification, PASSBY_WHO, PASSBY_LOT and
+    PASSBY_TRADE. PASSBY_HOME is set so that `passby` commands in the script reach this node.
 
     Args:
-        command: a program and its arguments, split as a shell would, but run without one.
-        home: the home of this node.
-        told: what `notice.told_as` returns.
+        command: the program and its arguments. It is split like a shell command but run without a
+            shell.
+        home: the node's data directory.
+        told: the payload returned by `notice_store.told_as`.
     """
     try:
         words = _words(command)
@@ -326,7 +362,7 @@ def _words(command: str) -> list[str]:
 
 
 async def _run(words: list[str], data: bytes, environment: dict[str, str]) -> str | None:
-    """Run a program to its end, or until its time is over."""
+    """Run a program with `data` on stdin and a timeout. Return an error message or None."""
     try:
         with trio.move_on_after(COMMAND_WITHIN_S):
             done = await trio.run_process(
@@ -346,15 +382,16 @@ async def _run(words: list[str], data: bytes, environment: dict[str, str]) -> st
 
 
 async def _end_all(process: trio.Process) -> None:
-    """End a program that takes too long, and what it has started."""
+    """Kill a process and all the other processes in its process group."""
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)
 
 
 def _by_osascript(text: str) -> list[str]:
-    """Return the command that shows a text on macOS.
+    """Return the `osascript` command line that shows `text` as a macOS notification.
 
-    The script is fixed, and the text is an argument of it. Options end at the first argument.
+    The text is passed as an argument to a fixed script, so it cannot inject code. It cannot be
+    taken for an option either, because option parsing stops at the first positional argument.
     """
     script = (
         "on run told",

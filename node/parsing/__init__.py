@@ -1,1 +1,1 @@
-"""How people write amounts, prices, times and codes, and back."""
+"""Parsers and formatters for human-written values: amounts, prices, times, codes and offers."""

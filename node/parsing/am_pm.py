@@ -1,4 +1,8 @@
-"""An hour beside a day that may be in the morning or in the evening: "thursday at 9"."""
+"""Resolve or reject an hour that could be a.m. or p.m., as in "thursday at 9".
+
+This applies to the hours 6 to 9 when they appear next to a day, without minutes or a part of the
+day.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,8 @@ _TELLING: Final = "|".join(map(re.escape, [*OCLOCK, *CURRENCIES]))
 _BARE: Final = re.compile(
     rf"(?i)(\b(?:{_DAY}),? )?\b(?P<at>at|um|om|a las) (?P<hour>[6-9]|six|seven|eight|nine"
     r"|sechs|sieben|acht|neun|zes|zeven|negen)\b(?: o'?clock)?+"
-    # Not with minutes, an end, a currency or a part of the day; and a day before or behind it.
+    # The hour must not be followed by minutes, an end time, a currency or a part of the day, and a
+    # day must come directly before or after it.
     rf"(?![:.,]?\d| ?(?:-|to|till|until|bis|tot|or)? ?\d| [ap]\.?m\b| thirty| fifteen"
     rf"|(?: ?(?:{_TELLING})|(?: \S+){{0,2}} (?:{'|'.join(HOURS)}))(?!\w))"
     rf"(?(1)|(?= (?:on |op )?(?:{_DAY})\b))"
@@ -32,11 +37,18 @@ _EVENING: Final = re.compile(
 )
 _HALF: Final = 12
 _ASKED_FROM: Final = 8
-"""An earlier hour is one after work for the commands, as `moments` reads it."""
+"""Earliest bare hour that is reported as ambiguous.
+
+`datetime_grammar` interprets earlier hours as p.m., that is, after work.
+"""
 
 
 def with_half_of_day(text: str, sentence: str) -> str:
-    """Return words with their hour as a clock has it, where the sentence tells which is meant."""
+    """Rewrite an ambiguous hour in `text` in 24-hour form, using context words in `sentence`.
+
+    For example, "friday at 8" becomes "friday at 20:00" if the sentence contains "for dinner". The
+    text is returned unchanged if the sentence suggests neither morning nor evening, or both.
+    """
     found, is_late = _BARE.search(text), bool(_EVENING.search(sentence))
     if found is None or is_late == bool(_MORNING.search(sentence)):
         return text
@@ -44,10 +56,11 @@ def with_half_of_day(text: str, sentence: str) -> str:
 
 
 def with_clear_hour(text: str) -> str:
-    """Return a sentence whose hour has one meaning.
+    """Return `text` with an a.m./p.m. ambiguity resolved from its context words, if possible.
 
     Raises:
-        TwoReadings: it would be taken for one in the morning, and nothing says so.
+        TwoReadings: the hour is 8 or 9, which would be parsed as a.m., and the context does not
+            show whether morning or evening is meant.
     """
     text = with_half_of_day(text, text)
     found = _BARE.search(text)

@@ -1,4 +1,4 @@
-"""Words that mean two things, and what may decide between them."""
+"""The error for ambiguous input, and the locale conventions that can resolve ambiguity."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 Mark = Literal[".", ","]
-"""What stands before the decimals: 2.50 or 2,50."""
+"""The decimal separator: a point as in 2.50, or a comma as in 2,50."""
 
 
 class Habits(NamedTuple):
-    """How somebody writes numbers and dates; None where nobody knows.
+    """Locale conventions for writing numbers and dates. A field is None if it is unknown.
 
     Args:
-        mark: what stands before decimals.
-        month_first: 12/24/2026 instead of 24/12/2026.
-        has_gaps: a blank parts thousands: 1 500 euro.
+        mark: the decimal separator.
+        month_first: whether dates are written 12/24/2026 rather than 24/12/2026.
+        has_gaps: whether a space separates thousands, as in "1 500 euro".
     """
 
     mark: Mark | None = None
@@ -30,13 +30,13 @@ class Habits(NamedTuple):
 UNKNOWN: Final = Habits()
 
 
-class TwoReadings(UsageError):  # noqa: N818 - a question to the user more than an error
-    """Words that mean two things, where nothing else decides.
+class TwoReadings(UsageError):  # noqa: N818 - more a question to the user than an error
+    """Raised when a phrase has two possible meanings and the user must choose one.
 
     Args:
-        words: as they were typed.
-        readings: what to write instead of `words`, once for each meaning.
-        why: says more about the two, for people.
+        words: the ambiguous phrase as the user typed it.
+        readings: an unambiguous replacement for `words` for each of the two meanings.
+        why: an error message to show instead of the default one.
     """
 
     def __init__(self, words: str, readings: tuple[str, str], why: str = "") -> None:
@@ -50,7 +50,7 @@ class TwoReadings(UsageError):  # noqa: N818 - a question to the user more than 
         self.readings = readings
 
     def answered(self, text: str, reading: str) -> str:
-        """Return `text`, in which the words were found, with `reading` in their place."""
+        """Return `text` with the first occurrence of the ambiguous phrase replaced by `reading`."""
         words = r"\s+".join(map(re.escape, self.words.split()))
         return re.sub(words, lambda _: reading, text, count=1, flags=re.IGNORECASE)
 
@@ -62,10 +62,11 @@ _MONTH_FIRST: Final = frozenset({"US", "PH"})
 
 
 def habits_of(language: str | None, currency: str | None = None) -> Habits:
-    """Return how people write who speak `language` ("nl", "en-US", "de_DE.UTF-8").
+    """Return the number and date conventions of a locale such as "nl", "en-US" or "de_DE.UTF-8".
 
-    A home's language is "en" unless somebody changes it, so that "en" alone decides nothing. Then
-    dollars and pounds as the home's `currency` do.
+    A plain "en" is the default language setting, so it does not indicate a locale. In that case, or
+    if no language is set, the country is inferred from `currency` (USD, GBP, AUD or NZD). For any
+    other currency the result is then `UNKNOWN`.
     """
     tag = (language or "").partition(".")[0].replace("_", "-").split("-")
     speech, country = tag[0].lower(), next((part.upper() for part in tag[1:] if len(part) == 2), "")

@@ -1,6 +1,7 @@
-"""The words of amounts in English, German, Dutch, French and Spanish: numbers, units, containers.
+"""Words for numbers, units and containers in English, German, Dutch, French and Spanish.
 
-All are in lower case, as `str.casefold` leaves them: "ß" is "ss".
+The tables are loaded from `amount_words.txt`. All words are case-folded as by `str.casefold`, so
+"ß" appears as "ss".
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""Amounts as people write them, and back: "half a litre" is 500 ml, "3 jars" are three pieces.
+"""Parse and format quantities: "half a litre" is 500 ml, and "3 jars" is three pieces.
 
-A text is cut into tokens, and read as numbers with units. Numbers stay exact fractions until they
-are rounded once, to whole base units (millilitres, grams, pieces, ...). The command line reads its
-arguments with this, so it must be quick to import.
+The input is tokenised and parsed as a sequence of numbers with units. Each number stays an exact
+fraction until it is rounded once, to whole base units (millilitres, grams, pieces, ...).
+
+The CLI uses this module to parse its arguments, so it must be quick to import.
 """
 
 from __future__ import annotations
@@ -32,34 +33,34 @@ from passby.protocol.limits import AMOUNT_MAX
 from passby.protocol.units import SYMBOL, TO_BASE, Unit, to_base
 
 Measure = Literal["us", "imperial"]
-"""Which country's quart, pint, gallon and fluid ounce is meant."""
+"""The system of measurement that sets the size of a quart, pint, gallon and fluid ounce."""
 
 
 class TypedAmount(NamedTuple):
-    """`value` base units of `unit`."""
+    """A quantity as a whole number of base units, such as 500 millilitres or 3 pieces."""
 
     value: int
     unit: Unit
 
 
 class Counted(TypedAmount):
-    """Pieces that were given a name: "3 jars", "half a bottle", "12 eggs".
+    """A number of pieces that remembers its wording, such as "3 jars" or "half a bottle".
 
-    It equals the plain amount. Part of a container is one piece.
+    It compares equal to the plain `TypedAmount`. A fraction of a container counts as one piece.
     """
 
     words: str = ""
 
     @classmethod
     def of(cls, value: int, words: str) -> Counted:
-        """Return `value` pieces that are shown as `words`."""
+        """Return an amount of `value` pieces that is displayed as the text `words`."""
         found = cls(value, Unit.PIECE)
         found.words = words
         return found
 
 
-class AmbiguousMeasure(UsageError):  # noqa: N818 - a question to the user more than an error
-    """A unit that is one size in the US and another in Britain."""
+class AmbiguousMeasure(UsageError):  # noqa: N818 - more a question to the user than an error
+    """Raised for a unit such as "pint" whose size differs between the US and Britain."""
 
     def __init__(self, word: str, us_ml: int, imperial_ml: int) -> None:
         super().__init__(
@@ -80,7 +81,7 @@ UNDERSTOOD: Final = (
     "ml, cl, dl, l, g, kg, piece, dozen, pair, min, hour, day, seat, m, km, "
     "quart, pint, gallon, fl oz or lb"
 )
-"""The units that are named to somebody who typed an unknown one."""
+"""The list of supported units that is shown in the error hint for an unknown unit."""
 
 _TWO_SIZES: Final = {
     word: codes
@@ -116,15 +117,17 @@ _LIKE: Final = 'write it like "473 ml", "half a litre" or "3 pieces"'
 def parse_amount(
     text: str, measure: Measure | None = None, mark: Mark | None = None
 ) -> TypedAmount:
-    """Return the amount that `text` names, rounded to a base unit: metres and minutes down.
+    """Parse a quantity such as "half a litre" into a whole number of base units.
 
-    Understands "473 ml", "1/2 l", "half a quart", "a dozen eggs", "2 h 30 min", "2x6", "3 jars",
-    "zwei Gläser", "2 LTR"; a bare number is pieces. `measure` says whose quarts are meant, `mark`
-    what stands before decimals. Pieces with a name of their own come back as `Counted`.
+    Accepts forms such as "473 ml", "1/2 l", "half a quart", "a dozen eggs", "2 h 30 min", "2x6", "3
+    jars", "zwei Gläser" and "2 LTR". A bare number means pieces, and named pieces are returned as
+    `Counted`. Metres and minutes are rounded down, and other units to the nearest base unit.
+
+    `measure` selects US or imperial volumes, and `mark` is the decimal separator.
 
     Raises:
-        AmbiguousMeasure: quarts, pints, gallons or fluid ounces without a `measure`.
-        UsageError: an unknown unit, no number, nothing, or too much.
+        AmbiguousMeasure: the unit is quarts, pints, gallons or fluid ounces, and `measure` is None.
+        UsageError: the unit is unknown, the number is missing, or the amount is zero or too large.
     """
     tokens = _tokens(text)
     total: TypedAmount | None = None
@@ -140,7 +143,7 @@ def parse_amount(
         at += 1
         if _word(tokens, at) in AND:
             more, end = _read_part(tokens, at + 1, mark)
-            if more == Fraction(1, 2) and end == len(tokens):  # a litre and a half
+            if more == Fraction(1, 2) and end == len(tokens):  # "a litre and a half"
                 number, at = number + more, end
         unit, value = _base(code, number)
         if total is not None and total.unit is not unit:
@@ -175,7 +178,10 @@ def parse_amount(
 
 
 def _named(tokens: list[str], start: int, at: int, number: Fraction) -> Counted | None:
-    """Return the pieces that the word at `at` names: a container, or any thing but a unit."""
+    """Return `number` as named pieces if the token at `pos` is a container or an ordinary noun.
+
+    Returns None if the token is a unit, or if the remaining tokens are not all words.
+    """
     word = _word(tokens, at)
     if word not in CONTAINERS and not _is_thing(tokens, at):
         return None
@@ -188,14 +194,14 @@ def _named(tokens: list[str], start: int, at: int, number: Fraction) -> Counted 
 
 
 def _is_thing(tokens: list[str], at: int) -> bool:
-    """Tell whether what follows a number is the thing itself ("3 eggs"), and no mistyped unit."""
+    """Return whether the token at `pos` is a noun, as in "3 eggs", not a unit or misspelt unit."""
     word = _word(tokens, at)
     if len(word) < _THING_MIN or not all(token.isalpha() for token in tokens[at:]):
         return False
     known = (UNITS, _TWO_SIZES, OTHER_MEASURES, _OUNCES, NUMBERS, PARTS, AND, OF, JOINING)
     if any(word in table for table in known) or tokens[at].isupper() or word.upper() in TO_BASE:
         return False
-    from difflib import SequenceMatcher  # 3 ms, and few amounts get here
+    from difflib import SequenceMatcher  # lazy: takes 3 ms to import and is rarely needed
 
     return not any(
         abs(len(unit) - len(word)) <= 1 and SequenceMatcher(None, unit, word).ratio() > _SAME_WORD
@@ -205,13 +211,17 @@ def _is_thing(tokens: list[str], at: int) -> bool:
 
 
 _THING_MIN: Final = 3
-"""Letters: what is shorter is more likely a unit that passby does not know."""
+"""Minimum length of a noun after a number. A shorter word is more likely an unknown unit."""
 _SAME_WORD: Final = 0.8
-"""From this likeness on, "litrs" is a slip for "litres" and not a thing."""
+"""Similarity ratio above which a word counts as a misspelt unit ("litrs") rather than a noun."""
 
 
 def amount_in(number: Fraction, code: str, measure: Measure | None = None) -> TypedAmount:
-    """Return `number` of the unit `code`: a UN/CEFACT code, or a word for a unit."""
+    """Convert a number and a unit, given as a UN/CEFACT code or a word, to base units.
+
+    Raises:
+        UsageError: the unit is unknown or ambiguous, or the amount is out of range.
+    """
     known = code if code in TO_BASE else _code(code.strip(), measure)
     unit, value = _base(known, number)
     if not 1 <= value <= AMOUNT_MAX:
@@ -223,9 +233,10 @@ def amount_in(number: Fraction, code: str, measure: Measure | None = None) -> Ty
 
 
 def show_amount(amount: TypedAmount) -> str:
-    """Return `amount` for people, exactly: "473 ml", "1.5 l", "2 h 30 min", "2 seats".
+    """Format an amount without rounding, such as "473 ml", "1.5 l", "2 h 30 min" or "2 seats".
 
-    `parse_amount` reads it back as the same amount. Pieces with a name keep it: "3 jars".
+    `parse_amount` parses the result as the same amount. Named pieces keep their wording, as in "3
+    jars".
     """
     if isinstance(amount, Counted) and amount.words:
         return amount.words
@@ -267,7 +278,7 @@ def _tokens(text: str) -> list[str]:
         at = found.end()
         tokens.append(found[1])
     for place, unit in enumerate(tokens[1:]):
-        # A thousandth of a gram or of a piece is nothing, so 1.500 g are fifteen hundred.
+        # Grams, pieces and similar units have no thousandths, so "1.500 g" means 1500 g.
         if _WHOLE.fullmatch(tokens[place]) and UNITS.get(unit.casefold()) in _BASE_CODES:
             tokens[place] = re.sub("[.,]", "", tokens[place])
     return tokens
@@ -282,9 +293,12 @@ def _word(tokens: list[str], at: int) -> str:
 
 
 def _read_number(tokens: list[str], at: int, text: str, mark: Mark | None) -> tuple[Fraction, int]:
-    """Return the number at `at` and where it ends: "2", "1 1/2", "1½", "two and a half", "2x6"."""
+    """Parse a number such as "2", "1 1/2", "1½", "two and a half" or "2x6" from token `pos`.
+
+    Returns the value and the index of the next token.
+    """
     at += at > 0 and _word(tokens, at) in AND
-    at += _word(tokens, at) in _TIMES and _word(tokens, at + 1)[:1].isdecimal()  # x6
+    at += _word(tokens, at) in _TIMES and _word(tokens, at + 1)[:1].isdecimal()  # "x6"
     total, at = _read_part(tokens, at, mark)
     if total is None:
         raise UsageError(
@@ -303,11 +317,14 @@ def _read_number(tokens: list[str], at: int, text: str, mark: Mark | None) -> tu
 
 
 def _read_part(tokens: list[str], at: int, mark: Mark | None) -> tuple[Fraction | None, int]:
-    """Return one number or fraction at `at`, None where there is none, and where it ends."""
+    """Parse one number or fraction from token `pos` and return it with the next token's index.
+
+    The value is None if there is no number at that position.
+    """
     word = _word(tokens, at)
     if word[:1].isdecimal():
         value = parse_number(word, mark)
-    elif word in ONES and _word(tokens, at + 1) in PARTS:  # a half, ein halbes
+    elif word in ONES and _word(tokens, at + 1) in PARTS:  # "a half", "ein halbes"
         value, at = PARTS[_word(tokens, at + 1)], at + 1
     elif word in NUMBERS or word in PARTS:
         value = NUMBERS[word] if word in NUMBERS else PARTS[word]
@@ -328,7 +345,7 @@ def _read_part(tokens: list[str], at: int, mark: Mark | None) -> tuple[Fraction 
 
 
 _COARSE: Final = (Unit.METRE, Unit.MINUTE)
-"""Base units so large that rounding up would promise what there is not."""
+"""Base units that are rounded down, because rounding up would noticeably overstate an amount."""
 
 
 def _base(code: str, number: Fraction) -> tuple[Unit, int]:
@@ -336,7 +353,7 @@ def _base(code: str, number: Fraction) -> tuple[Unit, int]:
     number *= int(many or 1)
     unit, value = to_base(plain, number.numerator, number.denominator)
     if unit in _COARSE:
-        value = int(number * Fraction(*TO_BASE[plain][1:]))  # half a metre more is not there
+        value = int(number * Fraction(*TO_BASE[plain][1:]))  # round down
     if unit in (Unit.PIECE, Unit.SEAT) and number * to_base(plain, 1, 1)[1] != value:
         name = "pieces" if unit is Unit.PIECE else "seats"
         raise UsageError(
@@ -346,7 +363,10 @@ def _base(code: str, number: Fraction) -> tuple[Unit, int]:
 
 
 def _code(word: str, measure: Measure | None) -> str:
-    """Return the UN/CEFACT code for `word`, as `UNITS` has it."""
+    """Return the UN/CEFACT code for a unit word or code.
+
+    A code from `UNITS` may be preceded by a multiplier and a space.
+    """
     if word in TO_BASE:
         return word
     low = word.casefold()

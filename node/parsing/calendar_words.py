@@ -1,6 +1,7 @@
-"""The words of days and hours in English, German, Dutch, French and Spanish.
+"""Words for dates and times of day in English, German, Dutch, French and Spanish.
 
-All are in lower case, as `str.casefold` leaves them: "ß" is "ss".
+The tables are loaded from `calendar_words.txt`. All words are case-folded as by `str.casefold`, so
+"ß" appears as "ss".
 """
 
 from __future__ import annotations

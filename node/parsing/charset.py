@@ -1,4 +1,4 @@
-"""In which letters a text file was saved: as UTF-8, as UTF-16, or in an old code page."""
+"""Detect the encoding of an imported text file (Unicode or a legacy code page) and read JSON."""
 
 from __future__ import annotations
 
@@ -15,11 +15,14 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 IMPORT_FILE_MAX: Final = 64 * 1024 * 1024
-"""Bytes of a file: a table of a million products. JSON is held in memory while it is read."""
+"""Maximum size of an imported file in bytes, enough for a table of a million products.
+
+A JSON file is loaded into memory in full.
+"""
 
 
 class Encoding(NamedTuple):
-    """How bytes become letters: Python's name for it, and the one that people know."""
+    """A text encoding: its Python codec name and the name that is shown to users."""
 
     codec: str
     name: str
@@ -32,7 +35,7 @@ _MARKS: Final = (
     (codecs.BOM_UTF16_LE, Encoding("utf-16", "UTF-16")),
     (codecs.BOM_UTF16_BE, Encoding("utf-16", "UTF-16")),
 )
-"""Byte order marks; that of UTF-32 begins like that of UTF-16."""
+"""Byte order marks and their encodings. UTF-32 precedes UTF-16, whose mark is a prefix of it."""
 _WESTERN: Final = frozenset(
     "äöüßÄÖÜéèêëàâçîïôûùœæñíóúáåøãõÉÈÊÀÇÑÁÍÓÚÅØÆŒ¿¡€£§°½¼¾²³’“”„«»–—…·ªº®™×\u00a0"
 )
@@ -45,15 +48,18 @@ _PAGES: Final = (
     (Encoding("cp858", "DOS 858"), _WESTERN),
     (Encoding("cp1250", "Windows-1250"), _EASTERN),
 )
-"""Code pages, the commonest first, and the letters that stand in lists of goods."""
+"""Candidate code pages, most common first, with the non-ASCII characters expected in their text."""
 _CHUNK: Final = 1 << 20
-"""Bytes read at once; a code page is told from the first chunk that is not UTF-8."""
+"""Number of bytes to read at a time.
+
+The code page is detected from the first chunk that is not valid UTF-8.
+"""
 _SURE: Final = 0.9
-"""Part of the letters beyond ASCII that must be likely ones."""
+"""Fraction of the non-ASCII characters that must be plausible for a code page to be chosen."""
 
 
 def encoding_of(path: Path) -> Encoding:
-    """Return in which encoding the file at `path` was saved; UTF-8 where nothing fits.
+    """Detect the encoding of the text file at `path`, falling back to UTF-8.
 
     Raises:
         OSError: the file cannot be read.
@@ -64,7 +70,7 @@ def encoding_of(path: Path) -> Encoding:
             if first.startswith(mark):
                 return encoding
         if b"\0" in first:
-            # Of UTF-16 without a mark, every other byte of plain letters is zero.
+            # In UTF-16 without a byte order mark, every other byte of ASCII text is zero.
             even, odd = first[0::2].count(0), first[1::2].count(0)
             if max(even, odd) > len(first) // 8 and min(even, odd) * 8 < max(even, odd):
                 return Encoding("utf-16-be" if even > odd else "utf-16-le", "UTF-16")
@@ -81,11 +87,12 @@ def encoding_of(path: Path) -> Encoding:
 
 
 def _page_of(data: bytes) -> Encoding:
-    """Return the code page in which `data` holds likely letters."""
+    """Return the code page that decodes `data` most plausibly, or UTF-8 if none is convincing."""
     high = re.findall(rb"[\x80-\xff]+", data)
     as_utf8 = sum(not _is_broken(run) for run in high if len(run) > 1)
     words = sum(len(run) > _WORD_RUN for run in high)
-    # Some lines of UTF-8, or an alphabet of its own: no western page explains that.
+    # The data is mostly valid UTF-8, or uses a non-Latin alphabet. No candidate code page fits
+    # either.
     if as_utf8 * 2 > len(high) or words * 4 > len(high):
         return UTF_8
     best, most = UTF_8, _SURE
@@ -98,9 +105,10 @@ def _page_of(data: bytes) -> Encoding:
 
 
 def _is_odd(before: str, letter: str) -> bool:
-    """Tell whether a letter hardly follows the other: then it is a letter of another page.
+    """Return whether `char` is unlikely after `previous`, which suggests the wrong code page.
 
-    There is no capital within a word, and no sign but m² and 1 1/2.
+    Unlikely pairs are a capital after a lower-case letter, an opening or currency sign or a
+    fraction after a letter, and a superscript after any letter but "m" (as in m²).
     """
     if letter in "²³":
         return before.isalpha() and before not in "mM"
@@ -108,11 +116,11 @@ def _is_odd(before: str, letter: str) -> bool:
 
 
 _OPENING: Final = frozenset("¿¡£§¼½¾«„“")
-"""What never stands behind a letter."""
+"""Characters that never directly follow a letter in correctly decoded text."""
 _BEYOND: Final = re.compile(r"(?s)(?=(.)([^\x00-\x7f]))")
-"""A letter beyond ASCII, and the one before it."""
+"""Matches each non-ASCII character together with the character before it."""
 _WORD_RUN: Final = 2
-"""More letters beyond ASCII than this hardly follow each other in western words."""
+"""Maximum number of consecutive non-ASCII bytes that is typical of a Latin-script word."""
 
 
 def _is_broken(run: bytes) -> bool:
@@ -124,11 +132,11 @@ def _is_broken(run: bytes) -> bool:
 
 
 def read_document(path: Path) -> Any:
-    """Return what a JSON file holds.
+    """Read and parse a JSON file, detecting its encoding.
 
     Raises:
-        OSError: it cannot be read.
-        UsageError: it is too large, or no JSON.
+        OSError: the file cannot be read.
+        UsageError: the file is too large, empty, undecodable or not valid JSON.
     """
     if path.stat().st_size > IMPORT_FILE_MAX:
         raise UsageError(
@@ -166,12 +174,13 @@ def _refuse(value: str) -> NoReturn:
     raise ValueError(value)
 
 
-# What reading a damaged ZIP archive may raise, of which `zipfile` documents only a part.
-
-
 DAMAGED_ZIP: Final = (
     zipfile.BadZipFile, zlib.error, lzma.LZMAError, EOFError, LookupError, RuntimeError, OSError,
     ValueError,
 )  # fmt: skip
-"""LookupError is a part that is missing. One wrong bit can ask for a password or an unknown
-compression (RuntimeError), or name another one: lzma has its own error, bz2 raises OSError."""
+"""Exceptions that reading a corrupt ZIP archive can raise, not all documented by `zipfile`.
+
+LookupError means that a member is missing. A single flipped bit can make the archive require a
+password or an unknown compression method (RuntimeError). It can also select a different method, and
+then lzma raises its own error and bz2 raises OSError.
+"""

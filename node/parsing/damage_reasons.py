@@ -1,4 +1,7 @@
-"""Reasons that say that a thing is broken or gone, so that nobody else can have it either."""
+"""Detect cancellation reasons which say that the goods are broken, sold or lost.
+
+Such goods cannot be offered to anyone else either.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +31,12 @@ _OWN: Final = re.compile(
 
 
 def tells_no_longer_good(reason: str, name: str) -> bool:
-    """Tell whether a reason says that a thing cannot be had any more.
+    """Return whether a free-text reason says that the goods are broken, sold or lost.
 
     Args:
-        reason: "it fell down and broke"; "my car broke down" speaks of another thing.
-        name: what the thing is called.
+        reason: the user's text, such as "it fell down and broke". A reason about a different
+            possession, such as "my car broke down", does not count.
+        name: the name of the goods, used to recognise reasons that are about something else.
     """
     other = _OWN.search(reason)
     if other and other[1].casefold() not in name.casefold():

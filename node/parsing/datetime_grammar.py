@@ -1,7 +1,8 @@
-"""How moments and spans of time are read; `times` has the functions to call.
+"""The grammar for points in time, time ranges and durations. Callers should use `times`.
 
-A text is cut into a day, a part of the day and an hour, in any order: "friday at seven", "18:00
-tomorrow", "heute Abend um 7". All text here is in lower case, with single blanks.
+A phrase is split into a day, a part of the day and a clock time, which may come in any order:
+"friday at seven", "18:00 tomorrow", "heute Abend um 7". All input to this module must be in lower
+case, with single spaces between words.
 """
 
 from __future__ import annotations
@@ -42,53 +43,61 @@ _ISO: Final = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2})[t ]?(.*)")
 _UNTIL: Final = re.compile(rf"(?:{'|'.join(sorted(map(re.escape, UNTIL), reverse=True))})\s+(.+)")
 _BETWEEN: Final = re.compile(rf"\s*[-–—/]\s*|\s(?:{'|'.join(map(re.escape, sorted(TO)))})\s")
 _TWO_DAYS: Final = 50 * 3_600_000
-"""With the hour that a day has more when summer time ends."""
+"""Two days in milliseconds, with slack for the extra hour when daylight saving time ends."""
 _SPOKEN: Final = re.compile(
     r"(?:^|\s)(?:(?:at|um|om|à|las|from|after|ab|nach|vanaf|na) [^\W_]+(?![:.]?[0-9])"
     r"|half |halb |(?:quarter|viertel|kwart) )"
 )
 _EARLY: Final = 8
-"""Before this hour few neighbours meet: "at seven" is 19:00, "at eight" 8:00.
+"""Spoken hours below this value are taken as p.m., because few neighbours meet so early.
 
-"7:00", "7 Uhr", "7 am" and "seven in the morning" are what they say.
+"at seven" is 19:00, but "at eight" is 8:00. Explicit forms such as "7:00", "7 Uhr", "7 am" and
+"seven in the morning" are taken literally.
 """
 _NIGHT: Final = 5
-"""Before this hour "tonight" is after midnight: "tonight at 2"."""
+"""With "tonight", hours below this value are after midnight, as in "tonight at 2"."""
 _PIECES_MAX: Final = 12
-"""Words: a longer text names no time, and each may be read in many ways."""
+"""Maximum number of words in a time phrase.
+
+Longer text is not a time, and each word adds alternatives for the backtracking parser to try.
+"""
 
 
 _SINCE: Final = re.compile(
     r"(?<!quarter )(?<!viertel )(?<!kwart )(?<!ten )(?<!zehn )(?<!tien )(?<!five )(?<!fünf )"
     r"\b(?:from|after|ab|nach|vanaf|na|après|dès) "
 )
-"""Before an hour it is open until when, unlike in "quarter after six"."""
+"""Matches a word that starts an open-ended range, as in "after six" but not "quarter after six"."""
 
 
 class Now(NamedTuple):
-    """What a time is counted from, and how days are written."""
+    """The context for parsing a time: the current time, the time zone and the date order."""
 
     ms: int
     tz: tzinfo
     month_first: bool | None = None
 
     def today(self) -> date:
-        """Return the date on the wall clock."""
+        """Return the current date in the time zone `tz`."""
         return from_ms(self.ms, self.tz).date()
 
 
 class When(NamedTuple):
-    """The parts of a time that were named."""
+    """The parsed components of a time phrase: days, part of the day and clock time.
+
+    A component is None if the phrase does not mention it. `hours` is the part of the day, as a
+    start hour and an end hour.
+    """
 
     days: Days | None = None
     hours: tuple[int, int] | None = None
     clock: Clock | None = None
     is_spoken: bool = False
-    """An hour as it is spoken: "at three", "half past seven"."""
+    """Whether the hour is colloquial ("at three", "half past seven") and so may mean p.m."""
 
 
 class Span(NamedTuple):
-    """Unix milliseconds; a moment has the same twice."""
+    """A time range in Unix milliseconds. Start and end are equal for a single point in time."""
 
     from_ms: int
     until_ms: int
@@ -99,9 +108,11 @@ class Span(NamedTuple):
 
 
 def read_moment(plain: str, now: Now) -> int | None:
-    """Return the moment that `plain` names; of a day or another span its last millisecond.
+    """Parse a point in time and return it in Unix milliseconds, or None if not recognised.
 
-    What ends "before saturday" ends with the day before.
+    A day or other range resolves to its last millisecond. With "before", as in "before saturday",
+    it resolves to the last millisecond before the range starts. A duration such as "5 weeks" is
+    counted from `now`.
     """
     is_before = plain.startswith("before ")
     until = _UNTIL.fullmatch(plain)
@@ -120,12 +131,15 @@ def read_moment(plain: str, now: Now) -> int | None:
 
 
 def read_span(plain: str, now: Now) -> Span | None:
-    """Return the span that `plain` names: hours, days, or all of a day."""
+    """Parse a time range such as "friday 18-20", "fri-sun" or "tomorrow".
+
+    An open-ended range such as "from 6" ends at midnight. Returns None if the text is not a range.
+    """
     plain = re.sub(r"\b([0-9]{1,2}) ?([-–]) ?([0-9])", r"\1\2\3", plain)
     whole = read_when(plain, now)
     if whole is not None:
         span = span_of(whole, now)
-        if span.is_moment and _SINCE.search(plain):  # from 6, heute ab 18 Uhr
+        if span.is_moment and _SINCE.search(plain):  # "from 6", "heute ab 18 Uhr"
             return Span(span.from_ms, _at(from_ms(span.from_ms, now.tz).date(), time.max, now.tz))
         return None if span.is_moment else span
     for cut in _BETWEEN.finditer(plain):
@@ -136,7 +150,7 @@ def read_span(plain: str, now: Now) -> Span | None:
         found = join(start, end, now) if start and end else None
         is_long = found is not None and found.until_ms - found.from_ms > _TWO_DAYS
         if is_long and cut[0].strip() in OR:
-            continue  # Tuesday and Thursday
+            continue  # "Tuesday and Thursday" is not a range
         if found is not None:
             return found
     pieces = plain.split()
@@ -152,11 +166,14 @@ def read_span(plain: str, now: Now) -> Span | None:
     return None
 
 
-# --- the parts ---------------------------------------------------------------------------
+# --- components of a time phrase ---------------------------------------------------------
 
 
 def read_when(plain: str, now: Now) -> When | None:
-    """Return the day, the part of the day and the hour that `plain` names, and nothing else."""
+    """Split a phrase into day, part of the day and clock time, without resolving them.
+
+    Returns None unless the whole phrase consists of these components.
+    """
     pieces = _ISO.sub(r"\1 \2", plain).replace(",", " ").split()
     if not 1 <= len(pieces) <= _PIECES_MAX:
         return None
@@ -177,7 +194,10 @@ def _rest(pieces: list[str], so_far: When, now: Now) -> When | None:
 
 
 def _named(piece: str, then: list[str], so_far: When, now: Now) -> list[When]:
-    """Return `so_far` with each thing that `piece` may name."""
+    """Return a copy of `partial` for each component that `phrase` could be parsed as.
+
+    `following` contains the tokens after the phrase.
+    """
     found = []
     today = now.today()
     if so_far.days is None:
@@ -191,7 +211,7 @@ def _named(piece: str, then: list[str], so_far: When, now: Now) -> list[When]:
     if so_far.hours is None:
         if piece in HOURS:
             found.append(so_far._replace(hours=HOURS[piece]))
-        elif piece == "morgen" and so_far.days is not None:  # Samstag Morgen
+        elif piece == "morgen" and so_far.days is not None:  # "Samstag Morgen"
             found.append(so_far._replace(hours=HOURS["morgens"]))
     if so_far.clock is None:
         clock = read_clock(piece)
@@ -201,10 +221,10 @@ def _named(piece: str, then: list[str], so_far: When, now: Now) -> list[When]:
 
 
 def span_of(when: When, now: Now) -> Span:
-    """Return when that is; the next time that it comes where no day is named.
+    """Resolve parsed time components to a range, using the next occurrence if no day is given.
 
     Raises:
-        OverflowError, ValueError: beyond the calendar.
+        OverflowError, ValueError: the date is outside the range that `datetime` supports.
     """
     today = now.today()
     days = when.days or Days(today, today)
@@ -222,7 +242,7 @@ def span_of(when: When, now: Now) -> Span:
 
 
 def _moment(when: When, clock: Clock, days: Days, now: Now) -> int:
-    """Return the hour that is meant, on the day that is meant."""
+    """Resolve a clock time to Unix milliseconds, choosing the day and a.m. or p.m."""
     is_open = when.is_spoken and when.hours is None and not clock.is_exact
     if when.hours is not None and when.hours[0] >= _NOON:
         is_night = when.hours[1] == _MIDNIGHT and clock.at.hour < _NIGHT and not clock.is_half
@@ -242,7 +262,7 @@ def _moment(when: When, clock: Clock, days: Days, now: Now) -> int:
             and days.today is None
             and _at(day, clock.later().at, now.tz) > now.ms
         ):
-            return _at(day, clock.later().at, now.tz)  # at eight, said at ten
+            return _at(day, clock.later().at, now.tz)  # "at eight", said at 10:00, is 20:00
     return _at(days.first if when.days else today + _DAY, clock.at, now.tz)
 
 
@@ -260,7 +280,10 @@ def _at(day: date, at: time, tz: tzinfo) -> int:
 
 
 def _with_offset(plain: str) -> int | None:
-    """Return the moment in "2026-12-24t18:00+01:00", None where no offset is named."""
+    """Parse an ISO 8601 time with a UTC offset, such as "2026-12-24t18:00+01:00".
+
+    Returns Unix milliseconds, or None if the text has another form or no offset.
+    """
     iso = _ISO.fullmatch(plain)
     clock = iso[2].replace(" ", "").upper() if iso else ""
     if iso is None or not re.search(r"[0-9](?:Z|[+-][0-9:]+)$", clock):
@@ -269,11 +292,14 @@ def _with_offset(plain: str) -> int | None:
     return to_ms(there) if there.tzinfo is not None else None
 
 
-# --- from one time to another ------------------------------------------------------------
+# --- ranges ------------------------------------------------------------------------------
 
 
 def _from_to(start: str, end: str, now: Now) -> Span | None:
-    """Return the span in "A/B", where B may be a length: ISO 8601, and any other two moments."""
+    """Parse the two sides of an ISO 8601 style interval "start/end", or return None.
+
+    Each side may be any time phrase, and `end` may also be a duration counted from the start.
+    """
     from_at = read_moment(start, now)
     if from_at is None:
         return None
@@ -282,11 +308,14 @@ def _from_to(start: str, end: str, now: Now) -> Span | None:
 
 
 def _between(start: str, end: str, now: Now) -> Span | None:
-    """Return the span from `start` to `end`, each of which may lack what the other has."""
+    """Parse the two sides of a range such as "fri-sun" or "friday 6 to 8", or return None.
+
+    One side may omit the day or month that the other side gives.
+    """
     first, last = _with_clock(read_when(start, now)), _with_clock(read_when(end, now))
     number = start.removesuffix(".")
     if number.isdecimal() and last is not None and last.days is not None and last.clock is None:
-        first = read_when(number + end.lstrip("0123456789"), now)  # 24-26 December
+        first = read_when(number + end.lstrip("0123456789"), now)  # "24-26 December"
     if first is None or last is None:
         return None
     if first.clock is not None and last.clock is not None:
@@ -296,9 +325,9 @@ def _between(start: str, end: str, now: Now) -> Span | None:
     if last.days is None:
         return None
     one, other = span_of(first, now).from_ms, span_of(last, now).until_ms
-    if first.days.today is not None:  # on a Friday, "fri-sun" begins today
+    if first.days.today is not None:  # on a Friday, "fri-sun" starts today
         one = _at(first.days.today, time(), now.tz)
-    if other < one - _YEAR_LESS:  # from 1 December until 1 March, said at Christmas
+    if other < one - _YEAR_LESS:  # "1 December until 1 March", said at Christmas
         begun = from_ms(one, now.tz)
         one = to_ms(begun.replace(year=begun.year - 1))
     elif other < one:
@@ -307,11 +336,14 @@ def _between(start: str, end: str, now: Now) -> Span | None:
 
 
 _YEAR_LESS: Final = 14 * 86_400_000
-"""Two weekdays are never so far apart."""
+"""If a range ends more than this many milliseconds before its start, it started last year.
+
+Two weekday names never resolve to dates that are this far apart.
+"""
 
 
 def _with_clock(when: When | None) -> When | None:
-    """Return "midnight" and "noon" as hours."""
+    """Convert "noon" or "midnight" from a zero-length part of the day to a clock time."""
     if when is None or when.hours is None or when.hours[0] != when.hours[1] or when.clock:
         return when
     is_last = when.hours[0] == _MIDNIGHT
@@ -319,7 +351,10 @@ def _with_clock(when: When | None) -> When | None:
 
 
 def _clocks(first: When, last: When, now: Now) -> Span | None:
-    """Return the span between two hours of one day, or from day to day."""
+    """Return the range between two clock times, or None if they are the same time on one day.
+
+    Unless both sides name a day, an end time before the start time falls on the next day.
+    """
     days = first.days or last.days
     hours = first.hours or last.hours
     start, end = first.clock, last.clock
@@ -344,10 +379,13 @@ def _clocks(first: When, last: When, now: Now) -> Span | None:
 
 
 def _halves(start: Clock, end: Clock, *, is_late: bool) -> tuple[Clock, Clock]:
-    """Return both with the half of the day that is meant: 7-11pm, 11-1pm, 9-5, "evening 9-1"."""
+    """Resolve a.m. and p.m. for the two ends of a range: "7-11pm", "11-1pm", "9-5".
+
+    `is_late` means that the phrase names the afternoon or evening, as in "evening 9-1".
+    """
     is_open = start.may_be_later and end.may_be_later and not (start.is_exact or end.is_exact)
     is_open &= start.at.hour < _EARLY and start.at < end.at and end.at.hour < _NOON
-    if is_open:  # from 6 to 8
+    if is_open:  # "from 6 to 8" is in the evening
         return start.later(), end.later()
     if is_late or (end.is_half and start.later().at < end.at):
         start = start.later()
@@ -357,11 +395,14 @@ def _halves(start: Clock, end: Clock, *, is_late: bool) -> tuple[Clock, Clock]:
     return start, end
 
 
-# --- lengths -----------------------------------------------------------------------------
+# --- durations ---------------------------------------------------------------------------
 
 
 def read_length(plain: str, now: Now) -> int | None:
-    """Return now plus the length that `plain` names: "5 weeks", "p5w", "an hour and a half"."""
+    """Parse a duration such as "5 weeks", "p5w" or "an hour and a half" and add it to `now`.
+
+    Returns the resulting time in Unix milliseconds, or None if the text is not a duration.
+    """
     iso = _ISO_LENGTH.fullmatch(plain.upper())
     if iso:
         years, months, weeks, days, hours, minutes, seconds = (int(n or 0) for n in iso.groups())
@@ -399,7 +440,7 @@ def _count(text: str) -> Fraction | None:
 
 
 def _exact(plain: str, now: Now) -> int | None:
-    """Return now plus hours and minutes: "2 h 30 min", "half an hour"."""
+    """Return `now` plus a duration such as "2 h 30 min" or "half an hour" in Unix ms, or None."""
     first = plain.partition(" ")[0]
     if not (first[:1].isdecimal() or first in NUMBERS or first in PARTS):
         return None
@@ -413,5 +454,8 @@ def _exact(plain: str, now: Now) -> int | None:
 
 
 def _add(now: Now, months: int, days: int) -> int:
-    """Return now plus so many months (cut to the month's length) and days, by the wall clock."""
+    """Return `now` plus calendar months and days in Unix ms, keeping the local time of day.
+
+    The day of the month is clamped to the length of the target month.
+    """
     return to_ms(months_later(from_ms(now.ms, now.tz), months) + timedelta(days=days))

@@ -1,4 +1,4 @@
-"""Days as people name them: "friday", "24 December", "24/12/2026", "this weekend", "next week"."""
+"""Parse dates ("friday", "24 December", "this weekend") and times of day ("half past seven")."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _ORDINAL: Final = re.compile(r"([0-9]{1,2})(?:st|nd|rd|th|er|e|\.|ten)?")
 
 
 _SHORT: Final = 2
-"""Letters of words that may be anything."""
+"""Month abbreviations of at most this many letters are too ambiguous to match after "end of"."""
 _LONG_DAYS: Final = "|".join(
     sorted(day for day in WEEKDAYS if day.endswith(("tag", "woch", "dag", "abend")))
 )
@@ -52,7 +52,11 @@ _MONTH_END: Final = re.compile(
 
 
 def apart(text: str) -> str:
-    """Return `text` with "Freitagabend" in two words, and "the end of January" as its last day."""
+    """Normalise date phrases in `text` so that the date grammar can parse them.
+
+    Splits compounds such as "Freitagabend" into two words, and rewrites "the end of January" as "31
+    January".
+    """
     text = _COMPOUND.sub(r"\1 \2", text)
     return _MONTH_END.sub(
         lambda found: f"{_LAST_DAYS[MONTHS[found[1].casefold()]]} {found[1]}", text
@@ -60,13 +64,14 @@ def apart(text: str) -> str:
 
 
 _LAST_DAYS: Final = (0, 31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31)
-"""Of each month; nobody who says February means the one day more."""
+"""Last day of each month, indexed from 1. "The end of February" ignores the leap day."""
 
 
 class Days(NamedTuple):
-    """From one day to another, both included.
+    """An inclusive range of dates.
 
-    `today` is set where a weekday is named and today is that day, which may be meant too.
+    `today` is set if the phrase names today's weekday. The range is then a week ahead, but the user
+    may have meant today.
     """
 
     first: date
@@ -75,12 +80,14 @@ class Days(NamedTuple):
 
 
 def read_days(text: str, today: date, *, month_first: bool | None = None) -> Days | None:
-    """Return the days that `text` names, None where it names none. It is in lower case.
+    """Parse a lower-case date phrase into a range of days, or return None if it is not one.
 
     Raises:
-        TwoReadings: 12/11/2026, where `month_first` is not known and both are to come, or
-            neither; or "next friday", where this week has one as well.
-        UsageError: "monday 25 December", where that is a Friday.
+        TwoReadings: the phrase is ambiguous. This applies to "12/11/2026" if `month_first` is None
+            and both dates or neither are still to come, and to "next friday" if this week's Friday
+            is still to come.
+        UsageError: the weekday does not match the date, as in "monday 25 December" when that is a
+            Friday.
     """
     if re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", text):
         return _one(date.fromisoformat(text))
@@ -106,9 +113,9 @@ def read_days(text: str, today: date, *, month_first: bool | None = None) -> Day
 
 
 def month_first_of(texts: Iterable[str]) -> bool | None:
-    """Return whether dates such as 12/24/2026 are among `texts`.
+    """Infer from sample dates whether the month comes first, as in 12/24/2026.
 
-    None where no date shows it, or two disagree.
+    Returns None if no sample shows the order, or if the samples contradict each other.
     """
     found = set()
     for text in texts:
@@ -126,10 +133,10 @@ def _one(day: date) -> Days:
 
 
 def _coming(today: date, month: int, day: int) -> date:
-    """Return the next such date, which may be today.
+    """Return the next date with this month and day, which may be today.
 
     Raises:
-        ValueError: there is none, as on 31 February.
+        ValueError: the date does not exist, such as 31 February.
     """
     for year in range(today.year, today.year + 9):
         try:
@@ -155,7 +162,11 @@ def _checked(weekday: int, found: Days | None, text: str) -> Days | None:
 
 
 def _from_numbers(found: re.Match[str], today: date, *, month_first: bool | None) -> Days | None:
-    """Return the day in 24/12/2026, 24.12. or 12-24."""
+    """Resolve a numeric date such as "24/12/2026", "24.12." or "12-24".
+
+    Returns None if the date is invalid or looks like a time of day. Raises `TwoReadings` if the
+    order of day and month cannot be decided.
+    """
     one, other, mark = int(found[1]), int(found[3]), found["mark"]
     year = int(found[4]) + (2000 if len(found[4]) == 2 else 0) if found[4] else None
     if year is None and _is_hour(found):
@@ -179,12 +190,12 @@ def _from_numbers(found: re.Match[str], today: date, *, month_first: bool | None
 
 
 def _said(day: date) -> str:
-    """Return a date as it has one meaning: "12 November 2026"."""
+    """Format a date unambiguously, such as "12 November 2026"."""
     return f"{day.day} {day:%B} {day.year}"
 
 
 def _is_hour(found: re.Match[str]) -> bool:
-    """Tell 18.30 and the hours 18-20 from the days 18.12 and 24.12."""
+    """Return whether two numbers are a time ("18.30", "18-20") rather than a date ("18.12")."""
     if found["mark"] == "-":
         return int(found[1]) < 24
     minutes = found[3]
@@ -192,7 +203,7 @@ def _is_hour(found: re.Match[str]) -> bool:
 
 
 def _around(text: str, today: date) -> Days | None:
-    """Return the days of "this weekend", "next week", "next friday" and the like."""
+    """Parse a relative date such as "this weekend", "next week" or "next friday", or return None."""
     which, _, what = text.rpartition(" ")
     monday = today - _DAY * today.weekday()
     is_next = which in NEXT
@@ -219,7 +230,10 @@ def _around(text: str, today: date) -> Days | None:
 
 
 def _with_month(text: str, today: date) -> Days | None:
-    """Return the day in "24 December", "24. Dezember 2026", "December 24th"."""
+    """Parse a date with a month name, such as "24. Dezember 2026" or "December 24th".
+
+    Returns None if the text has another form.
+    """
     found = [word.strip(",") for word in text.split() if word not in ("of", "the", "de")]
     year = None
     if len(found) == 3 and re.fullmatch("[0-9]{4}", found[2]):
@@ -233,17 +247,17 @@ def _with_month(text: str, today: date) -> Days | None:
     return _one(date(year, month, int(day[1])) if year else _coming(today, month, int(day[1])))
 
 
-# Times of day as people write them: 18:00, 18.00, 6pm, "half past seven", "halb acht".
+# Parsing of times of day: "18:00", "18.00", "6pm", "half past seven", "halb acht".
 
 
 class Clock(NamedTuple):
-    """A time of day.
+    """A parsed time of day, with flags for deciding between a.m. and p.m.
 
     Args:
-        at: with "am" or "pm" counted in.
-        may_be_later: nothing says that it is not twelve hours later: "seven".
-        is_half: "am" or "pm" was said.
-        is_exact: as on a clock of 24 hours, or with "Uhr" behind digits: "7:00", "7 Uhr".
+        at: the time, with any "am" or "pm" already applied.
+        may_be_later: the time could also mean twelve hours later, as with "seven".
+        is_half: the text included "am" or "pm".
+        is_exact: the text marks 24-hour time with a suffix after the digits, as in "7 Uhr" or "7h".
     """
 
     at: time
@@ -252,13 +266,16 @@ class Clock(NamedTuple):
     is_exact: bool = False
 
     def later(self) -> Clock:
-        """Return the time twelve hours on, where that may be meant."""
+        """Return the p.m. version of an ambiguous morning time, or this time unchanged."""
         if not self.may_be_later or self.at.hour >= _HALF:
             return self
         return Clock(self.at.replace(hour=self.at.hour + _HALF))
 
     def in_evening(self) -> Clock:
-        """Return the time as it is meant behind "tonight", where 10:45 is 22:45."""
+        """Return the time as meant in an afternoon or evening context: 10:45 becomes 22:45.
+
+        A time with an explicit "am" or "pm" is unchanged.
+        """
         is_open = not self.is_half and 1 <= self.at.hour < _HALF
         return self._replace(may_be_later=True).later() if is_open else self
 
@@ -284,7 +301,7 @@ _BEFORE: Final = words("to before vor voor")
 
 
 def read_clock(text: str) -> Clock | None:
-    """Return the time of day in `text`, which is in lower case; None where there is none."""
+    """Parse a lower-case time of day such as "6pm" or "halb acht", or return None."""
     found = text.split()
     is_exact = len(found) > 1 and found[-1] in OCLOCK and not found[-1].startswith("o")
     if len(found) > 1 and found[-1] in OCLOCK:
@@ -300,7 +317,7 @@ def read_clock(text: str) -> Clock | None:
     match found[:-1]:
         case []:
             return Clock(time(hour % 24), may_be_later=True)
-        case ["halb" | "half" as half]:  # in German and Dutch the half before the hour
+        case ["halb" | "half" as half]:  # in German and Dutch, half an hour before
             is_before = half == "halb" or found[-1] not in _ENGLISH
             return _shifted(hour, -30 if is_before else 30)
         case [minutes, joining] | ["a", minutes, joining] if joining in _PAST | _BEFORE:
@@ -330,7 +347,7 @@ def _from_digits(found: re.Match[str]) -> Clock | None:
             return None
         hour = hour % _HALF + _HALF * half.startswith("p")
     if hour == 24 and not int(found[2] or 0):
-        return Clock(time.max)  # the last of this day, not the first of the next
+        return Clock(time.max)  # 24:00 is the end of this day, not the start of the next
     if hour > 23 or int(found[2] or 0) > 59 or int(found[3] or 0) > 59:
         return None
     is_open = not half and found[2] is None and 1 <= hour <= _HALF

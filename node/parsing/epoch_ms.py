@@ -1,4 +1,4 @@
-"""Unix milliseconds and the clock on the wall."""
+"""Convert between Unix milliseconds and timezone-aware datetimes."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ _MS: Final = timedelta(milliseconds=1)
 
 
 def to_ms(moment: datetime) -> int:
-    """Return the Unix milliseconds of a moment with a time zone, rounded down."""
+    """Convert a timezone-aware datetime to Unix milliseconds, rounding down."""
     return (moment - _EPOCH) // _MS
 
 
 def from_ms(at_ms: int, tz: tzinfo) -> datetime:
-    """Return `at_ms` on the wall clock of `tz`.
+    """Convert Unix milliseconds to a datetime in the time zone `tz`.
 
     Raises:
-        UsageError: beyond the year 9999.
+        UsageError: the time is beyond the year 9999.
     """
     try:
         return (_EPOCH + at_ms * _MS).astimezone(tz)

@@ -1,6 +1,7 @@
-"""Product codes (GS1's GTIN, the digits under a bar code), checked and brought into one form.
+"""Validate and normalise GTINs (the product numbers under bar codes) and IBANs.
 
-Sections named here are those of the GS1 General Specifications, release 18.
+Section numbers for GTINs refer to the GS1 General Specifications, release 18. The module also
+builds EPC QR codes for bank transfers.
 """
 
 from __future__ import annotations
@@ -19,28 +20,32 @@ if TYPE_CHECKING:
 
 LENGTHS: Final = (8, 12, 13, 14)
 _SHORT: Final = 8
-"""Digits of a GTIN-8 and of a UPC-E."""
+"""Number of digits in a GTIN-8 or a UPC-E code."""
 _PADDED_MIN: Final = 6
-"""Spreadsheets drop leading zeros. A number of less than six digits is hardly a GTIN, though."""
+"""Minimum number of digits for restoring leading zeros that a spreadsheet has dropped.
+
+A shorter number is unlikely to be a GTIN.
+"""
 
 _OWN: Final = ("2", "02", "04")
-"""How the thirteen digits of a shop's own number begin ("restricted circulation", 1.4 and 2.1.13).
+"""Prefixes of 13-digit in-store numbers ("restricted circulation", sections 1.4 and 2.1.13).
 
-Another shop gives the same number to something else, or prints the price in it.
+These numbers do not identify a product globally. Another shop may use the same number for something
+else, or encode the price in it.
 """
 
 
 def product_gtin(text: str, *, padded: bool = False) -> str | None:
-    """Return the GTIN in `text`, as `parse_gtin`; None for a number that is a shop's own."""
+    """Parse a GTIN like `parse_gtin`, but return None for a shop's internal number."""
     digits = re.sub(r"[\s-]", "", text[:TYPED_MAX])
     if re.fullmatch("[0-9]{12,13}", digits) and digits.zfill(13).startswith(_OWN):
-        return None  # its last digit need not check the others
+        return None  # in-store numbers need not have a valid check digit
     found = parse_gtin(text, padded=padded)
     return None if is_own_number(found) else found
 
 
 def gtin_or_none(digits: str | None) -> str | None:
-    """Return a GTIN as products have it; None for one that is mistyped or a shop's own."""
+    """Return the normalised GTIN, or None if it is missing, invalid or a shop's internal number."""
     try:
         return product_gtin(digits) if digits else None
     except UsageError:
@@ -48,20 +53,20 @@ def gtin_or_none(digits: str | None) -> str | None:
 
 
 def is_own_number(gtin: str) -> bool:
-    """Tell whether a GTIN, as `parse_gtin` returns it, names a product in one shop only."""
-    # A GTIN-14 is a package of what its other digits name.
+    """Return whether a GTIN, as normalised by `parse_gtin`, is a shop's internal number."""
+    # A GTIN-14 identifies a package of the product that its other digits identify.
     return gtin[-13:].startswith(_OWN if len(gtin) > _SHORT else "2")
 
 
 def parse_gtin(text: str, *, padded: bool = False) -> str:
-    """Return the GTIN in `text` in the shortest of its forms of 8, 13 or 14 digits.
+    """Validate a GTIN and return its shortest form of 8, 13 or 14 digits.
 
-    So a product has one code, whether its twelve digits were typed with a leading zero or without,
-    or the eight of a UPC-E, which stand for twelve. Spaces and hyphens are ignored. With `padded`,
-    leading zeros that a spreadsheet has dropped are put back.
+    Each product thus has one canonical code, whether it was typed as twelve digits with or without
+    a leading zero, or as the eight digits of the equivalent UPC-E. Spaces and hyphens are ignored.
+    With `padded`, leading zeros that a spreadsheet has dropped are restored.
 
     Raises:
-        UsageError: not digits, not 8, 12, 13 or 14 of them, or a wrong check digit.
+        UsageError: the text is not 8, 12, 13 or 14 digits, or the check digit is wrong.
     """
     digits = re.sub(r"[\s-]", "", text) if len(text) <= TYPED_MAX else text
     if not re.fullmatch(r"[0-9]{1,14}", digits) or not digits.strip("0"):
@@ -97,10 +102,10 @@ def parse_gtin(text: str, *, padded: bool = False) -> str:
 
 
 def _without_suppression(digits: str) -> str | None:
-    """Return the first 11 digits for which those of a UPC-E stand; None if they cannot be one.
+    """Expand a UPC-E code to the first 11 digits of its UPC-A form, or return None if not UPC-E.
 
-    Its first digit is 0, with which no GTIN-8 begins; its last is the check digit of the long form
-    (2.1.3.3 and 7.10).
+    A UPC-E code starts with 0, which a GTIN-8 never does. Its last digit is the check digit of the
+    expanded form (sections 2.1.3.3 and 7.10).
     """
     bare = digits.lstrip("0")
     if len(bare) >= _SHORT:
@@ -118,28 +123,31 @@ def _without_suppression(digits: str) -> str | None:
 
 
 def check_digit(digits: str) -> str:
-    """Return the digit that follows those of any number of GS1's (7.9)."""
+    """Return the GS1 check digit to append to `digits` (section 7.9)."""
     from stdnum.ean import calc_check_digit
 
     return calc_check_digit(digits)
 
 
-# Bank accounts: an IBAN checked by its own digits, and the QR code that banks' apps read.
+# Bank transfers: IBAN validation, and the EPC QR code that banking apps scan.
 
 
 _CENTS_MAX = 99_999_999_999
-"""The European Payments Council's code holds up to 999,999,999.99 euros."""
+"""Largest amount in euro cents that a European Payments Council (EPC) QR code can hold."""
 _BYTES_MAX: Final = 331
-"""What the largest code holds that banks' apps must read: version 13 (EPC069-12, section 2)."""
+"""Maximum size in bytes of an EPC QR code's payload.
+
+Banking apps need only read QR codes up to version 13 (EPC069-12, section 2).
+"""
 _NAME_BYTES_MAX: Final = 200
-"""Of which a name leaves room for the account, the amount and what the payment is for."""
+"""Maximum bytes of the payee's name, leaving room for the IBAN, amount and payment reference."""
 
 
 def parse_iban(text: str) -> str:
-    """Return an IBAN without blanks.
+    """Validate an IBAN and return it in upper case without spaces.
 
     Raises:
-        UsageError: its check digits (ISO 13616, modulo 97) do not fit.
+        UsageError: the format or the check digits (ISO 13616, modulo 97) are wrong.
     """
     plain = "".join(text.split()).upper()
     if not is_iban(plain):
@@ -151,16 +159,16 @@ def parse_iban(text: str) -> str:
 
 
 def epc_code(name: str, iban: str, cents: int, words: str) -> str | None:
-    """Return the text of a credit transfer's QR code: EPC069-12, version 002, in UTF-8.
+    """Return the QR code payload for a SEPA credit transfer (EPC069-12, version 002, UTF-8).
 
     Args:
-        name: the payee's, of which 70 characters are used.
+        name: the payee's name, truncated to 70 characters.
         iban: the payee's account.
-        cents: euro cents.
-        words: what the payment is for, of which up to 140 characters are used.
+        cents: the amount in euro cents.
+        words: the payment reference, truncated to at most 140 characters.
 
     Returns:
-        None if the code cannot hold the amount.
+        The payload, or None if the amount is outside the range that the format allows.
     """
     if not 1 <= cents <= _CENTS_MAX:
         return None
@@ -172,15 +180,15 @@ def epc_code(name: str, iban: str, cents: int, words: str) -> str | None:
 
 
 def _cut(text: str, most: int) -> str:
-    """Return as much of `text` as fits into `most` bytes."""
+    """Truncate `text` to at most `max_bytes` of UTF-8, without splitting a character."""
     return text.encode()[:most].decode(errors="ignore").rstrip()
 
 
 def epc_picture(text: str) -> QRCode:
-    """Return the QR code of what `epc_code` returned, as EPC069-12 wants it (section 2).
+    """Encode a payload from `epc_code` as a QR code that conforms to EPC069-12, section 2.
 
-    That is error level M and no higher, and the character set that the text names: segno would take
-    ISO 8859-1 where it can.
+    The standard requires error correction level M exactly, and the character set that the payload
+    declares (UTF-8). By default, segno would use ISO 8859-1 where possible.
     """
     import segno
 

@@ -1,7 +1,8 @@
-"""Text as web shops and feeds write it, brought back to what people read.
+"""Convert HTML from web shops and product feeds to plain text, and stream records from XML.
 
-Names hold `&amp;`, descriptions hold whole pages of HTML, and feeds often encode both twice.
-The elements are those of https://html.spec.whatwg.org/multipage/indices.html#elements-3.
+Product names contain entities such as `&amp;`, descriptions contain whole HTML pages, and feeds
+often escape both twice. The element names come from
+https://html.spec.whatwg.org/multipage/indices.html#elements-3.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _FLOWING: Final = (
     "a abbr acronym b bdi bdo big cite code data del dfn em font i ins kbd label mark nobr q s samp"
     " small span strike strong sub sup time tt u var wbr"
 )
-"""Elements within a line: H<sub>2</sub>O is one word."""
+"""Inline HTML elements, whose tags are removed without a space: H<sub>2</sub>O is one word."""
 _PARTING: Final = (
     "address article aside audio blockquote body br button canvas caption center col colgroup dd"
     " details dir div dl dt embed fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 head"
@@ -33,11 +34,11 @@ _PARTING: Final = (
     " optgroup option p picture pre section select source summary svg table tbody td textarea tfoot"
     " th thead tr track ul video"
 )
-"""Elements that part words: one paragraph from the next."""
+"""HTML elements such as paragraphs that separate words, so their tags are replaced by a space."""
 
 
 def _tags(names: str) -> re.Pattern[str]:
-    # What is no element stays: "Size <M>", "from 5 < 6".
+    # Match only known elements, so that text such as "Size <M>" or "from 5 < 6" is preserved.
     return re.compile(rf"</?(?:{'|'.join(names.split())})(?:\s[^<>]*)?/?>", re.IGNORECASE)
 
 
@@ -46,13 +47,13 @@ _BETWEEN: Final = _tags(_PARTING)
 _UNREAD: Final = re.compile(
     r"<(?:(!--)|(script|style|template|title)(?:\s[^<>]*)?>)", re.IGNORECASE
 )
-"""Where a comment begins, or an element whose content nobody sees."""
+"""Matches the start of an HTML comment or of an element with invisible content, e.g. a script."""
 _ENTITY: Final = re.compile(r"&(?:#[0-9]{1,7}|#[xX][0-9a-fA-F]{1,6}|[A-Za-z][A-Za-z0-9]{1,31});")
-"""Only with its semicolon: "R&D" and "?a=1&copy=2" mean what they say."""
+"""Matches an HTML entity. The semicolon is required, so "R&D" and "?a=1&copy=2" are preserved."""
 
 
 def without_markup(text: str) -> str:
-    """Return `text` without HTML elements, and with the characters that entities stand for."""
+    """Strip HTML tags, comments and scripts from `text` and decode its entities."""
     for _ in range(_ENCODED_MAX):
         before = text
         if "<" in text:
@@ -65,11 +66,11 @@ def without_markup(text: str) -> str:
 
 
 _ENCODED_MAX: Final = 3
-"""Times that text is decoded: feeds wrap a page that was encoded already."""
+"""Maximum number of HTML decoding passes. Feeds often escape HTML that was already escaped."""
 
 
 def _without_unread(text: str) -> str:
-    """Return `text` without comments and scripts; one that has no end is left as it is."""
+    """Remove comments and invisible elements such as scripts. Unclosed ones are left as they are."""
     kept: list[str] = []
     at, low = 0, ""
     endless: set[str] = set()
@@ -88,13 +89,14 @@ def _without_unread(text: str) -> str:
 
 
 def clean(text: str, longest: int) -> str:
-    """Return `text` on one line, without markup and hidden characters.
+    """Return `text` as a single line of plain text, without HTML or invisible characters.
 
-    It is cut to `longest` characters, never between a letter and its vowel or tone signs. Joiners
-    stay: Persian, Hindi and others are misspelt without them.
+    The result is truncated to `longest` characters, but not between a letter and its combining
+    vowel or tone marks. Zero-width joiners are preserved, because Persian, Hindi and other
+    languages need them for correct spelling.
 
     Raises:
-        UsageError: it contains bytes that are not UTF-8.
+        UsageError: the text contains surrogates, that is, bytes that were not valid UTF-8.
     """
     if "<" in text or "&" in text:
         text = without_markup(text)
@@ -115,27 +117,30 @@ _UNSEEN: Final = re.compile(
     r"\x1b\[[0-9;]*[A-Za-z]|"
     "[\x00-\x1f\x7f-\x9f\u00ad\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]"
 )
-"""Colours of a terminal, control characters, places for a hyphen, and marks that would make a name
-read backwards."""
+"""Matches ANSI escape sequences, control characters, soft hyphens, BOMs and bidi controls.
+
+Bidirectional controls could make a name display backwards.
+"""
 
 
-# Reading the repeated elements of a large XML file one by one, safely.
+# A streaming parser for the repeated elements of a large XML file.
 #
-# Files come from strangers. Nothing outside of them is fetched, and a file that defines entities of
-# its own is refused: a few lines can stand for gigabytes. See
+# The files are untrusted. External resources are never fetched, and a file that declares its own
+# entities is rejected, because a few lines can expand to gigabytes ("billion laughs"). See
 # https://cheatsheetseries.owasp.org/cheatsheets/XML_External_Entity_Prevention_Cheat_Sheet.html
 
 
 class XmlRecord(NamedTuple):
-    """One element.
+    """One XML element yielded by `read_records`, with its descendants flattened into fields.
 
     Args:
-        name: without its namespace.
-        line: on which it begins, from 1.
-        within: which element of `read_records`'s `groups` it stands in, counted from 1; 0 for none.
-        attributes: by name.
-        fields: the text of each element in it by its name; "shipping/price" for one further down.
-            Of several with one name it is the first.
+        name: the element's name without its namespace.
+        line: the 1-based line on which the element starts.
+        within: the 1-based number of the latest element from the `groups` of `read_records` that
+            started before this one, or 0 if there is none.
+        attributes: the element's attributes by name.
+        fields: the text of each descendant by its path, such as "title" or "shipping/price". If a
+            path occurs several times, the first text is used.
     """
 
     name: str
@@ -145,12 +150,12 @@ class XmlRecord(NamedTuple):
     fields: Mapping[str, str]
 
 
-class BadXml(UsageError):  # noqa: N818 - says what the file is
-    """A file that is no XML, or none that is read.
+class BadXml(UsageError):  # noqa: N818 - named after the file's condition
+    """Raised for a file that is not well-formed XML or that declares entities.
 
     Args:
-        line: where that shows, from 1.
-        reason: what is wrong.
+        line: the 1-based line at which the problem was detected.
+        reason: a description of the problem.
     """
 
     def __init__(self, line: int, reason: str) -> None:
@@ -166,23 +171,24 @@ def read_records(
     spaces: frozenset[str] = frozenset(),
     encoding: str | None = None,
 ) -> Iterator[XmlRecord]:
-    """Yield each element that has one of `names`, as soon as it ends.
+    """Parse XML incrementally and yield a record for each element whose name is in `names`.
 
     Args:
-        chunks: the bytes of the file.
-        names: of the elements, without namespace.
-        groups: elements around them that are counted.
-        spaces: namespaces, beside an element's own, of which its fields are read.
-        encoding: in which the file was saved, if it is another than it says.
+        chunks: the content of the file.
+        names: the names of the elements to yield, without namespace.
+        groups: the names of enclosing elements to count, for `XmlRecord.within`.
+        spaces: the namespaces whose child elements are read as fields, in addition to the record's
+            own namespace.
+        encoding: overrides the encoding that the file declares.
 
     Raises:
-        BadXml: the file is damaged, or defines entities.
+        BadXml: the file is malformed or declares entities.
     """
     found = _RecordParser(names, groups, spaces, encoding)
     begun = False
     for chunk in chunks:
         if not begun:
-            # People leave blank lines before the declaration, which XML forbids.
+            # Tolerate blank lines before the XML declaration, although XML forbids them.
             chunk = chunk.removeprefix(codecs.BOM_UTF8).lstrip(b" \t\r\n")  # noqa: PLW2901
             begun = bool(chunk)
         found.feed(chunk)
@@ -192,7 +198,7 @@ def read_records(
 
 
 class _RecordParser:
-    """What the parser has met so far."""
+    """Incremental expat parser that collects an `XmlRecord` for each matching element."""
 
     def __init__(
         self,
@@ -265,4 +271,4 @@ class _RecordParser:
 
 
 _DEEP_MAX: Final = 16
-"""Levels within a record that are read: feeds and tracks have three."""
+"""Maximum nesting depth of the fields read from an XML record. Feeds and GPS tracks need three."""
