@@ -32,9 +32,9 @@ def of_system(environment: Mapping[str, str] = os.environ) -> str:
     other than "C" or "POSIX".
     """
     for variable in ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG"):
-        named = environment.get(variable, "").split(":")[0].split(".")[0].split("@")[0]
-        if named and named not in {"C", "POSIX"}:
-            return named.replace("_", "-")
+        locale_name = environment.get(variable, "").split(":")[0].split(".")[0].split("@")[0]
+        if locale_name and locale_name not in {"C", "POSIX"}:
+            return locale_name.replace("_", "-")
     return ENGLISH
 
 
@@ -54,16 +54,16 @@ def catalogue(tag: str) -> Catalogue | None:
     # # Imported lazily, so that commands that run in English start without gettext.
     import gettext
 
-    names = ["_".join([parts[0].lower(), *parts[1:]]), parts[0].lower()]
+    languages = ["_".join([parts[0].lower(), *parts[1:]]), parts[0].lower()]
     try:
-        texts = gettext.translation(DOMAIN, LOCALE, languages=names)
+        translations = gettext.translation(DOMAIN, LOCALE, languages=languages)
     except OSError:
         return None
-    texts.add_fallback(cast("gettext.NullTranslations", _FormForOne(texts)))
-    return texts
+    translations.add_fallback(cast("gettext.NullTranslations", _SingularFallback(translations)))
+    return translations
 
 
-class _FormForOne:
+class _SingularFallback:
     """Fallback catalogue that looks up a singular message among the plural entries.
 
     A label such as "cell" may be used both alone and with a count. The catalogue then stores it
@@ -130,7 +130,9 @@ class PseudoTexts:
 
     def gettext(self, message: str) -> str:
         """Return `message` with its vowels doubled."""
-        return _rewritten(message, lambda letter: 2 * letter if letter in _VOWELS else letter)
+        return _map_literal_text(
+            message, lambda letter: 2 * letter if letter in _VOWELS else letter
+        )
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
         """Return the singular or plural form for the count `n`, with its vowels doubled."""
@@ -159,32 +161,39 @@ class MarkedTexts:
 
     def gettext(self, message: str) -> str:
         """Return the translation in full-width letters, or `message` if it is untranslated."""
-        return _marked(self._texts.gettext(message), message)
+        return _mark_if_translated(self._texts.gettext(message), message)
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
         """Return the singular or plural form for `n`, in full-width letters if translated."""
-        return _marked(self._texts.ngettext(msgid1, msgid2, n), msgid1, msgid2)
+        return _mark_if_translated(self._texts.ngettext(msgid1, msgid2, n), msgid1, msgid2)
 
 
-def _marked(said: str, *asked: str) -> str:
+def _mark_if_translated(translation: str, *originals: str) -> str:
     # Compare by identity: gettext returns the same object for a missing translation, but a
     # different object for a translation that happens to equal the English text.
-    if any(said is one for one in asked):
-        return said
-    return _rewritten(
-        said, lambda one: chr(ord(one) + _TO_FULL_WIDTH) if one in ascii_letters else one
+    if any(translation is original for original in originals):
+        return translation
+    return _map_literal_text(
+        translation,
+        lambda letter: chr(ord(letter) + _TO_FULL_WIDTH) if letter in ascii_letters else letter,
     )
 
 
-def _rewritten(template: str, write: Callable[[str], str]) -> str:
+def _map_literal_text(template: str, transform: Callable[[str], str]) -> str:
     """Apply `transform` to each character of a format string, except in its placeholders."""
     try:
         parts = list(Formatter().parse(template))
     except ValueError:  # the braces do not form a valid placeholder
         return template
-    said = ""
-    for text, name, form, how in parts:
-        said += "".join(map(write, text))
-        if name is not None:
-            said += "{" + name + (f"!{how}" if how else "") + (f":{form}" if form else "") + "}"
-    return said
+    result = ""
+    for literal, field, format_spec, conversion in parts:
+        result += "".join(map(transform, literal))
+        if field is not None:
+            result += (
+                "{"
+                + field
+                + (f"!{conversion}" if conversion else "")
+                + (f":{format_spec}" if format_spec else "")
+                + "}"
+            )
+    return result

@@ -69,7 +69,7 @@ Kind = Literal[
 - reminder: a reminder that the user scheduled, or a follow-up to a finished trade.
 """
 
-_COUNTED: Final[dict[str, tuple[str, str]]] = {
+_SUMMARY_TEXTS: Final[dict[str, tuple[str, str]]] = {
     "reminder": ("{number} reminder of yours.", "{number} reminders of yours."),
     "recall": ("{number} recall of your things.", "{number} recalls of your things."),
     "ask": ("{number} request for your things.", "{number} requests for your things."),
@@ -120,8 +120,8 @@ class Notice(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def notice_id(*parts: bytes | str) -> str:
     """Return a deterministic notification id: a hash of the `parts` that identify the event."""
-    named = b"\0".join(part.encode() if isinstance(part, str) else part for part in parts)
-    return hashlib.blake2b(named, digest_size=8, person=b"passby notice").hexdigest()
+    joined = b"\0".join(part.encode() if isinstance(part, str) else part for part in parts)
+    return hashlib.blake2b(joined, digest_size=8, person=b"passby notice").hexdigest()
 
 
 def shortened(text: str) -> str:
@@ -129,8 +129,8 @@ def shortened(text: str) -> str:
 
     Non-printable characters become spaces, and truncated text ends in an ellipsis.
     """
-    plain = "".join(letter if letter.isprintable() else " " for letter in text)
-    return plain if len(plain) <= TEXT_SHOWN_MAX else plain[: TEXT_SHOWN_MAX - 1] + "…"
+    printable = "".join(char if char.isprintable() else " " for char in text)
+    return printable if len(printable) <= TEXT_SHOWN_MAX else printable[: TEXT_SHOWN_MAX - 1] + "…"
 
 
 def in_one(notices: Sequence[Notice]) -> str:
@@ -139,11 +139,13 @@ def in_one(notices: Sequence[Notice]) -> str:
     A notification that is the only one of its kind appears in full. Several of the same kind are
     replaced by a count, such as "3 new messages."
     """
-    by_kind = {kind: [one for one in notices if one.kind == kind] for kind in _COUNTED}
+    by_kind = {
+        kind: [notice for notice in notices if notice.kind == kind] for kind in _SUMMARY_TEXTS
+    }
     return " ".join(
-        found[0].text if len(found) == 1 else gettext_plural(len(found), *_COUNTED[kind])
-        for kind, found in by_kind.items()
-        if found
+        group[0].text if len(group) == 1 else gettext_plural(len(group), *_SUMMARY_TEXTS[kind])
+        for kind, group in by_kind.items()
+        if group
     )
 
 
@@ -153,11 +155,11 @@ def told_as(notices: Sequence[Notice]) -> Json:
     It has the summary under "text", the common kind (or "several") under "kind", and the individual
     notifications under "notices".
     """
-    kinds = {one.kind for one in notices}
+    kinds = {notice.kind for notice in notices}
     return {
         "text": in_one(notices),
         "kind": next(iter(kinds)) if len(kinds) == 1 else "several",
-        "notices": [shown(one) for one in notices],
+        "notices": [shown(notice) for notice in notices],
     }
 
 
@@ -196,7 +198,7 @@ An existing data directory may contain years of trades, which should not all be 
 log = logging.getLogger(__name__)
 
 
-class _KeptNotices(msgspec.Struct, frozen=True):
+class _SavedNotices(msgspec.Struct, frozen=True):
     since_ms: int = 0
     """Events before this Unix time in milliseconds are not notified. 0 until the first save."""
     seen_ms: int = 0
@@ -213,16 +215,16 @@ class NoticeStore:
     """
 
     def __init__(self, path: Path | None, clock: Clock) -> None:
-        self._file = PrivateFile[_KeptNotices](path, _KeptNotices, _KeptNotices())
+        self._file = PrivateFile[_SavedNotices](path, _SavedNotices, _SavedNotices())
         self._clock = clock
-        kept = self._file.read()
-        self._since_ms = kept.since_ms or clock() - FIRST_LOOK_BACK_MS
-        self.seen_ms = kept.seen_ms
-        self._notices = {notice.id: notice for notice in kept.notices}
-        self._known = dict.fromkeys(kept.known)
-        self._writing = trio.Lock()
-        self._is_saved = bool(kept.since_ms)
-        self._news = trio.Event()
+        saved = self._file.read()
+        self._since_ms = saved.since_ms or clock() - FIRST_LOOK_BACK_MS
+        self.seen_ms = saved.seen_ms
+        self._notices = {notice.id: notice for notice in saved.notices}
+        self._known_ids = dict.fromkeys(saved.known)
+        self._write_lock = trio.Lock()
+        self._is_saved = bool(saved.since_ms)
+        self._added = trio.Event()
         self.on_added = Callbacks[Callable[[Notice], None]]()
         """Callbacks that are called with each newly added notification."""
 
@@ -231,7 +233,7 @@ class NoticeStore:
         return at_ms >= max(self._since_ms, self._clock() - NEWS_FOR_MS)
 
     def knows(self, notice_id: str) -> bool:
-        return notice_id in self._known
+        return notice_id in self._known_ids
 
     def add(self, notice: Notice, also: Iterable[str] = ()) -> None:
         """Store a notification and call the `on_added` callbacks, unless its id is already known.
@@ -239,19 +241,27 @@ class NoticeStore:
         `also` lists the ids of other notifications that this one covers. They are treated as
         duplicates from now on.
         """
-        if notice.id in self._known:
+        if notice.id in self._known_ids:
             return
         self._is_saved = False
-        self._known.update(dict.fromkeys((notice.id, *also)))
-        while len(self._known) > NOTICES_KNOWN_MAX:
-            del self._known[next(iter(self._known))]
+        self._known_ids.update(dict.fromkeys((notice.id, *also)))
+        while len(self._known_ids) > NOTICES_KNOWN_MAX:
+            del self._known_ids[next(iter(self._known_ids))]
         self._notices[notice.id] = notice
         while len(self._notices) > NOTICES_KEPT_MAX:
-            most = Counter(one.who for one in self._notices.values()).most_common(1)[0][0]
-            del self._notices[next(i for i, one in self._notices.items() if one.who == most)]
-        for tell in self.on_added:
-            tell(notice)
-        self._news.set()
+            busiest_sender = Counter(stored.who for stored in self._notices.values()).most_common(
+                1
+            )[0][0]
+            del self._notices[
+                next(
+                    stored_id
+                    for stored_id, stored in self._notices.items()
+                    if stored.who == busiest_sender
+                )
+            ]
+        for callback in self.on_added:
+            callback(notice)
+        self._added.set()
 
     def forget(self, author: str, trade: str) -> None:
         """Delete the notifications caused by `author` and those about `trade` (both in hex).
@@ -276,8 +286,8 @@ class NoticeStore:
     async def wait(self) -> None:
         """Wait until there is at least one undelivered notification."""
         while not any(not notice.told for notice in self._notices.values()):
-            self._news = trio.Event()
-            await self._news.wait()
+            self._added = trio.Event()
+            await self._added.wait()
 
     async def take(self) -> list[Notice]:
         """Return the undelivered notifications, oldest first, and durably mark them as delivered.
@@ -288,17 +298,17 @@ class NoticeStore:
         Raises:
             LocalError: the file could not be written. The notifications then remain undelivered.
         """
-        taken = [notice for notice in self._notices.values() if not notice.told]
-        before = dict(self._notices)
-        self._mark_told(taken)
+        pending = [notice for notice in self._notices.values() if not notice.told]
+        snapshot = dict(self._notices)
+        self._mark_delivered(pending)
         try:
             await self.save()
         except LocalError:
-            self._notices = before | {
-                each: notice for each, notice in self._notices.items() if each not in before
+            self._notices = snapshot | {
+                key: notice for key, notice in self._notices.items() if key not in snapshot
             }
             raise
-        return taken
+        return pending
 
     async def see(self, shown: Collection[str] | None = None) -> None:
         """Record that the user has viewed the notifications, so that they need no delivery.
@@ -308,10 +318,12 @@ class NoticeStore:
                 unseen. None marks all as seen.
         """
         latest = self.latest()
-        since = [] if shown is None else list(takewhile(lambda one: one.id not in shown, latest))
+        newer = (
+            [] if shown is None else list(takewhile(lambda notice: notice.id not in shown, latest))
+        )
         self._is_saved = False
-        self.seen_ms = min([self._clock(), *(one.at_ms - 1 for one in since)])
-        self._mark_told(latest[len(since) :])
+        self.seen_ms = min([self._clock(), *(notice.at_ms - 1 for notice in newer)])
+        self._mark_delivered(latest[len(newer) :])
         await self.save()
 
     async def see_about(self, who: str, lot: str) -> None:
@@ -319,26 +331,26 @@ class NoticeStore:
 
         This applies to the messages from the device `who` about the listing `lot` (both in hex).
         """
-        read = [
+        matching = [
             notice
             for notice in self._notices.values()
             if notice.kind == "message" and (notice.who, notice.lot) == (who, lot)
         ]
-        if any(not notice.told for notice in read):
-            self._mark_told(read)
+        if any(not notice.told for notice in matching):
+            self._mark_delivered(matching)
             await self.save()
 
     async def save(self) -> None:
         """Write any unsaved changes to disk. Raises `LocalError` if the write fails."""
-        async with self._writing:
+        async with self._write_lock:
             if self._is_saved:
                 return
             self._is_saved = True
-            kept = _KeptNotices(
-                self._since_ms, self.seen_ms, tuple(self._notices.values()), tuple(self._known)
+            state = _SavedNotices(
+                self._since_ms, self.seen_ms, tuple(self._notices.values()), tuple(self._known_ids)
             )
             try:
-                await in_thread(self._file.write, kept)
+                await in_thread(self._file.write, state)
             except LocalError:
                 self._is_saved = False
                 raise
@@ -352,7 +364,7 @@ class NoticeStore:
             return False
         return True
 
-    def _mark_told(self, notices: list[Notice]) -> None:
+    def _mark_delivered(self, notices: list[Notice]) -> None:
         self._is_saved = self._is_saved and not notices
         for notice in notices:
             self._notices[notice.id] = msgspec.structs.replace(notice, told=True)

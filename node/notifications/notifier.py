@@ -79,10 +79,10 @@ class Notifier:
         pause_s: float = TELL_PAUSE_S,
     ) -> None:
         self._book = book
-        self._read = config
+        self._read_config = config
         self._last = config()
         self._pause_s = pause_s
-        self._telling = trio.Lock()
+        self._delivery_lock = trio.Lock()
         self._desktop = Desktop()
         self._missed: set[str] = set()
         """Ids of unseen notifications to retry because no desktop was available."""
@@ -92,12 +92,12 @@ class Notifier:
             "desktop": NotificationChannel(
                 lambda: _("on the desktop"),
                 lambda config: config.notify == "on" or (config.notify != "off" and has_desktop()),
-                lambda _, told: self._desktop.tell(told),
+                lambda _, payload: self._desktop.tell(payload),
             ),
             "command": NotificationChannel(
                 lambda: _("by your command"),
                 lambda config: config.notify != "off" and bool(config.notify_command),
-                lambda config, told: run_command(config.notify_command or "", home, told),
+                lambda config, payload: run_command(config.notify_command or "", home, payload),
             ),
         }
         """All delivery channels by name. Features register their own channels here."""
@@ -107,13 +107,13 @@ class Notifier:
             await self._run()
 
     async def _run(self) -> None:
-        look_s = DESKTOP_LOOK_S
+        retry_s = DESKTOP_LOOK_S
         while True:
-            with trio.move_on_after(look_s if self._missed else math.inf) as waited:
+            with trio.move_on_after(retry_s if self._missed else math.inf) as wait_scope:
                 await self._book.wait()
-            if waited.cancelled_caught:
-                await self._tell_missed()
-                look_s = min(2 * look_s, DESKTOP_LOOK_MAX_S) if self._missed else DESKTOP_LOOK_S
+            if wait_scope.cancelled_caught:
+                await self._retry_missed()
+                retry_s = min(2 * retry_s, DESKTOP_LOOK_MAX_S) if self._missed else DESKTOP_LOOK_S
                 continue
             await trio.sleep(GATHER_S)
             while self.is_quiet():  # poll, because the wall clock triggers no event
@@ -127,11 +127,11 @@ class Notifier:
                     await self.tell(notices)
             await trio.sleep(self._pause_s)
 
-    async def _tell_missed(self) -> None:
+    async def _retry_missed(self) -> None:
         """Retry the notifications that found no desktop earlier and that the user has not seen."""
-        async with self._telling:
-            missed = [one for one in self._book.unseen() if one.id in self._missed]
-            self._missed = {one.id for one in missed if "desktop" in self.ways()}
+        async with self._delivery_lock:
+            missed = [notice for notice in self._book.unseen() if notice.id in self._missed]
+            self._missed = {notice.id for notice in missed if "desktop" in self.ways()}
             if self._missed and not self.is_quiet():
                 if await self._desktop.tell(told_as(missed)) is None:
                     self.faults.pop("desktop", None)
@@ -141,7 +141,7 @@ class Notifier:
     def ways(self) -> list[str]:
         """Return the names of the currently enabled delivery channels (keys of `by`)."""
         config = self._config
-        return [name for name, way in self.by.items() if way.is_on(config)]
+        return [name for name, channel in self.by.items() if channel.is_on(config)]
 
     async def tell(self, notices: list[Notice]) -> Json:
         """Deliver a batch of notifications through each enabled channel in turn.
@@ -152,39 +152,43 @@ class Notifier:
         Returns:
             For each channel name, an error message, or None if the delivery succeeded.
         """
-        async with self._telling:
-            told, outcome = told_as(notices), {}
-            for way in self.ways():
-                fault = await self.by[way].tell(self._config, told)
-                outcome[way] = fault
-                if fault is None:
-                    self.faults.pop(way, None)
+        async with self._delivery_lock:
+            payload, errors = told_as(notices), {}
+            for channel in self.ways():
+                error = await self.by[channel].tell(self._config, payload)
+                errors[channel] = error
+                if error is None:
+                    self.faults.pop(channel, None)
                 else:
-                    log.warning("a notice was not told: %s", fault)
-                    self.faults[way] = fault
-            if outcome.get("desktop") and self._desktop.is_absent:
-                self._missed.update(one.id for one in notices)
-            return outcome
+                    log.warning("a notice was not told: %s", error)
+                    self.faults[channel] = error
+            if errors.get("desktop") and self._desktop.is_absent:
+                self._missed.update(notice.id for notice in notices)
+            return errors
 
     def check(self) -> tuple[bool, str]:
         """Return whether the last deliveries succeeded, together with a status message.
 
         The message lists the working channels on success, and the errors otherwise.
         """
-        ways = self.ways()
+        channels = self.ways()
         # A missing desktop is an error only if the user explicitly enabled desktop notifications.
-        unasked = set() if self._config.notify == "on" else {"desktop"}
-        faults = [fault for way, fault in self.faults.items() if way in {*ways} - unasked]
-        if faults:
-            return False, " ".join(faults)
-        words = ", ".join(self.by[way].words() for way in ways if way not in self.faults)
-        return True, words or _("nowhere but in `passby news`")
+        optional = set() if self._config.notify == "on" else {"desktop"}
+        errors = [
+            error for channel, error in self.faults.items() if channel in {*channels} - optional
+        ]
+        if errors:
+            return False, " ".join(errors)
+        description = ", ".join(
+            self.by[channel].words() for channel in channels if channel not in self.faults
+        )
+        return True, description or _("nowhere but in `passby news`")
 
     @property
     def _config(self) -> Config:
         """The current settings, or the last valid ones while the settings file has an error."""
         try:
-            self._last = self._read()
+            self._last = self._read_config()
         except LocalError as error:
             log.warning("%s %s", error.message, error.hint)
         return self._last
@@ -200,9 +204,9 @@ def is_within(now: datetime, hours: str) -> bool:
 
     The range includes its start, excludes its end, and may cross midnight.
     """
-    begins, _, ends = hours.partition("-")
-    shown = f"{now:%H:%M}"
-    return begins <= shown < ends if begins <= ends else shown >= begins or shown < ends
+    start, _, end = hours.partition("-")
+    time_of_day = f"{now:%H:%M}"
+    return start <= time_of_day < end if start <= end else time_of_day >= start or time_of_day < end
 
 
 # The built-in delivery channels: the desktop and the user's own command.
@@ -219,7 +223,7 @@ After the timeout, the command and its child processes are killed.
 DESKTOP_WITHIN_S: Final = 3.0
 """Timeout in seconds for showing a desktop notification. A running desktop responds at once."""
 _NOTIFICATIONS: Final = "org.freedesktop.Notifications"
-_SHOWN: Final = ("who", "lot", "trade")
+_ENV_FIELDS: Final = ("who", "lot", "trade")
 
 
 def has_desktop(environment: Mapping[str, str] = os.environ) -> bool:
@@ -240,8 +244,8 @@ def _bus_address(environment: Mapping[str, str]) -> str:
     Uses DBUS_SESSION_BUS_ADDRESS, and falls back to systemd's socket in XDG_RUNTIME_DIR.
     """
     path = Path(environment.get("XDG_RUNTIME_DIR", ""), "bus")
-    usual = f"unix:path={quote(str(path))}" if path.is_absolute() and path.is_socket() else ""
-    return environment.get("DBUS_SESSION_BUS_ADDRESS") or usual
+    default = f"unix:path={quote(str(path))}" if path.is_absolute() and path.is_socket() else ""
+    return environment.get("DBUS_SESSION_BUS_ADDRESS") or default
 
 
 class Desktop:
@@ -265,16 +269,16 @@ class Desktop:
         """Show `told["text"]` on the desktop. Return an error message, or None on success."""
         with trio.move_on_after(DESKTOP_WITHIN_S):
             if sys.platform == "darwin":
-                return await _run(_by_osascript(told["text"]), b"", dict(os.environ))
+                return await _run(_osascript_command(told["text"]), b"", dict(os.environ))
             if self._bus is not None:
                 with suppress(Exception):  # the connection may belong to an ended session
-                    return await self._by_dbus(told["text"])
+                    return await self._notify_via_dbus(told["text"])
                 await self.aclose()
             try:
-                return await self._by_dbus(told["text"])
+                return await self._notify_via_dbus(told["text"])
             except Exception as error:  # noqa: BLE001 - from jeepney, trio or the OS
-                why = str(error) or repr(error)
-                return _("The desktop cannot be reached: {error}.", error=why)
+                reason = str(error) or repr(error)
+                return _("The desktop cannot be reached: {error}.", error=reason)
         return _("The desktop does not answer.")
 
     async def aclose(self) -> None:
@@ -282,21 +286,21 @@ class Desktop:
         if bus is not None:
             await trio.aclose_forcefully(bus)
 
-    async def _by_dbus(self, text: str) -> str | None:
+    async def _notify_via_dbus(self, text: str) -> str | None:
         """Show `text` using the freedesktop.org Desktop Notifications protocol.
 
         The summary is plain text. The body is escaped if the desktop has the "body-markup"
         capability. Returns an error message, or None on success.
         """
         self.is_absent = True
-        is_error, can = await self._call("GetCapabilities")
+        is_error, capabilities = await self._call("GetCapabilities")
         if is_error:
-            return _("This session shows no notices: {error}.", error=can)
+            return _("This session shows no notices: {error}.", error=capabilities)
         self.is_absent = False
-        body = html.escape(text, quote=False) if "body-markup" in can else text
-        shown: tuple[object, ...] = (self._name, 0, "", "passby", body, [], {}, -1)
-        is_error, said = await self._call("Notify", "susssasa{sv}i", shown)
-        return _("The desktop refuses the notice: {error}.", error=said) if is_error else None
+        body = html.escape(text, quote=False) if "body-markup" in capabilities else text
+        arguments: tuple[object, ...] = (self._name, 0, "", "passby", body, [], {}, -1)
+        is_error, reply = await self._call("Notify", "susssasa{sv}i", arguments)
+        return _("The desktop refuses the notice: {error}.", error=reply) if is_error else None
 
     async def _call(self, *call: Any) -> tuple[bool, Any]:
         """Call a D-Bus notification method and return `(is_error, first value of the reply)`."""
@@ -310,9 +314,9 @@ class Desktop:
         serial = next(self._bus.outgoing_serial)
         await self._bus.send(new_method_call(desktop, *call), serial=serial)
         while True:  # skip signals and late replies to earlier calls
-            answer = await self._bus.receive()
-            if answer.header.fields.get(HeaderFields.reply_serial) == serial:
-                return answer.header.message_type is MessageType.error, answer.body[0]
+            reply = await self._bus.receive()
+            if reply.header.fields.get(HeaderFields.reply_serial) == serial:
+                return reply.header.message_type is MessageType.error, reply.body[0]
 
 
 async def tell_desktop(told: Json) -> str | None:
@@ -339,10 +343,10 @@ async def run_command(command: str, home: Path, told: Json) -> str | None:
         told: the payload returned by `notice_store.told_as`.
     """
     try:
-        words = _words(command)
+        argv = _split_command(command)
     except ValueError as error:
         return _("`notify_command` cannot be read: {error}.", error=str(error))
-    if not words:
+    if not argv:
         return _("`notify_command` names no program.")
     environment = {
         **os.environ,
@@ -351,43 +355,43 @@ async def run_command(command: str, home: Path, told: Json) -> str | None:
         "PASSBY_TEXT": told["text"],
     }
     if len(told["notices"]) == 1:
-        (only,) = told["notices"]
-        environment |= {f"PASSBY_{name.upper()}": only[name] or "" for name in _SHOWN}
-    return await _run(words, json.dumps(told).encode() + b"\n", environment)
+        (notice,) = told["notices"]
+        environment |= {f"PASSBY_{name.upper()}": notice[name] or "" for name in _ENV_FIELDS}
+    return await _run(argv, json.dumps(told).encode() + b"\n", environment)
 
 
-def _words(command: str) -> list[str]:
-    words = shlex.split(command)
-    return [str(Path(word).expanduser()) if word.startswith("~") else word for word in words]
+def _split_command(command: str) -> list[str]:
+    argv = shlex.split(command)
+    return [str(Path(arg).expanduser()) if arg.startswith("~") else arg for arg in argv]
 
 
-async def _run(words: list[str], data: bytes, environment: dict[str, str]) -> str | None:
+async def _run(argv: list[str], data: bytes, environment: dict[str, str]) -> str | None:
     """Run a program with `data` on stdin and a timeout. Return an error message or None."""
     try:
         with trio.move_on_after(COMMAND_WITHIN_S):
-            done = await trio.run_process(
-                words,
+            result = await trio.run_process(
+                argv,
                 stdin=data,
                 check=False,
                 env=environment,
                 start_new_session=True,
-                deliver_cancel=_end_all,
+                deliver_cancel=_kill_process_group,
             )
-            if done.returncode == 0:
+            if result.returncode == 0:
                 return None
-            return _("{program} ended with {code}.", program=words[0], code=done.returncode)
+            return _("{program} ended with {code}.", program=argv[0], code=result.returncode)
     except OSError as error:
-        return _("{program} cannot be run: {error}.", program=words[0], error=error.strerror)
-    return _("{program} took over {seconds:.0f} s.", program=words[0], seconds=COMMAND_WITHIN_S)
+        return _("{program} cannot be run: {error}.", program=argv[0], error=error.strerror)
+    return _("{program} took over {seconds:.0f} s.", program=argv[0], seconds=COMMAND_WITHIN_S)
 
 
-async def _end_all(process: trio.Process) -> None:
+async def _kill_process_group(process: trio.Process) -> None:
     """Kill a process and all the other processes in its process group."""
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)
 
 
-def _by_osascript(text: str) -> list[str]:
+def _osascript_command(text: str) -> list[str]:
     """Return the `osascript` command line that shows `text` as a macOS notification.
 
     The text is passed as an argument to a fixed script, so it cannot inject code. It cannot be
@@ -398,4 +402,4 @@ def _by_osascript(text: str) -> list[str]:
         "display notification (item 2 of told) with title (item 1 of told)",
         "end run",
     )
-    return ["osascript", *(word for line in script for word in ("-e", line)), "passby", text]
+    return ["osascript", *(arg for line in script for arg in ("-e", line)), "passby", text]

@@ -17,14 +17,14 @@ from passby.node.parsing.money_words import CURRENCIES
 _DAY: Final = "|".join(
     [*WEEKDAYS, *EACH_WEEK, *MONTHS, *(day for day, on in DAYS_ON.items() if on)]
 )
-_TELLING: Final = "|".join(map(re.escape, [*OCLOCK, *CURRENCIES]))
-_BARE: Final = re.compile(
+_DISAMBIGUATING_SUFFIX: Final = "|".join(map(re.escape, [*OCLOCK, *CURRENCIES]))
+_BARE_HOUR: Final = re.compile(
     rf"(?i)(\b(?:{_DAY}),? )?\b(?P<at>at|um|om|a las) (?P<hour>[6-9]|six|seven|eight|nine"
     r"|sechs|sieben|acht|neun|zes|zeven|negen)\b(?: o'?clock)?+"
     # The hour must not be followed by minutes, an end time, a currency or a part of the day, and a
     # day must come directly before or after it.
     rf"(?![:.,]?\d| ?(?:-|to|till|until|bis|tot|or)? ?\d| [ap]\.?m\b| thirty| fifteen"
-    rf"|(?: ?(?:{_TELLING})|(?: \S+){{0,2}} (?:{'|'.join(HOURS)}))(?!\w))"
+    rf"|(?: ?(?:{_DISAMBIGUATING_SUFFIX})|(?: \S+){{0,2}} (?:{'|'.join(HOURS)}))(?!\w))"
     rf"(?(1)|(?= (?:on |op )?(?:{_DAY})\b))"
 )
 _FOR: Final = r"\b(?:to|for|zu[mr]?|ins|naar)(?: the| an?| de| het)?"
@@ -35,8 +35,8 @@ _MORNING: Final = re.compile(
 _EVENING: Final = re.compile(
     rf"(?i){_FOR} (?:dinner|concert|cinema|theat(?:re|er)|abendessen|konzert|kino|bioscoop)\b"
 )
-_HALF: Final = 12
-_ASKED_FROM: Final = 8
+_HOURS_PER_HALF_DAY: Final = 12
+_AMBIGUOUS_FROM_HOUR: Final = 8
 """Earliest bare hour that is reported as ambiguous.
 
 `datetime_grammar` interprets earlier hours as p.m., that is, after work.
@@ -49,10 +49,10 @@ def with_half_of_day(text: str, sentence: str) -> str:
     For example, "friday at 8" becomes "friday at 20:00" if the sentence contains "for dinner". The
     text is returned unchanged if the sentence suggests neither morning nor evening, or both.
     """
-    found, is_late = _BARE.search(text), bool(_EVENING.search(sentence))
-    if found is None or is_late == bool(_MORNING.search(sentence)):
+    match, is_evening = _BARE_HOUR.search(text), bool(_EVENING.search(sentence))
+    if match is None or is_evening == bool(_MORNING.search(sentence)):
         return text
-    return text[: found.start("at")] + _readings(found)[is_late] + text[found.end() :]
+    return text[: match.start("at")] + _am_and_pm(match)[is_evening] + text[match.end() :]
 
 
 def with_clear_hour(text: str) -> str:
@@ -63,15 +63,18 @@ def with_clear_hour(text: str) -> str:
             show whether morning or evening is meant.
     """
     text = with_half_of_day(text, text)
-    found = _BARE.search(text)
-    if found and _hour(found) >= _ASKED_FROM:
-        raise TwoReadings(text[found.start("at") : found.end()], _readings(found))
+    match = _BARE_HOUR.search(text)
+    if match and _hour(match) >= _AMBIGUOUS_FROM_HOUR:
+        raise TwoReadings(text[match.start("at") : match.end()], _am_and_pm(match))
     return text
 
 
-def _hour(found: re.Match[str]) -> int:
-    return int(NUMBERS.get(found["hour"].casefold()) or found["hour"])
+def _hour(match: re.Match[str]) -> int:
+    return int(NUMBERS.get(match["hour"].casefold()) or match["hour"])
 
 
-def _readings(found: re.Match[str]) -> tuple[str, str]:
-    return f"{found['at']} {_hour(found):02}:00", f"{found['at']} {_hour(found) + _HALF}:00"
+def _am_and_pm(match: re.Match[str]) -> tuple[str, str]:
+    return (
+        f"{match['at']} {_hour(match):02}:00",
+        f"{match['at']} {_hour(match) + _HOURS_PER_HALF_DAY}:00",
+    )

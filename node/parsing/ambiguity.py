@@ -51,14 +51,14 @@ class TwoReadings(UsageError):  # noqa: N818 - more a question to the user than 
 
     def answered(self, text: str, reading: str) -> str:
         """Return `text` with the first occurrence of the ambiguous phrase replaced by `reading`."""
-        words = r"\s+".join(map(re.escape, self.words.split()))
-        return re.sub(words, lambda _: reading, text, count=1, flags=re.IGNORECASE)
+        pattern = r"\s+".join(map(re.escape, self.words.split()))
+        return re.sub(pattern, lambda _: reading, text, count=1, flags=re.IGNORECASE)
 
 
-_POINT: Final = words("en zh ja ko he th ga cy")
-_GAPS: Final = words("fr sv nb nn no fi pl cs sk hu ru uk bg lv lt et")
-_POINT_COUNTRIES: Final = words("US GB IE CA AU NZ IN CH LI MX JP CN KR SG MT")
-_MONTH_FIRST: Final = frozenset({"US", "PH"})
+_DECIMAL_POINT_LANGUAGES: Final = words("en zh ja ko he th ga cy")
+_SPACE_GROUPING_LANGUAGES: Final = words("fr sv nb nn no fi pl cs sk hu ru uk bg lv lt et")
+_DECIMAL_POINT_COUNTRIES: Final = words("US GB IE CA AU NZ IN CH LI MX JP CN KR SG MT")
+_MONTH_FIRST_COUNTRIES: Final = frozenset({"US", "PH"})
 
 
 def habits_of(language: str | None, currency: str | None = None) -> Habits:
@@ -68,13 +68,24 @@ def habits_of(language: str | None, currency: str | None = None) -> Habits:
     if no language is set, the country is inferred from `currency` (USD, GBP, AUD or NZD). For any
     other currency the result is then `UNKNOWN`.
     """
-    tag = (language or "").partition(".")[0].replace("_", "-").split("-")
-    speech, country = tag[0].lower(), next((part.upper() for part in tag[1:] if len(part) == 2), "")
-    if not country and speech in ("", "c", "posix", "en"):
+    subtags = (language or "").partition(".")[0].replace("_", "-").split("-")
+    language_code, country = (
+        subtags[0].lower(),
+        next((part.upper() for part in subtags[1:] if len(part) == 2), ""),
+    )
+    if not country and language_code in ("", "c", "posix", "en"):
         country = {"USD": "US", "GBP": "GB", "AUD": "AU", "NZD": "NZ"}.get(currency or "", "")
         if not country:
             return UNKNOWN
-    has_point = country in _POINT_COUNTRIES if country else speech in _POINT
-    if speech == "fr" and country == "CA":
+    has_point = (
+        country in _DECIMAL_POINT_COUNTRIES
+        if country
+        else language_code in _DECIMAL_POINT_LANGUAGES
+    )
+    if language_code == "fr" and country == "CA":
         has_point = False
-    return Habits("." if has_point else ",", country in _MONTH_FIRST, speech in _GAPS)
+    return Habits(
+        "." if has_point else ",",
+        country in _MONTH_FIRST_COUNTRIES,
+        language_code in _SPACE_GROUPING_LANGUAGES,
+    )

@@ -54,9 +54,9 @@ class Counted(TypedAmount):
     @classmethod
     def of(cls, value: int, words: str) -> Counted:
         """Return an amount of `value` pieces that is displayed as the text `words`."""
-        found = cls(value, Unit.PIECE)
-        found.words = words
-        return found
+        amount = cls(value, Unit.PIECE)
+        amount.words = words
+        return amount
 
 
 class AmbiguousMeasure(UsageError):  # noqa: N818 - more a question to the user than an error
@@ -76,14 +76,14 @@ class AmbiguousMeasure(UsageError):  # noqa: N818 - more a question to the user 
         self.sizes: dict[Measure, int] = {"us": us_ml, "imperial": imperial_ml}
 
 
-_THOUSANDS: Final = {Unit.MILLILITRE: "l", Unit.GRAM: "kg", Unit.METRE: "km"}
+_KILO_SYMBOLS: Final = {Unit.MILLILITRE: "l", Unit.GRAM: "kg", Unit.METRE: "km"}
 UNDERSTOOD: Final = (
     "ml, cl, dl, l, g, kg, piece, dozen, pair, min, hour, day, seat, m, km, "
     "quart, pint, gallon, fl oz or lb"
 )
 """The list of supported units that is shown in the error hint for an unknown unit."""
 
-_TWO_SIZES: Final = {
+_US_AND_IMPERIAL_CODES: Final = {
     word: codes
     for codes, names in {
         ("QT", "QTI"): "quart quarts qt qts",
@@ -94,7 +94,7 @@ _TWO_SIZES: Final = {
     for word in names.split()
 }
 _OUNCES: Final = frozenset({"oz", "ounce", "ounces"})
-_TIMES: Final = frozenset("x×*")
+_MULTIPLICATION_SIGNS: Final = frozenset("x×*")
 _TOKEN: Final = re.compile(
     rf"[\s,]*({DIGITS}|[½⅓⅔¼¾/⁄×*]|m[3³](?![0-9])|[A-Z][0-9]{{2}}(?![0-9A-Za-z])|[^\W\d_]+)"
     r"['’.]?"
@@ -111,7 +111,7 @@ _PHRASES: Final = (
     (re.compile(r"(?<![^\W_])d['’]", re.IGNORECASE), " de "),
     (re.compile(r"(?<![a-z])quarts? (?=\s*de )", re.IGNORECASE), "quarter "),
 )
-_LIKE: Final = 'write it like "473 ml", "half a litre" or "3 pieces"'
+_FORMAT_HINT: Final = 'write it like "473 ml", "half a litre" or "3 pieces"'
 
 
 def parse_amount(
@@ -131,20 +131,20 @@ def parse_amount(
     """
     tokens = _tokens(text)
     total: TypedAmount | None = None
-    at = 0
-    while at < len(tokens):
-        start = at
-        number, at = _read_number(tokens, at, text, mark)
-        named = _named(tokens, start, at, number) if total is None else None
-        if named is not None:
-            total = named
+    pos = 0
+    while pos < len(tokens):
+        start = pos
+        number, pos = _parse_compound_number(tokens, pos, text, mark)
+        counted = _named_pieces(tokens, start, pos, number) if total is None else None
+        if counted is not None:
+            total = counted
             break
-        code = _code(tokens[at], measure) if at < len(tokens) else "H87"
-        at += 1
-        if _word(tokens, at) in AND:
-            more, end = _read_part(tokens, at + 1, mark)
-            if more == Fraction(1, 2) and end == len(tokens):  # "a litre and a half"
-                number, at = number + more, end
+        code = _unit_code(tokens[pos], measure) if pos < len(tokens) else "H87"
+        pos += 1
+        if _word(tokens, pos) in AND:
+            extra, end = _parse_simple_number(tokens, pos + 1, mark)
+            if extra == Fraction(1, 2) and end == len(tokens):  # "a litre and a half"
+                number, pos = number + extra, end
         unit, value = _base(code, number)
         if total is not None and total.unit is not unit:
             raise UsageError(
@@ -157,12 +157,12 @@ def parse_amount(
                 "give one amount, in units of one kind",
             )
         total = TypedAmount(value + (total.value if total else 0), unit)
-        thing = [word for word in tokens[at:] if word.casefold() not in OF]
-        if unit is Unit.PIECE and thing and all(word.isalpha() for word in tokens[at:]):
-            total = Counted.of(total.value, f"{total.value} {' '.join(thing)}")
+        noun_words = [word for word in tokens[pos:] if word.casefold() not in OF]
+        if unit is Unit.PIECE and noun_words and all(word.isalpha() for word in tokens[pos:]):
+            total = Counted.of(total.value, f"{total.value} {' '.join(noun_words)}")
             break
     if total is None:
-        raise UsageError("the amount is empty", _LIKE)
+        raise UsageError("the amount is empty", _FORMAT_HINT)
     if total.value == 0:
         raise UsageError(
             _(
@@ -177,42 +177,57 @@ def parse_amount(
     return total
 
 
-def _named(tokens: list[str], start: int, at: int, number: Fraction) -> Counted | None:
+def _named_pieces(tokens: list[str], start: int, pos: int, number: Fraction) -> Counted | None:
     """Return `number` as named pieces if the token at `pos` is a container or an ordinary noun.
 
     Returns None if the token is a unit, or if the remaining tokens are not all words.
     """
-    word = _word(tokens, at)
-    if word not in CONTAINERS and not _is_thing(tokens, at):
+    word = _word(tokens, pos)
+    if word not in CONTAINERS and not _is_noun(tokens, pos):
         return None
-    if not all(token.isalpha() for token in tokens[at:]):
+    if not all(token.isalpha() for token in tokens[pos:]):
         return None
-    end = at + 1 if word in CONTAINERS else len(tokens)
+    end = pos + 1 if word in CONTAINERS else len(tokens)
     if number.denominator != 1:
         return Counted.of(1, re.sub(r"(?<=[0-9]) (?=[½⅓⅔¼¾])", "", " ".join(tokens[start:end])))
-    return Counted.of(int(number), f"{number} {' '.join(tokens[at:end])}")
+    return Counted.of(int(number), f"{number} {' '.join(tokens[pos:end])}")
 
 
-def _is_thing(tokens: list[str], at: int) -> bool:
+def _is_noun(tokens: list[str], pos: int) -> bool:
     """Return whether the token at `pos` is a noun, as in "3 eggs", not a unit or misspelt unit."""
-    word = _word(tokens, at)
-    if len(word) < _THING_MIN or not all(token.isalpha() for token in tokens[at:]):
+    word = _word(tokens, pos)
+    if len(word) < _NOUN_LENGTH_MIN or not all(token.isalpha() for token in tokens[pos:]):
         return False
-    known = (UNITS, _TWO_SIZES, OTHER_MEASURES, _OUNCES, NUMBERS, PARTS, AND, OF, JOINING)
-    if any(word in table for table in known) or tokens[at].isupper() or word.upper() in TO_BASE:
+    vocabularies = (
+        UNITS,
+        _US_AND_IMPERIAL_CODES,
+        OTHER_MEASURES,
+        _OUNCES,
+        NUMBERS,
+        PARTS,
+        AND,
+        OF,
+        JOINING,
+    )
+    if (
+        any(word in table for table in vocabularies)
+        or tokens[pos].isupper()
+        or word.upper() in TO_BASE
+    ):
         return False
     from difflib import SequenceMatcher  # lazy: takes 3 ms to import and is rarely needed
 
     return not any(
-        abs(len(unit) - len(word)) <= 1 and SequenceMatcher(None, unit, word).ratio() > _SAME_WORD
+        abs(len(unit) - len(word)) <= 1
+        and SequenceMatcher(None, unit, word).ratio() > _TYPO_SIMILARITY
         for unit, code in UNITS.items()
-        if code not in ("H87", "PR", "IE") and len(unit) > _THING_MIN
+        if code not in ("H87", "PR", "IE") and len(unit) > _NOUN_LENGTH_MIN
     )
 
 
-_THING_MIN: Final = 3
+_NOUN_LENGTH_MIN: Final = 3
 """Minimum length of a noun after a number. A shorter word is more likely an unknown unit."""
-_SAME_WORD: Final = 0.8
+_TYPO_SIMILARITY: Final = 0.8
 """Similarity ratio above which a word counts as a misspelt unit ("litrs") rather than a noun."""
 
 
@@ -222,8 +237,8 @@ def amount_in(number: Fraction, code: str, measure: Measure | None = None) -> Ty
     Raises:
         UsageError: the unit is unknown or ambiguous, or the amount is out of range.
     """
-    known = code if code in TO_BASE else _code(code.strip(), measure)
-    unit, value = _base(known, number)
+    unit_code = code if code in TO_BASE else _unit_code(code.strip(), measure)
+    unit, value = _base(unit_code, number)
     if not 1 <= value <= AMOUNT_MAX:
         raise UsageError(
             _("the amount comes to {value} {unit}", value=value, unit=SYMBOL[unit]),
@@ -255,7 +270,7 @@ def show_amount(amount: TypedAmount) -> str:
             if not whole:
                 return f"{value} {SYMBOL[unit]}"
             decimals = f".{rest:03}".rstrip("0").rstrip(".")
-            return f"{whole}{decimals} {_THOUSANDS[unit]}"
+            return f"{whole}{decimals} {_KILO_SYMBOLS[unit]}"
         case _:
             assert_never(unit)
 
@@ -265,26 +280,29 @@ def _tokens(text: str) -> list[str]:
         raise UsageError(
             _("an amount of {length} characters", length=len(text)), 'write it like "473 ml"'
         )
-    plain = text
+    normalised = text
     for phrase, word in _PHRASES:
-        plain = phrase.sub(word, plain)
-    plain = plain.rstrip()
+        normalised = phrase.sub(word, normalised)
+    normalised = normalised.rstrip()
     tokens: list[str] = []
-    at = 0
-    while at < len(plain):
-        found = _TOKEN.match(plain, at)
-        if found is None:
-            raise UsageError(_('"{text}" is not an amount', text=shown(text)), _LIKE)
-        at = found.end()
-        tokens.append(found[1])
-    for place, unit in enumerate(tokens[1:]):
+    pos = 0
+    while pos < len(normalised):
+        match = _TOKEN.match(normalised, pos)
+        if match is None:
+            raise UsageError(_('"{text}" is not an amount', text=shown(text)), _FORMAT_HINT)
+        pos = match.end()
+        tokens.append(match[1])
+    for index, unit in enumerate(tokens[1:]):
         # Grams, pieces and similar units have no thousandths, so "1.500 g" means 1500 g.
-        if _WHOLE.fullmatch(tokens[place]) and UNITS.get(unit.casefold()) in _BASE_CODES:
-            tokens[place] = re.sub("[.,]", "", tokens[place])
+        if (
+            _GROUPED_THOUSANDS.fullmatch(tokens[index])
+            and UNITS.get(unit.casefold()) in _BASE_CODES
+        ):
+            tokens[index] = re.sub("[.,]", "", tokens[index])
     return tokens
 
 
-_WHOLE: Final = re.compile("[1-9][0-9]{0,2}[.,][0-9]{3}")
+_GROUPED_THOUSANDS: Final = re.compile("[1-9][0-9]{0,2}[.,][0-9]{3}")
 _BASE_CODES: Final = frozenset({"MLT", "GRM", "H87", "MIN"})
 
 
@@ -292,69 +310,79 @@ def _word(tokens: list[str], at: int) -> str:
     return tokens[at].casefold() if at < len(tokens) else ""
 
 
-def _read_number(tokens: list[str], at: int, text: str, mark: Mark | None) -> tuple[Fraction, int]:
+def _parse_compound_number(
+    tokens: list[str], pos: int, text: str, mark: Mark | None
+) -> tuple[Fraction, int]:
     """Parse a number such as "2", "1 1/2", "1½", "two and a half" or "2x6" from token `pos`.
 
     Returns the value and the index of the next token.
     """
-    at += at > 0 and _word(tokens, at) in AND
-    at += _word(tokens, at) in _TIMES and _word(tokens, at + 1)[:1].isdecimal()  # "x6"
-    total, at = _read_part(tokens, at, mark)
+    pos += pos > 0 and _word(tokens, pos) in AND
+    pos += (
+        _word(tokens, pos) in _MULTIPLICATION_SIGNS and _word(tokens, pos + 1)[:1].isdecimal()
+    )  # "x6"
+    total, pos = _parse_simple_number(tokens, pos, mark)
     if total is None:
         raise UsageError(
-            _('"{text}" has no number before "{value}"', text=shown(text), value=_word(tokens, at)),
-            _LIKE,
+            _(
+                '"{text}" has no number before "{value}"',
+                text=shown(text),
+                value=_word(tokens, pos),
+            ),
+            _FORMAT_HINT,
         )
     if total.denominator == 1:
-        joined = at + (_word(tokens, at) in AND)
-        part, end = _read_part(tokens, joined, mark)
-        if part is not None and part < 1 and part.denominator != 1:
-            return total + part, end
-    if _word(tokens, at) in _TIMES and _word(tokens, at + 1)[:1].isdecimal():
-        each, end = _read_part(tokens, at + 1, mark)
-        return total * (each or 1), end
-    return total, at
+        fraction_pos = pos + (_word(tokens, pos) in AND)
+        fraction, end = _parse_simple_number(tokens, fraction_pos, mark)
+        if fraction is not None and fraction < 1 and fraction.denominator != 1:
+            return total + fraction, end
+    if _word(tokens, pos) in _MULTIPLICATION_SIGNS and _word(tokens, pos + 1)[:1].isdecimal():
+        factor, end = _parse_simple_number(tokens, pos + 1, mark)
+        return total * (factor or 1), end
+    return total, pos
 
 
-def _read_part(tokens: list[str], at: int, mark: Mark | None) -> tuple[Fraction | None, int]:
+def _parse_simple_number(
+    tokens: list[str], pos: int, mark: Mark | None
+) -> tuple[Fraction | None, int]:
     """Parse one number or fraction from token `pos` and return it with the next token's index.
 
     The value is None if there is no number at that position.
     """
-    word = _word(tokens, at)
+    word = _word(tokens, pos)
     if word[:1].isdecimal():
         value = parse_number(word, mark)
-    elif word in ONES and _word(tokens, at + 1) in PARTS:  # "a half", "ein halbes"
-        value, at = PARTS[_word(tokens, at + 1)], at + 1
+    elif word in ONES and _word(tokens, pos + 1) in PARTS:  # "a half", "ein halbes"
+        value, pos = PARTS[_word(tokens, pos + 1)], pos + 1
     elif word in NUMBERS or word in PARTS:
         value = NUMBERS[word] if word in NUMBERS else PARTS[word]
     else:
-        return None, at
-    at += 1
-    if _word(tokens, at) in ("/", "⁄") and _word(tokens, at + 1)[:1].isdecimal():
-        below = parse_number(tokens[at + 1])
-        if not below:
-            raise UsageError("an amount divided by 0", _LIKE)
-        value, at = value / below, at + 2
-    elif value.denominator == 1 and _word(tokens, at) in PART_WORDS:
-        value, at = value * PARTS[_word(tokens, at)], at + 1
+        return None, pos
+    pos += 1
+    if _word(tokens, pos) in ("/", "⁄") and _word(tokens, pos + 1)[:1].isdecimal():
+        denominator = parse_number(tokens[pos + 1])
+        if not denominator:
+            raise UsageError("an amount divided by 0", _FORMAT_HINT)
+        value, pos = value / denominator, pos + 2
+    elif value.denominator == 1 and _word(tokens, pos) in PART_WORDS:
+        value, pos = value * PARTS[_word(tokens, pos)], pos + 1
     if value.denominator != 1:
-        at += _word(tokens, at) in OF
-        at += _word(tokens, at) in ONES
-    return value, at
+        pos += _word(tokens, pos) in OF
+        pos += _word(tokens, pos) in ONES
+    return value, pos
 
 
-_COARSE: Final = (Unit.METRE, Unit.MINUTE)
+_ROUNDED_DOWN: Final = (Unit.METRE, Unit.MINUTE)
 """Base units that are rounded down, because rounding up would noticeably overstate an amount."""
 
 
 def _base(code: str, number: Fraction) -> tuple[Unit, int]:
-    many, __, plain = code.rpartition(" ")
-    number *= int(many or 1)
-    unit, value = to_base(plain, number.numerator, number.denominator)
-    if unit in _COARSE:
-        value = int(number * Fraction(*TO_BASE[plain][1:]))  # round down
-    if unit in (Unit.PIECE, Unit.SEAT) and number * to_base(plain, 1, 1)[1] != value:
+    multiplier, __, unit_code = code.rpartition(" ")
+    number *= int(multiplier or 1)
+    unit, value = to_base(unit_code, number.numerator, number.denominator)
+    if unit in _ROUNDED_DOWN:
+        value = int(number * Fraction(*TO_BASE[unit_code][1:]))  # round down
+    if unit in (Unit.PIECE, Unit.SEAT) and number * to_base(unit_code, 1, 1)[1] != value:
         name = "pieces" if unit is Unit.PIECE else "seats"
         raise UsageError(
             _("{name} are counted whole", name=name), "give a whole number, or another unit"
@@ -362,27 +390,27 @@ def _base(code: str, number: Fraction) -> tuple[Unit, int]:
     return unit, value
 
 
-def _code(word: str, measure: Measure | None) -> str:
+def _unit_code(word: str, measure: Measure | None) -> str:
     """Return the UN/CEFACT code for a unit word or code.
 
     A code from `UNITS` may be preceded by a multiplier and a space.
     """
     if word in TO_BASE:
         return word
-    low = word.casefold()
-    if low in UNITS:
-        return UNITS[low]
-    if low in _TWO_SIZES:
-        us, imperial = _TWO_SIZES[low]
+    folded = word.casefold()
+    if folded in UNITS:
+        return UNITS[folded]
+    if folded in _US_AND_IMPERIAL_CODES:
+        us, imperial = _US_AND_IMPERIAL_CODES[folded]
         match measure:
             case "us":
                 return us
             case "imperial":
                 return imperial
             case None:
-                name = "fl oz" if low == "fluidounce" else low
+                name = "fl oz" if folded == "fluidounce" else folded
                 raise AmbiguousMeasure(name, to_base(us, 1, 1)[1], to_base(imperial, 1, 1)[1])
-    if low in _OUNCES:
+    if folded in _OUNCES:
         raise UsageError(
             _('"{word}" may be a fluid ounce or one by weight', word=word),
             'write "fl oz" for what is poured, "oz wt" for what is weighed',

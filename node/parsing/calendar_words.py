@@ -13,28 +13,28 @@ from passby.node.parsing.table_loader import meanings_of, phrases, tables, words
 _TABLES: Final = tables(__file__)
 
 
-def _numbers(lines: str) -> dict[str, int]:
+def _int_table(lines: str) -> dict[str, int]:
     return {word: int(number) for word, number in meanings_of(lines).items()}
 
 
-def _spans(lines: str) -> dict[str, tuple[int, int]]:
-    pairs = {word: said.split() for word, said in meanings_of(lines).items()}
+def _int_pair_table(lines: str) -> dict[str, tuple[int, int]]:
+    pairs = {word: value.split() for word, value in meanings_of(lines).items()}
     return {word: (int(first), int(second)) for word, (first, second) in pairs.items()}
 
 
-WEEKDAYS: Final = _numbers(_TABLES["weekdays"])
+WEEKDAYS: Final = _int_table(_TABLES["weekdays"])
 EACH_WEEK: Final = words(_TABLES["each_week"])
 EACH_DAY: Final = words(_TABLES["each_day"])
 SHORT_WEEKDAYS: Final = words(_TABLES["short_weekdays"])
-MONTHS: Final = _numbers(_TABLES["months"])
-DAYS_ON: Final = _numbers(_TABLES["days_on"])
+MONTHS: Final = _int_table(_TABLES["months"])
+DAYS_ON: Final = _int_table(_TABLES["days_on"])
 THIS: Final = words(_TABLES["this"])
 NEXT: Final = words(_TABLES["next"])
 WEEKENDS: Final = words(_TABLES["weekends"])
 WEEKS: Final = words(_TABLES["weeks"])
 MONTH: Final = words(_TABLES["month"])
-HOLIDAYS: Final = _spans(_TABLES["holidays"])
-HOURS: Final = _spans(_TABLES["hours"])
+HOLIDAYS: Final = _int_pair_table(_TABLES["holidays"])
+HOURS: Final = _int_pair_table(_TABLES["hours"])
 HOURS_TODAY: Final = meanings_of(_TABLES["hours_today"])
 LENGTHS: Final = meanings_of(_TABLES["lengths"])
 
@@ -47,6 +47,6 @@ OR: Final = words(_TABLES["or"])
 FROM: Final = words(_TABLES["from"])
 AFTER: Final = words(_TABLES["after"])
 EVERY: Final = words(_TABLES["every"])
-OFTEN: Final = _numbers(_TABLES["often"])
+OFTEN: Final = _int_table(_TABLES["often"])
 OCLOCK: Final = words(_TABLES["oclock"])
 BEFORE_HOURS: Final = words(_TABLES["before_hours"])

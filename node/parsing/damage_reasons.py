@@ -10,7 +10,7 @@ from typing import Final
 
 from passby.node.parsing.table_loader import words
 
-_NO_LONGER: Final = words("""
+_UNAVAILABLE_WORDS: Final = words("""
     broke broken breaks smashed cracked shattered damaged defective dead leaking leaks torn mouldy
     moldy rotten spoiled spoilt burnt burned expired sold gone lost stolen eaten
     kaputt defekt zerbrochen gebrochen gerissen gesprungen undicht schimmlig verdorben verkauft weg
@@ -24,7 +24,7 @@ _NOT_WORKING: Final = re.compile(
     r"|(?:fonctionne|marche) p(?:as|lus)|no funciona",
     re.IGNORECASE,
 )
-_OWN: Final = re.compile(
+_POSSESSION: Final = re.compile(
     r"\b(?:my|our|mein\w*|unser\w*|mijn|ons|onze|mon|ma|mes|notre|mi|mis|nuestr\w*) (\w+)",
     re.IGNORECASE,
 )
@@ -38,8 +38,10 @@ def tells_no_longer_good(reason: str, name: str) -> bool:
             possession, such as "my car broke down", does not count.
         name: the name of the goods, used to recognise reasons that are about something else.
     """
-    other = _OWN.search(reason)
-    if other and other[1].casefold() not in name.casefold():
+    possession = _POSSESSION.search(reason)
+    if possession and possession[1].casefold() not in name.casefold():
         return False
-    said = set(re.findall(r"\w+", reason.casefold()))
-    return not said.isdisjoint(_NO_LONGER) or _NOT_WORKING.search(reason) is not None
+    reason_words = set(re.findall(r"\w+", reason.casefold()))
+    return (
+        not reason_words.isdisjoint(_UNAVAILABLE_WORDS) or _NOT_WORKING.search(reason) is not None
+    )

@@ -27,13 +27,13 @@ from passby.protocol.i18n import gettext as _
 
 _DAY: Final = timedelta(days=1)
 _WEEK: Final = timedelta(days=7)
-_NUMBERS: Final = re.compile(
+_NUMERIC_DATE: Final = re.compile(
     r"([0-9]{1,2})(?P<mark>[-/.])([0-9]{1,2})(?:(?P=mark)([0-9]{4}|[0-9]{2})?)?"
 )
 _ORDINAL: Final = re.compile(r"([0-9]{1,2})(?:st|nd|rd|th|er|e|\.|ten)?")
 
 
-_SHORT: Final = 2
+_AMBIGUOUS_ABBREVIATION_LENGTH: Final = 2
 """Month abbreviations of at most this many letters are too ambiguous to match after "end of"."""
 _LONG_DAYS: Final = "|".join(
     sorted(day for day in WEEKDAYS if day.endswith(("tag", "woch", "dag", "abend")))
@@ -46,7 +46,7 @@ _COMPOUND: Final = re.compile(
 
 _MONTH_END: Final = re.compile(
     r"(?<!\w)(?:the end of|end of|ende|eind|fin de|fin|finales de|fines de)\s"
-    rf"({'|'.join(sorted((name for name in MONTHS if len(name) > _SHORT), reverse=True))})(?!\w)",
+    rf"({'|'.join(sorted((name for name in MONTHS if len(name) > _AMBIGUOUS_ABBREVIATION_LENGTH), reverse=True))})(?!\w)",
     re.IGNORECASE,
 )
 
@@ -59,7 +59,7 @@ def apart(text: str) -> str:
     """
     text = _COMPOUND.sub(r"\1 \2", text)
     return _MONTH_END.sub(
-        lambda found: f"{_LAST_DAYS[MONTHS[found[1].casefold()]]} {found[1]}", text
+        lambda match: f"{_LAST_DAYS[MONTHS[match[1].casefold()]]} {match[1]}", text
     )
 
 
@@ -90,26 +90,28 @@ def read_days(text: str, today: date, *, month_first: bool | None = None) -> Day
             Friday.
     """
     if re.fullmatch(r"[0-9]{4}-[0-9]{2}-[0-9]{2}", text):
-        return _one(date.fromisoformat(text))
+        return _single_day(date.fromisoformat(text))
     if text in DAYS_ON:
-        return _one(today + _DAY * DAYS_ON[text])
+        return _single_day(today + _DAY * DAYS_ON[text])
     if text in ("day after tomorrow", "pasado mañana"):
-        return _one(today + 2 * _DAY)
+        return _single_day(today + 2 * _DAY)
     if text in HOLIDAYS:
-        return _one(_coming(today, *HOLIDAYS[text]))
+        return _single_day(_next_occurrence(today, *HOLIDAYS[text]))
     if text in ("christmas eve", "new year's eve"):
-        return _one(_coming(today, 12, 24 if text[0] == "c" else 31))
-    numbers = _NUMBERS.fullmatch(text)
-    if numbers:
-        return _from_numbers(numbers, today, month_first=month_first)
+        return _single_day(_next_occurrence(today, 12, 24 if text[0] == "c" else 31))
+    numeric = _NUMERIC_DATE.fullmatch(text)
+    if numeric:
+        return _parse_numeric_date(numeric, today, month_first=month_first)
     first, _, rest = text.partition(" ")
     first = first.rstrip(".,")
     if first in WEEKDAYS and (not rest or re.search("[0-9]", rest)):
         coming = today + _DAY * ((WEEKDAYS[first] - today.weekday() - 1) % 7 + 1)
         if not rest:
             return Days(coming, coming, today if coming - today == _WEEK else None)
-        return _checked(WEEKDAYS[first], read_days(rest, today, month_first=month_first), text)
-    return _around(text, today) or _with_month(text, today)
+        return _check_weekday(
+            WEEKDAYS[first], read_days(rest, today, month_first=month_first), text
+        )
+    return _parse_relative(text, today) or _parse_named_month(text, today)
 
 
 def month_first_of(texts: Iterable[str]) -> bool | None:
@@ -117,22 +119,22 @@ def month_first_of(texts: Iterable[str]) -> bool | None:
 
     Returns None if no sample shows the order, or if the samples contradict each other.
     """
-    found = set()
+    orders = set()
     for text in texts:
-        date = re.match(r"\s*([0-9]{1,2})([-/.])([0-9]{1,2})\2[0-9]", text)
-        if date and max(int(date[1]), int(date[3])) > _MONTHS:
-            found.add(int(date[3]) > _MONTHS)
-    return found.pop() if len(found) == 1 else None
+        match = re.match(r"\s*([0-9]{1,2})([-/.])([0-9]{1,2})\2[0-9]", text)
+        if match and max(int(match[1]), int(match[3])) > _MONTHS:
+            orders.add(int(match[3]) > _MONTHS)
+    return orders.pop() if len(orders) == 1 else None
 
 
 _MONTHS: Final = 12
 
 
-def _one(day: date) -> Days:
+def _single_day(day: date) -> Days:
     return Days(day, day)
 
 
-def _coming(today: date, month: int, day: int) -> date:
+def _next_occurrence(today: date, month: int, day: int) -> date:
     """Return the next date with this month and day, which may be today.
 
     Raises:
@@ -140,111 +142,117 @@ def _coming(today: date, month: int, day: int) -> date:
     """
     for year in range(today.year, today.year + 9):
         try:
-            found = date(year, month, day)
+            candidate = date(year, month, day)
         except ValueError:
             if (month, day) != (2, 29):
                 raise
             continue
-        if found >= today:
-            return found
+        if candidate >= today:
+            return candidate
     raise ValueError("no such day")
 
 
-def _checked(weekday: int, found: Days | None, text: str) -> Days | None:
-    if found is None or found.first != found.last:
+def _check_weekday(weekday: int, days: Days | None, text: str) -> Days | None:
+    if days is None or days.first != days.last:
         return None
-    if found.first.weekday() != weekday:
+    if days.first.weekday() != weekday:
         raise UsageError(
-            _('"{text}" is a {first:%A}: {first}', text=text, first=found.first),
+            _('"{text}" is a {first:%A}: {first}', text=text, first=days.first),
             "correct the weekday or the date",
         )
-    return found
+    return days
 
 
-def _from_numbers(found: re.Match[str], today: date, *, month_first: bool | None) -> Days | None:
+def _parse_numeric_date(
+    match: re.Match[str], today: date, *, month_first: bool | None
+) -> Days | None:
     """Resolve a numeric date such as "24/12/2026", "24.12." or "12-24".
 
     Returns None if the date is invalid or looks like a time of day. Raises `TwoReadings` if the
     order of day and month cannot be decided.
     """
-    one, other, mark = int(found[1]), int(found[3]), found["mark"]
-    year = int(found[4]) + (2000 if len(found[4]) == 2 else 0) if found[4] else None
-    if year is None and _is_hour(found):
+    first, second, separator = int(match[1]), int(match[3]), match["mark"]
+    year = int(match[4]) + (2000 if len(match[4]) == 2 else 0) if match[4] else None
+    if year is None and _looks_like_time(match):
         return None
-    readings = []
-    for day, month in ((one, other), (other, one)):
+    candidates = []
+    for day, month in ((first, second), (second, first)):
         try:
-            readings.append(date(year, month, day) if year else _coming(today, month, day))
+            candidates.append(
+                date(year, month, day) if year else _next_occurrence(today, month, day)
+            )
         except ValueError:
             continue
-    if not readings:
+    if not candidates:
         return None
-    if len(set(readings)) == 1:
-        return _one(readings[0])
-    if month_first is not None or mark != "/":
-        return _one(readings[1 if month_first and mark != "." else 0])
-    to_come = [day for day in readings if day >= today]
-    if len(to_come) == 1:
-        return _one(to_come[0])
-    raise TwoReadings(found[0], (_said(readings[0]), _said(readings[1])))
+    if len(set(candidates)) == 1:
+        return _single_day(candidates[0])
+    if month_first is not None or separator != "/":
+        return _single_day(candidates[1 if month_first and separator != "." else 0])
+    upcoming = [day for day in candidates if day >= today]
+    if len(upcoming) == 1:
+        return _single_day(upcoming[0])
+    raise TwoReadings(match[0], (_format_date(candidates[0]), _format_date(candidates[1])))
 
 
-def _said(day: date) -> str:
+def _format_date(day: date) -> str:
     """Format a date unambiguously, such as "12 November 2026"."""
     return f"{day.day} {day:%B} {day.year}"
 
 
-def _is_hour(found: re.Match[str]) -> bool:
+def _looks_like_time(match: re.Match[str]) -> bool:
     """Return whether two numbers are a time ("18.30", "18-20") rather than a date ("18.12")."""
-    if found["mark"] == "-":
-        return int(found[1]) < 24
-    minutes = found[3]
-    return found[0].count(".") == 1 and len(minutes) == 2 and int(minutes) % 5 == 0
+    if match["mark"] == "-":
+        return int(match[1]) < 24
+    minutes = match[3]
+    return match[0].count(".") == 1 and len(minutes) == 2 and int(minutes) % 5 == 0
 
 
-def _around(text: str, today: date) -> Days | None:
+def _parse_relative(text: str, today: date) -> Days | None:
     """Parse a relative date such as "this weekend", "next week" or "next friday", or return None."""
-    which, _, what = text.rpartition(" ")
+    qualifier, _, noun = text.rpartition(" ")
     monday = today - _DAY * today.weekday()
-    is_next = which in NEXT
-    if which and not is_next and which not in THIS:
+    is_next = qualifier in NEXT
+    if qualifier and not is_next and qualifier not in THIS:
         return None
-    if what in WEEKENDS:
+    if noun in WEEKENDS:
         saturday = monday + 5 * _DAY + _WEEK * is_next
         return Days(max(saturday, today), saturday + _DAY)
-    if what in WEEKS and which:
+    if noun in WEEKS and qualifier:
         return (
             Days(monday + _WEEK, monday + 13 * _DAY) if is_next else Days(today, monday + 6 * _DAY)
         )
-    if what in MONTH and which:
+    if noun in MONTH and qualifier:
         first = today.replace(day=1)
         if is_next:
             first = (first + 31 * _DAY).replace(day=1)
         return Days(max(first, today), (first + 31 * _DAY).replace(day=1) - _DAY)
-    if what not in WEEKDAYS or not which:
+    if noun not in WEEKDAYS or not qualifier:
         return None
-    coming = today + _DAY * ((WEEKDAYS[what] - today.weekday() - 1) % 7 + 1)
+    coming = today + _DAY * ((WEEKDAYS[noun] - today.weekday() - 1) % 7 + 1)
     if is_next and coming < monday + _WEEK:
-        raise TwoReadings(text, (_said(coming), _said(coming + _WEEK)))
-    return _one(coming)
+        raise TwoReadings(text, (_format_date(coming), _format_date(coming + _WEEK)))
+    return _single_day(coming)
 
 
-def _with_month(text: str, today: date) -> Days | None:
+def _parse_named_month(text: str, today: date) -> Days | None:
     """Parse a date with a month name, such as "24. Dezember 2026" or "December 24th".
 
     Returns None if the text has another form.
     """
-    found = [word.strip(",") for word in text.split() if word not in ("of", "the", "de")]
+    tokens = [word.strip(",") for word in text.split() if word not in ("of", "the", "de")]
     year = None
-    if len(found) == 3 and re.fullmatch("[0-9]{4}", found[2]):
-        year = int(found.pop())
-    if len(found) != 2:
+    if len(tokens) == 3 and re.fullmatch("[0-9]{4}", tokens[2]):
+        year = int(tokens.pop())
+    if len(tokens) != 2:
         return None
-    name, number = found if found[0].rstrip(".") in MONTHS else reversed(found)
+    name, number = tokens if tokens[0].rstrip(".") in MONTHS else reversed(tokens)
     day, month = _ORDINAL.fullmatch(number), MONTHS.get(name.rstrip("."))
     if day is None or month is None:
         return None
-    return _one(date(year, month, int(day[1])) if year else _coming(today, month, int(day[1])))
+    return _single_day(
+        date(year, month, int(day[1])) if year else _next_occurrence(today, month, int(day[1]))
+    )
 
 
 # Parsing of times of day: "18:00", "18.00", "6pm", "half past seven", "halb acht".
@@ -267,25 +275,25 @@ class Clock(NamedTuple):
 
     def later(self) -> Clock:
         """Return the p.m. version of an ambiguous morning time, or this time unchanged."""
-        if not self.may_be_later or self.at.hour >= _HALF:
+        if not self.may_be_later or self.at.hour >= _HOURS_PER_HALF_DAY:
             return self
-        return Clock(self.at.replace(hour=self.at.hour + _HALF))
+        return Clock(self.at.replace(hour=self.at.hour + _HOURS_PER_HALF_DAY))
 
     def in_evening(self) -> Clock:
         """Return the time as meant in an afternoon or evening context: 10:45 becomes 22:45.
 
         A time with an explicit "am" or "pm" is unchanged.
         """
-        is_open = not self.is_half and 1 <= self.at.hour < _HALF
-        return self._replace(may_be_later=True).later() if is_open else self
+        is_ambiguous = not self.is_half and 1 <= self.at.hour < _HOURS_PER_HALF_DAY
+        return self._replace(may_be_later=True).later() if is_ambiguous else self
 
 
-_HALF: Final = 12
-_DIGITS: Final = re.compile(
+_HOURS_PER_HALF_DAY: Final = 12
+_NUMERIC_TIME: Final = re.compile(
     r"([0-9]{1,2})(?:(?:[:.h]|\s?uhr\s|\s?h\s)([0-9]{2}))?(?::([0-9]{2})(?:\.[0-9]+)?)?"
     r"\s*([ap]\.?m\.?|[ap](?![a-z]))?"
 )
-_ENGLISH: Final = words("one two three four five six seven eight nine ten eleven twelve")
+_ENGLISH_HOURS: Final = words("one two three four five six seven eight nine ten eleven twelve")
 _MINUTES: Final = {
     word: int(minutes)
     for word, minutes in meanings_of("""
@@ -302,53 +310,57 @@ _BEFORE: Final = words("to before vor voor")
 
 def read_clock(text: str) -> Clock | None:
     """Parse a lower-case time of day such as "6pm" or "halb acht", or return None."""
-    found = text.split()
-    is_exact = len(found) > 1 and found[-1] in OCLOCK and not found[-1].startswith("o")
-    if len(found) > 1 and found[-1] in OCLOCK:
-        found = found[:-1]
-    plain = " ".join(found)
-    digits = _DIGITS.fullmatch(plain) or _DIGITS.fullmatch(plain.removesuffix("h"))
+    tokens = text.split()
+    is_exact = len(tokens) > 1 and tokens[-1] in OCLOCK and not tokens[-1].startswith("o")
+    if len(tokens) > 1 and tokens[-1] in OCLOCK:
+        tokens = tokens[:-1]
+    plain = " ".join(tokens)
+    digits = _NUMERIC_TIME.fullmatch(plain) or _NUMERIC_TIME.fullmatch(plain.removesuffix("h"))
     if digits:
-        clock = _from_digits(digits)
+        clock = _parse_numeric_time(digits)
         return clock and clock._replace(is_exact=is_exact or plain.endswith("h"))
-    hour = _hour(found[-1]) if found else None
+    hour = _parse_hour(tokens[-1]) if tokens else None
     if hour is None:
         return None
-    match found[:-1]:
+    match tokens[:-1]:
         case []:
             return Clock(time(hour % 24), may_be_later=True)
         case ["halb" | "half" as half]:  # in German and Dutch, half an hour before
-            is_before = half == "halb" or found[-1] not in _ENGLISH
-            return _shifted(hour, -30 if is_before else 30)
-        case [minutes, joining] | ["a", minutes, joining] if joining in _PAST | _BEFORE:
-            is_past = joining in _PAST and re.fullmatch("[1-5]?[05]", minutes)
-            few = int(minutes) if is_past else _MINUTES.get(minutes)
-            return _shifted(hour, few if joining in _PAST else -few) if few else None
+            is_before = half == "halb" or tokens[-1] not in _ENGLISH_HOURS
+            return _offset_clock(hour, -30 if is_before else 30)
+        case [minutes, preposition] | ["a", minutes, preposition] if preposition in _PAST | _BEFORE:
+            is_past = preposition in _PAST and re.fullmatch("[1-5]?[05]", minutes)
+            offset_minutes = int(minutes) if is_past else _MINUTES.get(minutes)
+            return (
+                _offset_clock(hour, offset_minutes if preposition in _PAST else -offset_minutes)
+                if offset_minutes
+                else None
+            )
     return None
 
 
-def _hour(word: str) -> int | None:
+def _parse_hour(word: str) -> int | None:
     if word.isdecimal() and len(word) <= 2:
         return int(word) if int(word) < 24 else None
     number = NUMBERS.get(word)
-    is_hour = number is not None and number.denominator == 1 and 1 <= number <= _HALF
+    is_hour = number is not None and number.denominator == 1 and 1 <= number <= _HOURS_PER_HALF_DAY
     return int(number) if number is not None and is_hour and word not in ("a", "an") else None
 
 
-def _shifted(hour: int, minutes: int) -> Clock:
+def _offset_clock(hour: int, minutes: int) -> Clock:
     total = (hour * 60 + minutes) % (24 * 60)
     return Clock(time(total // 60, total % 60), may_be_later=True)
 
 
-def _from_digits(found: re.Match[str]) -> Clock | None:
-    hour, half = int(found[1]), found[4]
-    if half:
-        if not 1 <= hour <= _HALF:
+def _parse_numeric_time(match: re.Match[str]) -> Clock | None:
+    hour, am_pm = int(match[1]), match[4]
+    if am_pm:
+        if not 1 <= hour <= _HOURS_PER_HALF_DAY:
             return None
-        hour = hour % _HALF + _HALF * half.startswith("p")
-    if hour == 24 and not int(found[2] or 0):
+        hour = hour % _HOURS_PER_HALF_DAY + _HOURS_PER_HALF_DAY * am_pm.startswith("p")
+    if hour == 24 and not int(match[2] or 0):
         return Clock(time.max)  # 24:00 is the end of this day, not the start of the next
-    if hour > 23 or int(found[2] or 0) > 59 or int(found[3] or 0) > 59:
+    if hour > 23 or int(match[2] or 0) > 59 or int(match[3] or 0) > 59:
         return None
-    is_open = not half and found[2] is None and 1 <= hour <= _HALF
-    return Clock(time(hour, int(found[2] or 0), int(found[3] or 0)), is_open, bool(half))
+    is_ambiguous = not am_pm and match[2] is None and 1 <= hour <= _HOURS_PER_HALF_DAY
+    return Clock(time(hour, int(match[2] or 0), int(match[3] or 0)), is_ambiguous, bool(am_pm))

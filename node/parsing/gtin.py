@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from segno import QRCode
 
 LENGTHS: Final = (8, 12, 13, 14)
-_SHORT: Final = 8
+_SHORT_LENGTH: Final = 8
 """Number of digits in a GTIN-8 or a UPC-E code."""
 _PADDED_MIN: Final = 6
 """Minimum number of digits for restoring leading zeros that a spreadsheet has dropped.
@@ -27,7 +27,7 @@ _PADDED_MIN: Final = 6
 A shorter number is unlikely to be a GTIN.
 """
 
-_OWN: Final = ("2", "02", "04")
+_IN_STORE_PREFIXES: Final = ("2", "02", "04")
 """Prefixes of 13-digit in-store numbers ("restricted circulation", sections 1.4 and 2.1.13).
 
 These numbers do not identify a product globally. Another shop may use the same number for something
@@ -38,10 +38,10 @@ else, or encode the price in it.
 def product_gtin(text: str, *, padded: bool = False) -> str | None:
     """Parse a GTIN like `parse_gtin`, but return None for a shop's internal number."""
     digits = re.sub(r"[\s-]", "", text[:TYPED_MAX])
-    if re.fullmatch("[0-9]{12,13}", digits) and digits.zfill(13).startswith(_OWN):
+    if re.fullmatch("[0-9]{12,13}", digits) and digits.zfill(13).startswith(_IN_STORE_PREFIXES):
         return None  # in-store numbers need not have a valid check digit
-    found = parse_gtin(text, padded=padded)
-    return None if is_own_number(found) else found
+    gtin = parse_gtin(text, padded=padded)
+    return None if is_own_number(gtin) else gtin
 
 
 def gtin_or_none(digits: str | None) -> str | None:
@@ -55,7 +55,7 @@ def gtin_or_none(digits: str | None) -> str | None:
 def is_own_number(gtin: str) -> bool:
     """Return whether a GTIN, as normalised by `parse_gtin`, is a shop's internal number."""
     # A GTIN-14 identifies a package of the product that its other digits identify.
-    return gtin[-13:].startswith(_OWN if len(gtin) > _SHORT else "2")
+    return gtin[-13:].startswith(_IN_STORE_PREFIXES if len(gtin) > _SHORT_LENGTH else "2")
 
 
 def parse_gtin(text: str, *, padded: bool = False) -> str:
@@ -84,9 +84,9 @@ def parse_gtin(text: str, *, padded: bool = False) -> str:
             "give all digits under the bar code, with leading zeros",
         )
     expected = check_digit(digits[:-1])
-    long = _without_suppression(digits)
-    if long is not None and digits[-1] == check_digit(long):
-        return f"0{long}{digits[-1]}"
+    expanded = _expand_upc_e(digits)
+    if expanded is not None and digits[-1] == check_digit(expanded):
+        return f"0{expanded}{digits[-1]}"
     if digits[-1] != expected:
         raise UsageError(
             _(
@@ -97,29 +97,32 @@ def parse_gtin(text: str, *, padded: bool = False) -> str:
             ),
             "compare it with the digits under the bar code: one is mistyped",
         )
-    bare = digits.lstrip("0")
-    return bare.zfill(next(n for n in (8, 13, 14) if len(bare) <= n))
+    significant = digits.lstrip("0")
+    return significant.zfill(next(n for n in (8, 13, 14) if len(significant) <= n))
 
 
-def _without_suppression(digits: str) -> str | None:
+def _expand_upc_e(digits: str) -> str | None:
     """Expand a UPC-E code to the first 11 digits of its UPC-A form, or return None if not UPC-E.
 
     A UPC-E code starts with 0, which a GTIN-8 never does. Its last digit is the check digit of the
     expanded form (sections 2.1.3.3 and 7.10).
     """
-    bare = digits.lstrip("0")
-    if len(bare) >= _SHORT:
+    significant = digits.lstrip("0")
+    if len(significant) >= _SHORT_LENGTH:
         return None
-    first, last = bare.zfill(_SHORT)[1:-2], int(bare.zfill(_SHORT)[-2])
-    match last:
+    body, pattern_digit = (
+        significant.zfill(_SHORT_LENGTH)[1:-2],
+        int(significant.zfill(_SHORT_LENGTH)[-2]),
+    )
+    match pattern_digit:
         case 0 | 1 | 2:
-            return f"0{first[:2]}{last}0000{first[2:]}"
+            return f"0{body[:2]}{pattern_digit}0000{body[2:]}"
         case 3:
-            return f"0{first[:3]}00000{first[3:]}"
+            return f"0{body[:3]}00000{body[3:]}"
         case 4:
-            return f"0{first[:4]}00000{first[4:]}"
+            return f"0{body[:4]}00000{body[4:]}"
         case _:
-            return f"0{first}0000{last}"
+            return f"0{body}0000{pattern_digit}"
 
 
 def check_digit(digits: str) -> str:
@@ -149,13 +152,13 @@ def parse_iban(text: str) -> str:
     Raises:
         UsageError: the format or the check digits (ISO 13616, modulo 97) are wrong.
     """
-    plain = "".join(text.split()).upper()
-    if not is_iban(plain):
+    iban = "".join(text.split()).upper()
+    if not is_iban(iban):
         raise UsageError(
             _("{text!r} is no IBAN: its check digits do not fit.", text=text),
             "Type it as it is on your bank card.",
         )
-    return plain
+    return iban
 
 
 def epc_code(name: str, iban: str, cents: int, words: str) -> str | None:
@@ -173,15 +176,15 @@ def epc_code(name: str, iban: str, cents: int, words: str) -> str | None:
     if not 1 <= cents <= _CENTS_MAX:
         return None
     amount = f"EUR{cents // 100}.{cents % 100:02}"
-    plain = [" ".join(part.split()) for part in (name[:70], words[:140])]
-    payee = _cut(plain[0], _NAME_BYTES_MAX)
-    begin = "\n".join(["BCD", "002", "1", "SCT", "", payee, iban, amount, "", "", ""])
-    return begin + _cut(plain[1], _BYTES_MAX - len(begin.encode()))
+    fields = [" ".join(part.split()) for part in (name[:70], words[:140])]
+    payee = _truncate_utf8(fields[0], _NAME_BYTES_MAX)
+    header = "\n".join(["BCD", "002", "1", "SCT", "", payee, iban, amount, "", "", ""])
+    return header + _truncate_utf8(fields[1], _BYTES_MAX - len(header.encode()))
 
 
-def _cut(text: str, most: int) -> str:
+def _truncate_utf8(text: str, max_bytes: int) -> str:
     """Truncate `text` to at most `max_bytes` of UTF-8, without splitting a character."""
-    return text.encode()[:most].decode(errors="ignore").rstrip()
+    return text.encode()[:max_bytes].decode(errors="ignore").rstrip()
 
 
 def epc_picture(text: str) -> QRCode:

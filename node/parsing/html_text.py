@@ -22,12 +22,12 @@ from passby.protocol.errors import UsageError
 NAME_MAX: Final = 120
 WORD_MAX: Final = 64
 
-_FLOWING: Final = (
+_INLINE_ELEMENTS: Final = (
     "a abbr acronym b bdi bdo big cite code data del dfn em font i ins kbd label mark nobr q s samp"
     " small span strike strong sub sup time tt u var wbr"
 )
 """Inline HTML elements, whose tags are removed without a space: H<sub>2</sub>O is one word."""
-_PARTING: Final = (
+_SEPARATING_ELEMENTS: Final = (
     "address article aside audio blockquote body br button canvas caption center col colgroup dd"
     " details dir div dl dt embed fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 head"
     " header hr html iframe img input legend li link main map menu meta nav noscript object ol"
@@ -37,14 +37,14 @@ _PARTING: Final = (
 """HTML elements such as paragraphs that separate words, so their tags are replaced by a space."""
 
 
-def _tags(names: str) -> re.Pattern[str]:
+def _tag_pattern(names: str) -> re.Pattern[str]:
     # Match only known elements, so that text such as "Size <M>" or "from 5 < 6" is preserved.
     return re.compile(rf"</?(?:{'|'.join(names.split())})(?:\s[^<>]*)?/?>", re.IGNORECASE)
 
 
-_IN_LINE: Final = _tags(_FLOWING)
-_BETWEEN: Final = _tags(_PARTING)
-_UNREAD: Final = re.compile(
+_INLINE_TAG: Final = _tag_pattern(_INLINE_ELEMENTS)
+_SEPARATING_TAG: Final = _tag_pattern(_SEPARATING_ELEMENTS)
+_INVISIBLE_START: Final = re.compile(
     r"<(?:(!--)|(script|style|template|title)(?:\s[^<>]*)?>)", re.IGNORECASE
 )
 """Matches the start of an HTML comment or of an element with invisible content, e.g. a script."""
@@ -54,38 +54,38 @@ _ENTITY: Final = re.compile(r"&(?:#[0-9]{1,7}|#[xX][0-9a-fA-F]{1,6}|[A-Za-z][A-Z
 
 def without_markup(text: str) -> str:
     """Strip HTML tags, comments and scripts from `text` and decode its entities."""
-    for _ in range(_ENCODED_MAX):
-        before = text
+    for _ in range(_DECODE_PASSES_MAX):
+        previous = text
         if "<" in text:
-            text = _BETWEEN.sub(" ", _IN_LINE.sub("", _without_unread(text)))
+            text = _SEPARATING_TAG.sub(" ", _INLINE_TAG.sub("", _strip_invisible_elements(text)))
         if "&" in text:
-            text = _ENTITY.sub(lambda found: html.unescape(found[0]), text)
-        if text == before:
+            text = _ENTITY.sub(lambda match: html.unescape(match[0]), text)
+        if text == previous:
             break
     return text
 
 
-_ENCODED_MAX: Final = 3
+_DECODE_PASSES_MAX: Final = 3
 """Maximum number of HTML decoding passes. Feeds often escape HTML that was already escaped."""
 
 
-def _without_unread(text: str) -> str:
+def _strip_invisible_elements(text: str) -> str:
     """Remove comments and invisible elements such as scripts. Unclosed ones are left as they are."""
-    kept: list[str] = []
-    at, low = 0, ""
-    endless: set[str] = set()
-    for found in _UNREAD.finditer(text):
-        low = low or text.lower()
-        end = "-->" if found[1] else f"</{found[2].lower()}>"
-        if found.start() < at or end in endless:
+    segments: list[str] = []
+    pos, lowered = 0, ""
+    unclosed: set[str] = set()
+    for match in _INVISIBLE_START.finditer(text):
+        lowered = lowered or text.lower()
+        closing_tag = "-->" if match[1] else f"</{match[2].lower()}>"
+        if match.start() < pos or closing_tag in unclosed:
             continue
-        close = low.find(end, found.end())
-        if close < 0 or len(low) != len(text):
-            endless.add(end)
+        closing_pos = lowered.find(closing_tag, match.end())
+        if closing_pos < 0 or len(lowered) != len(text):
+            unclosed.add(closing_tag)
             continue
-        kept += [text[at : found.start()], " "]
-        at = close + len(end)
-    return "".join([*kept, text[at:]])
+        segments += [text[pos : match.start()], " "]
+        pos = closing_pos + len(closing_tag)
+    return "".join([*segments, text[pos:]])
 
 
 def clean(text: str, longest: int) -> str:
@@ -102,18 +102,18 @@ def clean(text: str, longest: int) -> str:
         text = without_markup(text)
     if text.isascii() and text.isprintable():
         return " ".join(text.split())[:longest].rstrip()
-    if any("\ud800" <= letter <= "\udfff" for letter in text):
+    if any("\ud800" <= char <= "\udfff" for char in text):
         raise UsageError(
             f'"{shown(text)}" holds bytes that are not UTF-8', "save the file as UTF-8"
         )
-    whole = _UNSEEN.sub("", " ".join(unicodedata.normalize("NFC", text).split()))
+    cleaned = _INVISIBLE_CHARS.sub("", " ".join(unicodedata.normalize("NFC", text).split()))
     end = longest
-    while 0 < end < len(whole) and is_joined(whole[end]):
+    while 0 < end < len(cleaned) and is_joined(cleaned[end]):
         end -= 1
-    return whole[: end or longest].strip()
+    return cleaned[: end or longest].strip()
 
 
-_UNSEEN: Final = re.compile(
+_INVISIBLE_CHARS: Final = re.compile(
     r"\x1b\[[0-9;]*[A-Za-z]|"
     "[\x00-\x1f\x7f-\x9f\u00ad\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]"
 )
@@ -184,17 +184,17 @@ def read_records(
     Raises:
         BadXml: the file is malformed or declares entities.
     """
-    found = _RecordParser(names, groups, spaces, encoding)
-    begun = False
+    parser = _RecordParser(names, groups, spaces, encoding)
+    started = False
     for chunk in chunks:
-        if not begun:
+        if not started:
             # Tolerate blank lines before the XML declaration, although XML forbids them.
             chunk = chunk.removeprefix(codecs.BOM_UTF8).lstrip(b" \t\r\n")  # noqa: PLW2901
-            begun = bool(chunk)
-        found.feed(chunk)
-        yield from found.taken()
-    found.feed(b"", is_last=True)
-    yield from found.taken()
+            started = bool(chunk)
+        parser.feed(chunk)
+        yield from parser.taken()
+    parser.feed(b"", is_last=True)
+    yield from parser.taken()
 
 
 class _RecordParser:
@@ -207,20 +207,20 @@ class _RecordParser:
         spaces: frozenset[str],
         encoding: str | None,
     ) -> None:
-        self._names, self._groups, self._spaces = names, groups, spaces
+        self._names, self._groups, self._extra_namespaces = names, groups, spaces
         self._parser = expat.ParserCreate(encoding, " ")
         self._parser.buffer_text = True
-        self._parser.StartElementHandler = self._begin
-        self._parser.EndElementHandler = self._end
-        self._parser.CharacterDataHandler = self._hear
-        self._parser.EntityDeclHandler = self._refuse
-        self._done: list[XmlRecord] = []
+        self._parser.StartElementHandler = self._on_start
+        self._parser.EndElementHandler = self._on_end
+        self._parser.CharacterDataHandler = self._on_text
+        self._parser.EntityDeclHandler = self._reject_entity
+        self._completed: list[XmlRecord] = []
         self._open: XmlRecord | None = None
         self._fields: dict[str, str] = {}
-        self._space = ""
+        self._namespace = ""
         self._path: list[str | None] = []
         self._text: list[str] = []
-        self._group = 0
+        self._group_count = 0
 
     def feed(self, chunk: bytes, *, is_last: bool = False) -> None:
         try:
@@ -231,35 +231,35 @@ class _RecordParser:
             raise BadXml(self._parser.CurrentLineNumber, str(error)) from None
 
     def taken(self) -> list[XmlRecord]:
-        done, self._done = self._done, []
-        return done
+        records, self._completed = self._completed, []
+        return records
 
-    def _refuse(self, *_: object) -> None:
+    def _reject_entity(self, *_: object) -> None:
         raise BadXml(self._parser.CurrentLineNumber, "it defines entities, which are not read")
 
-    def _begin(self, full: str, attributes: dict[str, str]) -> None:
-        space, _, name = full.rpartition(" ")
+    def _on_start(self, qualified_name: str, attributes: dict[str, str]) -> None:
+        namespace, _, name = qualified_name.rpartition(" ")
         if self._open is not None:
-            is_read = space in self._spaces or space == self._space
-            self._path.append(name if is_read and len(self._path) < _DEEP_MAX else None)
+            is_wanted = namespace in self._extra_namespaces or namespace == self._namespace
+            self._path.append(name if is_wanted and len(self._path) < _DEPTH_MAX else None)
             self._text.clear()
         elif name in self._names:
-            self._fields, self._space = {}, space
+            self._fields, self._namespace = {}, namespace
             line = self._parser.CurrentLineNumber
-            self._open = XmlRecord(name, line, self._group, attributes, self._fields)
+            self._open = XmlRecord(name, line, self._group_count, attributes, self._fields)
             self._path, self._text = [], []
         elif name in self._groups:
-            self._group += 1
+            self._group_count += 1
 
-    def _hear(self, text: str) -> None:
+    def _on_text(self, text: str) -> None:
         if self._path:
             self._text.append(text)
 
-    def _end(self, _: str) -> None:
+    def _on_end(self, _: str) -> None:
         if self._open is None:
             return
         if not self._path:
-            self._done.append(self._open)
+            self._completed.append(self._open)
             self._open = None
             return
         names = [name for name in self._path if name is not None]
@@ -270,5 +270,5 @@ class _RecordParser:
         self._text.clear()
 
 
-_DEEP_MAX: Final = 16
+_DEPTH_MAX: Final = 16
 """Maximum nesting depth of the fields read from an XML record. Feeds and GPS tracks need three."""
