@@ -1,17 +1,19 @@
-"""What comes back to makers along the ways of their notices, without telling them from whom.
+"""Anonymous routing of owners' answers, makers' replies and owner counts.
 
-An answer goes to the neighbour from whom the notice came first, who hands it on in the same way. It
-is sealed to the maker, and every answer is as long as any other: so a neighbour sees that somebody
-here, or behind here, has answered, and the maker from which of its own neighbours it comes. A reply
-goes back the same way. What cannot go on now waits, and later tries another neighbour.
+An owner's answer to a maker notice is sent to the notice's upstream peer (the peer that delivered
+the notice first), which forwards it in the same way until it reaches the maker. Answers are
+encrypted for the maker and padded to the same length. A peer therefore learns only that this node
+or a node behind it has answered, and the maker learns only which of its own peers delivered the
+answer. A reply follows the same path in reverse. A message that cannot be forwarded is queued, and
+a queued answer later tries another peer.
 
-How many homes have what a notice is about is a number for the maker, and nobody behind it. Every
-home takes part, whether it has such a thing or not. It adds 1 or 0, and noise of its own. The sums
-of further neighbours come to it for a while; it adds them, and hands one number on along the way
-that the notice has come. The noise of all mostly cancels out; what is left of it grows with the
-root of their number. That protects a home from the maker, who sees a sum of all, and from its
-neighbours, who see noise that is as large as the answer. It does not protect the sum: a node that
-lies can make it anything.
+The maker also gets an estimate of how many nodes own an affected item, protected by differential
+privacy. Every node contributes, whether or not it owns such an item: 1 or 0, plus its own noise. A
+node collects the sums of its downstream peers for a while, adds its contribution and sends one
+total upstream. The noise mostly cancels out, and the remaining error grows with the square root of
+the number of nodes. This protects a node from the maker, who sees only the overall sum, and from
+its peers, who see noise as large as the signal. It does not protect the sum: a dishonest node can
+report any value.
 """
 
 from __future__ import annotations
@@ -50,40 +52,59 @@ from passby.protocol.maker_notice import (
 )
 
 OWN = ""
-"""Stands for this node where a way begins or ends."""
+"""Placeholder peer ID that stands for this node at the start or end of a forwarding path."""
 _REPORT_ID = 8
 log = logging.getLogger(__name__)
 
 MAIL_MAX: Final = 8192
-"""Answers under way that wait here for a neighbour, 10 MB. The oldest goes first."""
+"""Maximum number of answers and replies queued for forwarding (about 10 MB).
+
+The oldest message is evicted first.
+"""
 WAYS_MAX: Final = 65_536
-"""Answers of which it is remembered which neighbour brought them, for a reply: 8 MB."""
+"""Maximum number of answers whose sending peer is remembered to route replies (8 MB)."""
 MAIL_OTHER_WAY_S: Final = 6 * 3600
-"""Until an answer goes by another neighbour: most who sleep wake within that time."""
+"""Seconds to wait for an offline upstream peer before sending an answer via another peer.
+
+Most offline nodes come back within this time.
+"""
 MAIL_KEPT_S: Final = 30 * 24 * 3600
-"""How long an answer waits: as long as messages do."""
+"""Seconds for which an undelivered answer or reply stays queued, as for chat messages."""
 MAIL_PEER_PER_S: Final = 4
-"""Answers that one neighbour brings each second: a million in three days."""
+"""Rate limit for answers, replies and count reports from one peer, per second.
+
+This allows a million messages in three days.
+"""
 MAIL_PEER_BURST: Final = 256
-"""And at once."""
+"""Burst size of the per-peer rate limit for answers, replies and count reports."""
 MAIL_RETRY_S: Final = 30
-"""Until an answer is offered again to a neighbour that did not take it."""
+"""Seconds to wait before retrying queued answers and replies that no peer has accepted."""
 
 COUNT_EPSILON: Final = 1.0
-"""How little a home's report tells: whatever is heard of it is at most e**epsilon = 2.7 times as
-likely if it has the thing. With 1 the sum over 10,000 homes is off by some 140, which tells a maker
-enough; with 0.1 it would be off by 1,400, and with 5 a single report would be nearly plain."""
+"""Differential privacy parameter (epsilon) for a node's contribution to an owner count.
+
+Any reported value is at most e**epsilon = 2.7 times as likely if the node owns the item as if it
+does not. With 1, the sum over 10,000 nodes is off by about 140, which is accurate enough for a
+maker. With 0.1 it would be off by 1,400, and with 5 a single report would almost reveal the true
+value.
+"""
 COUNT_GATHER_S: Final = 120
-"""How long the reports of further neighbours are gathered into one: most of them have heard of the
-notice within seconds, and twenty steps take an hour."""
+"""Seconds to collect count reports from downstream peers before forwarding their sum.
+
+Most nodes receive a notice within seconds, and twenty hops take about an hour.
+"""
 COUNTS_MAX: Final = 4096
-"""Notices whose reports are gathered at a time, a hundred bytes each."""
+"""Maximum number of notices for which count reports are being summed (100 bytes each)."""
 REPORTS_KNOWN_MAX: Final = 16_384
-"""Reports remembered, so that one that comes again is not counted again: 1 MB."""
+"""Maximum number of count report IDs remembered to detect duplicates (1 MB)."""
 
 
 class _Waiting(msgspec.Struct, frozen=True):
-    """Something that is to go on, and since when; `not_to`: who has refused it."""
+    """An encoded answer or reply that is queued for forwarding.
+
+    `to` is the preferred next hop, `since_ms` is the time of queueing, and `not_to` lists the peers
+    that have responded that they have no route.
+    """
 
     mail: bytes
     to: str
@@ -92,7 +113,10 @@ class _Waiting(msgspec.Struct, frozen=True):
 
 
 class WayBack:
-    """Carries answers and replies, own ones and those of others."""
+    """Store-and-forward router for answers to maker notices and for makers' replies.
+
+    It handles both this node's own messages and those that it relays for other nodes.
+    """
 
     def __init__(self, notices: NoticeSet, kept: KeptMaps, clock: Clock) -> None:
         self._notices = notices
@@ -109,14 +133,17 @@ class WayBack:
         return self._ways.get(answer) == OWN
 
     def leads_to(self, answer: bytes) -> bool:
-        """Tell whether the way back to whoever has given an answer is known."""
+        """Return whether the route back to the sender of the answer with this ID is known."""
         return answer in self._ways
 
     async def answer(self, mail: AnswerMail, came_from: PeerId) -> NoticeStatus:
-        """Send an answer on towards the maker; it is on disk when this returns."""
+        """Queue an answer for forwarding towards the maker. Durable on return.
+
+        Returns `NO_WAY` if the notice is unknown or another peer has already delivered this answer.
+        """
         known = self._ways.get(mail.id)
         if known is not None:
-            # Once more from the same neighbour: it did not hear that it was taken.
+            # A repeat from the same peer means that it missed our acknowledgement.
             return NoticeStatus.TAKEN if known == came_from else NoticeStatus.NO_WAY
         towards = self._notices.brought_by(mail.notice)
         if towards is None:
@@ -126,11 +153,14 @@ class WayBack:
         return NoticeStatus.TAKEN
 
     def note(self, answer: bytes, came_from: PeerId) -> None:
-        """Remember which neighbour has brought an answer that goes no further."""
+        """Record which peer delivered an answer addressed to this node, to route replies later."""
         self._ways.put(answer, came_from)
 
     async def reply(self, mail: ReplyMail) -> NoticeStatus:
-        """Send a reply on towards whoever has answered; it is on disk when this returns."""
+        """Queue a maker's reply for forwarding to the owner who answered. Durable on return.
+
+        Returns `NO_WAY` if the route of the answer is unknown.
+        """
         towards = self._ways.get(mail.answer)
         if towards is None:
             return NoticeStatus.NO_WAY
@@ -144,7 +174,7 @@ class WayBack:
         self._news.set()
 
     async def run(self, spreading: Spreading) -> None:
-        """Hand on what waits, until cancelled."""
+        """Forward the queued answers and replies until cancelled."""
         while True:
             self._news = trio.Event()
             tired: set[PeerId] = set()
@@ -157,7 +187,10 @@ class WayBack:
     async def _try(
         self, spreading: Spreading, key: bytes, one: _Waiting, tired: set[PeerId]
     ) -> None:
-        """Hand one on, if a neighbour takes it; note in `tired` who takes nothing now."""
+        """Try to forward one queued message, or drop it if it has expired.
+
+        Skips the peers in `busy_peers`, and adds any peer that fails or cannot accept messages now.
+        """
         if self._clock() - one.since_ms > MAIL_KEPT_S * 1000:
             self._waiting.drop(key)
             return
@@ -186,7 +219,11 @@ class WayBack:
     def _towards(
         self, mail: AnswerMail | ReplyMail, one: _Waiting, here: Iterable[PeerId]
     ) -> list[PeerId]:
-        """Return the neighbours to try now: the one on the way, or after a while any other."""
+        """Return the connected peers to which a queued message should be offered now.
+
+        This is normally the preferred next hop. An answer, but not a reply, may go to any other
+        peer if that hop has no route or is still offline after `MAIL_OTHER_WAY_S`.
+        """
         if one.to in here and one.to not in one.not_to:
             return [one.to]
         is_late = self._clock() - one.since_ms > MAIL_OTHER_WAY_S * 1000
@@ -197,32 +234,39 @@ class WayBack:
 
 
 class HomesCounted(msgspec.Struct, frozen=True):
-    """The sum over so many homes; `sum` may be below 0, or above `homes`, by its noise."""
+    """A noisy count of the nodes that own an item affected by a maker notice.
+
+    `homes` is the number of contributing nodes. Because of the noise, `sum` may be negative or
+    greater than `homes`.
+    """
 
     sum: int
     homes: int
 
     @property
     def off_by(self) -> int:
-        """By how much the sum is off, at most, in 19 of 20 cases: twice its standard deviation."""
+        """The 95% margin of error of `sum`, which is twice the standard deviation of the noise."""
         return round(2 * math.sqrt(self.homes * noise_variance()))
 
 
 def noise_variance(epsilon: float = COUNT_EPSILON) -> float:
-    """Return the variance of the noise of one home: 2a / (1 - a)**2, where a = e**-epsilon."""
+    """Return the variance of one node's noise: 2a / (1 - a)**2, where a = e**-epsilon."""
     a = math.exp(-epsilon)
     return 2 * a / (1 - a) ** 2
 
 
 def noise(draw: Callable[[int], bytes], epsilon: float = COUNT_EPSILON) -> int:
-    """Return two-sided geometric noise: k with a chance that falls by e**-epsilon with each step.
+    """Sample two-sided geometric noise for differential privacy.
+
+    The probability of k is proportional to e**(-epsilon * abs(k)). `draw(n)` must return n random
+    bytes.
 
     Source: Ghosh, Roughgarden, Sundararajan, "Universally Utility-Maximizing Privacy Mechanisms"
-    (2009): the difference of two geometric numbers.
+    (2009). The result is the difference of two geometric variables.
     """
 
     def geometric() -> int:
-        # Of 53 random bits, as many as a float keeps; never 0.
+        # Uniform in (0, 1], built from 53 random bits (the precision of a float).
         chance = ((int.from_bytes(draw(8), "big") >> 11) + 1) / 2**53
         return min(COUNT_NOISE_MAX, int(math.log(chance) / -epsilon))
 
@@ -230,29 +274,35 @@ def noise(draw: Callable[[int], bytes], epsilon: float = COUNT_EPSILON) -> int:
 
 
 class Counting:
-    """Adds up reports, and hands the sums on."""
+    """Sums the noisy owner counts for each maker notice and forwards them towards the maker."""
 
     def __init__(self, notices: NoticeSet, kept: KeptMaps, draw: Callable[[int], bytes]) -> None:
         self._notices = notices
         self._draw = draw
         self._totals = kept.map("counts", HomesCounted, NOTICES_OF_MAKER_MAX)
         self._gathered: OrderedDict[bytes, HomesCounted] = OrderedDict()
-        """What is to go on, by notice. In memory: a restart loses the reports of two minutes."""
+        """Partial sums that are waiting to be forwarded, by notice ID.
+
+        They are stored only in memory, so a restart loses two minutes of reports.
+        """
         self._sent: dict[bytes, CountReport] = {}
-        """What was handed on, until the neighbour has said that it came."""
+        """Outgoing count reports that the upstream peer has not acknowledged yet, by report ID."""
         self._known: OrderedDict[bytes, None] = OrderedDict()
         self._news = trio.Event()
 
     def total(self, notice: bytes) -> HomesCounted:
-        """Return what has come so far for an own notice."""
+        """Return the owner count received so far for a notice that this node published."""
         return self._totals.get(notice) or HomesCounted(0, 0)
 
     def add_own(self, notice: bytes, *, has_one: bool) -> None:
-        """Add this home to the sum for a notice."""
+        """Add this node's contribution, `has_one` plus noise, to the owner count for a notice."""
         self._add(notice, HomesCounted(has_one + noise(self._draw), 1))
 
     def take(self, report: CountReport) -> NoticeStatus:
-        """Add what a neighbour has summed up; the same report counts once."""
+        """Add a peer's count report to the sum for its notice, ignoring duplicates.
+
+        Returns `NO_WAY` if the notice is unknown.
+        """
         if self._notices.brought_by(report.notice) is None:
             return NoticeStatus.NO_WAY
         if report.id not in self._known:
@@ -272,7 +322,7 @@ class Counting:
         self._news.set()
 
     async def run(self, spreading: Spreading) -> None:
-        """Hand on what has gathered, until cancelled."""
+        """Periodically forward the collected sums to the upstream peers, until cancelled."""
         while True:
             if not self._gathered and not self._sent:
                 await self._news.wait()
@@ -292,7 +342,10 @@ class Counting:
                 await self._report(spreading, report)
 
     async def _report(self, spreading: Spreading, report: CountReport) -> None:
-        """Hand a report on. One that may not have come goes again as it is, and counts once."""
+        """Send a count report to the notice's upstream peer, if that peer is connected.
+
+        An unacknowledged report is later resent with the same ID, so the receiver counts it once.
+        """
         towards = self._notices.brought_by(report.notice)
         if towards is None:
             del self._sent[report.id]
@@ -311,9 +364,10 @@ def _sum(one: HomesCounted, other: HomesCounted) -> HomesCounted:
 
 
 class MakerNotices:
-    """What makers tell whoever has their things, and what comes back: every node carries it.
+    """The node component that replicates maker notices and routes the responses to them.
 
-    `contact` fills what is open here: what all of it means for this home.
+    Every node runs it, whichever items it owns. `owner_contact` installs the handlers for answers
+    and replies that are addressed to this node.
     """
 
     def __init__(
@@ -324,9 +378,9 @@ class MakerNotices:
         is_trusted: Callable[[bytes], bool],
     ) -> None:
         self.take_answer: Callable[[AnswerMail, PeerId], Awaitable[NoticeStatus]] = _is_for_nobody
-        """Takes an answer to an own notice."""
+        """Handler for an owner's answer to a notice that this node published."""
         self.take_reply: Callable[[ReplyMail, PeerId], Awaitable[NoticeStatus]] = _is_for_nobody
-        """Takes a reply to an own answer."""
+        """Handler for a maker's reply to an answer that this node sent."""
         self.kept = kept = KeptMaps(path)
         self.held = NoticeSet(kept, chains.now_ms, lambda notice: is_trusted(notice.author))
         self.counting = Counting(self.held, kept, chains.draw)
@@ -346,7 +400,11 @@ class MakerNotices:
         return await self.carry(passed, peer)
 
     async def carry(self, passed: Passed, came_from: PeerId) -> NoticeStatus:
-        """Take what is for this home, or send it on; it is on disk when this returns."""
+        """Deliver an answer, reply or count report locally, or queue it for forwarding.
+
+        An accepted answer or reply is durable on return. So is a count for one of this node's own
+        notices.
+        """
         match passed:
             case AnswerMail() if self.way_back.is_for_own(passed.notice):
                 return await self.take_answer(passed, came_from)

@@ -1,7 +1,10 @@
-"""Makers: they reach whoever has their things, and number what they make; owners answer them.
+"""API for makers and owners: serial numbers, notices such as recalls, and answers.
 
-Nobody learns who has a thing. What is kept stands in `makers.db` of the home, with the notices of
-all makers, which each node carries for the others (`maker_notices.py`).
+Makers register serial numbers and publish notices. Owners read the notices that apply to their
+items and can answer anonymously, so nobody learns who owns an item.
+
+The state is stored in `makers.db` in the data directory, together with the notices of all makers,
+which every node replicates (see `notice_replication.py`).
 """
 
 from __future__ import annotations
@@ -27,7 +30,7 @@ _CODES_SHOWN = 50
 
 
 class MakersFeature(NodeFeature):
-    """Notices about own things, and what a maker does."""
+    """API routes for reading maker notices as an owner and for publishing them as a maker."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.items.api import ItemsFeature
@@ -55,14 +58,20 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/maker-notices")
     async def notices(self, thing: str = "") -> Json:
-        """Return notices about own things, or about one, the most urgent first."""
+        """List the maker notices that apply to the user's items, most urgent first.
+
+        If `thing` is given, only the notices for that item are returned.
+        """
         concerned = self._makers.concerned
         concerns = await (concerned.about(self._things.find(thing)) if thing else concerned.every())
         return {"notices": [self._concern(one) for one in concerns]}
 
     @route("POST /v1/maker-notices/{id}/answer")
     async def answer(self, id: str, thing: str, text: str) -> Json:
-        """Answer a notice about a thing; the maker does not learn who does."""
+        """Send an anonymous answer to the maker notice whose ID starts with `id`.
+
+        `thing` names the user's item, to which the notice must apply.
+        """
         for concern in await self._makers.concerned.every():
             if id and concern.notice.id.hex().startswith(id.lower()):
                 break
@@ -79,12 +88,13 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/muted-makers")
     async def muted(self) -> Json:
-        """Return the makers of whom the person wants to hear no more."""
+        """List the makers that the user has muted."""
         return {"makers": [self._who(author) for author in self._makers.muted()]}
 
     @route("POST /v1/muted-makers")
-    async def mute(self, maker: str, muted: bool = True) -> Json:  # noqa: FBT001, FBT002  # a question of the API
-        """Hear no more of a maker, or hear of it again."""
+    # an API parameter
+    async def mute(self, maker: str, muted: bool = True) -> Json:  # noqa: FBT001, FBT002
+        """Mute or unmute the maker whose public key starts with the hex prefix `maker`."""
         senders = {one.author for one in self._makers.notices} | {*self._makers.muted()}
         found = [one for one in senders if one.hex().startswith(maker.lower())]
         if len(found) != 1 or not maker:
@@ -122,7 +132,7 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/own-notices")
     async def own_notices(self) -> Json:
-        """Return the own notices that hold, the newest first, with what has come back."""
+        """List this device's unexpired notices, newest first, with owner counts and answers."""
         return {"notices": [self._own(one) for one in self._makers.own()]}
 
     @route("POST /v1/own-notices")
@@ -135,13 +145,18 @@ class MakersFeature(NodeFeature):
         batch: str | None = None,
         serials: list[str] | None = None,
         made_ms: list[int] | None = None,
-        opened: bool = False,  # noqa: FBT001, FBT002  # a question of the API
+        opened: bool = False,  # noqa: FBT001, FBT002 - an API parameter
         older_than_s: int | None = None,
         link: str | None = None,
         until_ms: int | None = None,
         replaces: tuple[str, ...] = (),
     ) -> Json:
-        """Tell whoever has some things; see `protocol.maker_notice` for what says which."""
+        """Publish a maker notice, such as a recall, to the owners of the selected items.
+
+        See `passby.protocol.maker_notice.MakerNotice` for the fields that select items. `until_ms`
+        defaults to the longest allowed lifetime, and `replaces` lists the hex IDs of earlier
+        notices to supersede.
+        """
         import msgspec
 
         from passby.protocol.limits import MAKER_NOTICE_LASTS_MAX_S
@@ -190,7 +205,7 @@ class MakersFeature(NodeFeature):
 
     @route("POST /v1/thing-answers/{id}/reply")
     async def reply(self, id: str, text: str) -> Json:
-        """Reply to an answer, whoever has given it."""
+        """Send the maker's reply to the anonymous owner's answer whose ID starts with `id`."""
         found = [
             key
             for notice in self._makers.own()
@@ -210,7 +225,10 @@ class MakersFeature(NodeFeature):
         first: str | None = None,
         last: str | None = None,
     ) -> Json:
-        """Publish serial numbers: each of `serials`, and all from the first to the last."""
+        """Register serial numbers for a product in one ledger entry (a mint).
+
+        The mint covers `serials` and the inclusive range from `first` to `last`.
+        """
         from passby.node.features.items.serialization import product_of
         from passby.node.features.makers.serial_numbers import in_a_row
 
@@ -220,12 +238,17 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/mints")
     async def mints(self) -> Json:
-        """Return what was minted here, the newest first."""
+        """List the batches of serial numbers (mints) registered on this node, newest first."""
         return {"mints": [_mint(one) for one in self._makers.minting.entries()]}
 
     @route("GET /v1/mints/{id}")
-    async def minted(self, id: str, short: bool = False) -> Json:  # noqa: FBT001, FBT002  # a question of the API
-        """Return what was minted together, with every serial number; `short`: and its code."""
+    # an API parameter
+    async def minted(self, id: str, short: bool = False) -> Json:  # noqa: FBT001, FBT002
+        """Return one registered batch of serial numbers (a mint) with all of its numbers.
+
+        With `short`, the response also has each item's short code, provided that this device signed
+        the mint.
+        """
         import trio
 
         from passby.node.features.items.standards.scanned_code import short_codes
@@ -240,7 +263,7 @@ class MakersFeature(NodeFeature):
 
     @route("GET /v1/mints/{id}/codes")
     async def codes(self, id: str, skip: int = 0, limit: int = _CODES_SHOWN) -> Json:
-        """Return the codes of some of what was minted together, from a place on."""
+        """Return one page of the item codes of a mint: serial number, link and signed code."""
         from passby.node.features.items.standards.scanned_code import minted_codes
 
         found, end = self._makers.minting.find(id), skip + limit
@@ -250,7 +273,11 @@ class MakersFeature(NodeFeature):
 
     @route("POST /v1/mints/{id}/make")
     async def make(self, id: str, serials: tuple[str, ...], amount: int | None = None) -> Json:
-        """Write down that some of what was minted is here, with so much in each, as own things."""
+        """Add the items with the given serial numbers from a mint to the user's inventory.
+
+        `amount` is the content of each item in the product's unit. It defaults to the content
+        stated in the mint.
+        """
         found = self._makers.minting.find(id)
         made = await self._makers.minting.make(found, serials, amount)
         return {"things": [{"id": one.id.hex()} for one in made]}

@@ -1,4 +1,4 @@
-"""maker: give things serial numbers that prove themselves, and reach whoever has them."""
+"""The `passby maker` commands: register serial numbers, publish notices, read answers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from passby.protocol.i18n import gettext as _
 
 
 class _Maker(CommandGroup):
-    """Takes "maker recall" for "maker notice recall"."""
+    """The `maker` command group, which accepts aliases such as `maker recall`."""
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -46,11 +46,14 @@ _GUESSED: Final = {
     **dict.fromkeys(("number", "make", "new", "add", "serials"), "mint"),
     **dict.fromkeys(("answer", "reply", "replies", "notices"), "answers"),
 }
-"""What people guess -> what they mean."""
+"""Maps subcommand names that users are likely to guess to the real subcommands."""
 _NAMED_MAX: Final = 40
-"""Letters of a name that go into a batch: with the day they stay below 64."""
+"""Maximum number of characters of the product name in a generated batch name.
+
+With the date appended, the batch name stays below 64 characters.
+"""
 _HEADINGS: Final = frozenset({"serial", "serial number", "number", "sn", "seriennummer"})
-"""What may stand above a list of serial numbers."""
+"""Column headings that are skipped in the first row of a file of serial numbers."""
 SECONDS_A_DAY: Final = 86_400
 
 
@@ -117,7 +120,7 @@ def maker_mint(
         ends = use_by or best_before
         file, name, serials = _said(session, what, name, serials)
         if what and name and file is None and not (gtin or batch):
-            # Without either no notice could tell them from the next ones.
+            # Without a GTIN or batch, a notice could not distinguish these items from later ones.
             batch = f"{name[:_NAMED_MAX]} {formatting.day(formatting.now_ms())}"
         if name is None or (file is None) == (serials is None):
             raise UsageError(
@@ -170,11 +173,18 @@ def maker_mint(
 
 
 _SOLD_TO_STRANGERS: Final = 10
-"""A sale is six entries; of a stranger nodes keep 64 at first, and 32 more each day."""
+"""Approximate number of sales that peers replicate from a seller whom they do not know.
+
+A sale takes six entries. Nodes store 64 entries from a stranger at first, and 32 more each day.
+"""
 
 
 def _last_ms(typed: str) -> int:
-    """Return the end of a day or a month, or of a span from now."""
+    """Parse an expiry date into Unix milliseconds.
+
+    A period such as a day or month gives its last millisecond. Other text, such as a duration from
+    now, is parsed as a point in time.
+    """
     from passby.node.parsing.periods import parse_period
 
     try:
@@ -189,13 +199,17 @@ _EACH: Final = re.compile(
     r"(?:\s(?:each|jeweils))?",
     re.IGNORECASE,
 )
-"""How much is in each, with the words that lead to it: "10 bottles of 500 ml syrup"."""
+"""Matches the content per item with its connecting words, as in "bottles of 500 ml"."""
 
 
 def _content(
     session: Session, what: tuple[str, ...], amount: str | None
 ) -> tuple[tuple[str, ...], dict[str, Any]]:
-    """Return the words without how much is in each thing, and that as fields of a product."""
+    """Extract the content per item, such as "500 ml", from a product description.
+
+    Returns the remaining words, and the product fields `unit` and `content` (empty if no content is
+    given). `amount`, the `--amount` option, takes precedence over the description.
+    """
     text = " ".join(what)
     if not Path(text).expanduser().is_file() and (found := _EACH.search(text, 1)):
         what = tuple(f"{text[: found.start()]} {text[found.end() :]}".split())
@@ -209,7 +223,11 @@ def _content(
 def _said(
     session: Session, what: Sequence[str], name: str | None, serials: str | None
 ) -> tuple[Path | None, str | None, str | None]:
-    """Return the file with numbers, what the things are, and their numbers in a row."""
+    """Parse the arguments of `maker mint` into (serial number file, name, serial range).
+
+    The words may be a file path, a count, or a description such as "50 jars of honey". A count N
+    gives the range "1..N". Explicit `name` and `serials` options take precedence.
+    """
     text = " ".join(what)
     if not text:
         return None, name, serials
@@ -234,7 +252,10 @@ def _check_free(path: Path, *, told: bool) -> None:
 
 
 def first_last(text: str) -> list[str]:
-    """Return the first and the last of serial numbers in a row; one alone is both."""
+    """Split a serial number range "FIRST..LAST" into [first, last].
+
+    A single serial number is both the first and the last.
+    """
     first, _, last = (part.strip() for part in text.partition(".."))
     if not first:
         raise UsageError("These are no serial numbers in a row.", "Like this: A0001..A9999")
@@ -255,7 +276,10 @@ def _numbers_in(file: Path) -> list[str]:
 
 
 def _write_codes(mint: dict[str, Any], path: Path) -> None:
-    """Write serial number, link and code of each thing, which takes a second for 10,000."""
+    """Write a CSV file with the serial number, link, code and short code of each item.
+
+    This takes about a second per 10,000 items.
+    """
     import csv
 
     from passby.node.features.items.standards.scanned_code import minted_codes
@@ -268,7 +292,7 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
         rows.writerow(("serial", "link", "code", "short_code"))
         short = iter(mint.get("short", ()))
         for serial, link, code in minted_codes(record, mint["serials"]):
-            # A spreadsheet keeps "12" as it is, but not "012", nor a number of many digits.
+            # Spreadsheets preserve "12", but mangle "012" and numbers with many digits.
             is_kept = re.fullmatch("[1-9][0-9]{0,10}", serial)
             rows.writerow((serial if is_kept else text_cell(serial), link, code, next(short, "")))
 
@@ -374,9 +398,10 @@ def maker_notice(
 def _minted_in(
     session: Session, text: Sequence[str]
 ) -> tuple[str | None, str | None, tuple[str, ...]]:
-    """Return product number and batch of what a notice begins with, and the words behind it.
+    """Find a registered batch that is named at the start of a notice's text.
 
-    Its batch names it, "batch L7 boils too soon", or what it is, where one mint alone is called so.
+    The text may start with a batch name ("batch L7 boils too soon") or a product name. Returns
+    (GTIN, batch, remaining words), or (None, None, all words) if there is no unambiguous match.
     """
     words = " ".join(text).split()
     while words[1:] and words[0].casefold() in _BEFORE_BATCH:

@@ -1,4 +1,4 @@
-"""thing notices, answer, mute: what the makers of own things say, and what one says to them."""
+"""The `passby thing notices`, `answer` and `mute` commands for owners of makers' items."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def _about(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> l
 
 
 def _which(notice: dict[str, Any]) -> str:
-    """Return what stands on the things that are meant."""
+    """Format the batch, serial range, manufacture dates and age that a notice selects."""
     parts = [notice["batch"], "..".join(notice["serials"] or ())]
     if notice["made_ms"]:
         parts.append(" - ".join(map(formatting.moment, notice["made_ms"])))

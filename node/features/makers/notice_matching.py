@@ -1,7 +1,8 @@
-"""Which notices are about things of this home. Nobody else learns of it.
+"""Matches maker notices against the user's inventory, locally and privately.
 
-Notices are held against things when one comes, when a thing comes or changes, and every hour. So it
-does not matter whether the thing changed hands since, or the node has slept.
+Matching runs when a notice arrives, when an item is added or changes, and every hour. A notice
+therefore reaches the owner even if the item has changed hands or the node was offline since the
+notice was published.
 """
 
 from __future__ import annotations
@@ -20,26 +21,35 @@ from passby.protocol.maker_notice import NoticeFit, NoticeKind, SignedNotice, fi
 from passby.protocol.product_description import Product
 
 CONCERNED_LOOK_S: Final = 3600
-"""How often all notices are held against all things: some are about things of a certain age, and
-somebody may be trusted by now."""
+"""Seconds between full comparisons of all maker notices with all items.
+
+These are needed because some notices apply only to items of a certain age, and because a notice's
+author may have become trusted.
+"""
 CONCERNED_GATHER_S: Final = 1
-"""How long what came is gathered: sync brings what was missed at one go."""
+"""Seconds to wait for more changes before matching, since sync delivers them in bursts."""
 CONCERNED_RESTS: Final = 9
-"""How many times as long as a look has taken nothing is looked at: a neighbour that brings notices
-all the time takes a tenth of the time, however many things there are."""
+"""Length of the pause after a matching pass, as a multiple of the time the pass took.
+
+A peer that sends notices constantly can thus use only a tenth of the CPU time, however large the
+inventory is.
+"""
 LOOKS_AT_ONCE: Final = 2048
-"""Things, and notices that may be about them, looked at before others get their turn: each takes a
-few microseconds."""
+"""Number of items and candidate notices to check before yielding to other tasks.
+
+Each check takes a few microseconds.
+"""
 
 
 class Concern(NamedTuple):
-    """A notice, and the things here that it is about.
+    """A maker notice together with the user's items to which it applies.
 
     Attributes:
-        notice: what is told.
-        things: the oldest first, each with how sure that is.
-        is_makers_word: whether any of the things names its sender as its maker. Else it is no more
-            than the word of somebody whom this person trusts, or whose things they have.
+        notice: the signed notice.
+        things: each affected item and the certainty of the match, by item ID, oldest first.
+        is_makers_word: whether any of the items names the notice's author as its maker. If not, the
+            notice is only a claim by someone whom the user trusts, or by the maker of another of
+            the user's items.
     """
 
     notice: SignedNotice
@@ -48,7 +58,7 @@ class Concern(NamedTuple):
 
 
 class Concerned:
-    """Holds notices against things."""
+    """Matches maker notices against the user's inventory and reports the matches."""
 
     def __init__(
         self,
@@ -68,14 +78,21 @@ class Concerned:
         self._changed: dict[int, OwnThing] = {}
         self._news = trio.Event()
         self.on_concerned = Callbacks[Callable[[Concern], None]]()
-        """Called with notices about things here; it may hear of the same again."""
+        """Callbacks for each notice that applies to the user's items, unless its maker is muted.
+
+        The same notice may be reported more than once.
+        """
         self.on_looked = Callbacks[Callable[[Sequence[SignedNotice], Sequence[Concern]], None]]()
-        """Called with notices that are new here, and those of them about things here."""
+        """Callbacks for each batch of newly received notices and the matches found among them."""
         things.on_changed(self._see_thing)
         notices.on_new(self._see_notices)
 
     def is_heard(self, notice: SignedNotice) -> bool:
-        """Tell whether a notice is heard if it is about things that do not name their maker."""
+        """Return whether a notice is credible for items that do not name their maker.
+
+        It is if the user trusts its author, or if it comes from the maker of another of the user's
+        items.
+        """
         return self._is_trusted(notice.author) or not self._makers.isdisjoint(notice.makers)
 
     def _see_thing(self, thing: OwnThing) -> None:
@@ -88,7 +105,7 @@ class Concerned:
         self._news.set()
 
     async def run(self) -> None:
-        """Tell of notices about things here, until cancelled."""
+        """Match notices against the inventory and call the callbacks, until cancelled."""
         next_s = trio.current_time()
         while True:
             if trio.current_time() >= next_s:
@@ -102,7 +119,7 @@ class Concerned:
             await trio.sleep(CONCERNED_RESTS * (trio.current_time() - begun_s))
 
     async def _look(self) -> None:
-        """Look at what has come since the last look."""
+        """Match the notices that arrived and the items that changed since the previous pass."""
         self._news = trio.Event()
         new, self._new = self._new, []
         changed, self._changed = list(self._changed.values()), {}
@@ -121,11 +138,14 @@ class Concerned:
                     tell(concern)
 
     async def every(self) -> list[Concern]:
-        """Return all notices that are about things here, the most urgent first, then the newest."""
+        """Return all notices that apply to the user's items, most urgent first.
+
+        Among notices of one kind, those from an item's own maker come first, and then the newest.
+        """
         return await self.find(self._notices, self._things.every())
 
     async def about(self, thing: OwnThing) -> list[Concern]:
-        """Return all notices that are about a thing, in the same order."""
+        """Return the notices that apply to one item, most urgent first, as `every` does."""
         return await self.find(self._notices, [thing])
 
     async def find(
@@ -169,7 +189,11 @@ class Concerned:
     def recalls(
         self, product: Product, opened_ms: int | None
     ) -> list[tuple[SignedNotice, NoticeFit]]:
-        """Return the recalls of something that is not here, as of what a neighbour offers."""
+        """Return the credible recalls for a product outside the inventory, such as an offer.
+
+        Each recall comes with the certainty of the match. `opened_ms` is when the product was
+        opened, or None if it is unopened.
+        """
         found: list[tuple[SignedNotice, NoticeFit]] = []
         for notice in _Addressed(self._notices).about(product):
             fit = fits(notice, product, opened_ms, self._clock())
@@ -182,7 +206,7 @@ class Concerned:
 
 
 class _Addressed:
-    """Notices by what they are addressed to."""
+    """An index of notices by GTIN, or by maker key for notices that have no GTIN."""
 
     def __init__(self, notices: Iterable[SignedNotice]) -> None:
         self._by_gtin: dict[str, list[SignedNotice]] = defaultdict(list)
