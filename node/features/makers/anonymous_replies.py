@@ -53,7 +53,7 @@ from passby.protocol.maker_notice import (
 
 OWN = ""
 """Placeholder peer ID that stands for this node at the start or end of a forwarding path."""
-_REPORT_ID = 8
+_REPORT_ID_BYTES = 8
 log = logging.getLogger(__name__)
 
 MAIL_MAX: Final = 8192
@@ -99,7 +99,7 @@ REPORTS_KNOWN_MAX: Final = 16_384
 """Maximum number of count report IDs remembered to detect duplicates (1 MB)."""
 
 
-class _Waiting(msgspec.Struct, frozen=True):
+class _QueuedMail(msgspec.Struct, frozen=True):
     """An encoded answer or reply that is queued for forwarding.
 
     `to` is the preferred next hop, `since_ms` is the time of queueing, and `not_to` lists the peers
@@ -120,11 +120,11 @@ class WayBack:
 
     def __init__(self, notices: NoticeSet, kept: KeptMaps, clock: Clock) -> None:
         self._notices = notices
-        self._saving = kept
+        self._store = kept
         self._clock = clock
         self._ways = kept.map("ways", str, WAYS_MAX)
-        self._waiting = kept.map("mail", _Waiting, MAIL_MAX)
-        self._news = trio.Event()
+        self._waiting = kept.map("mail", _QueuedMail, MAIL_MAX)
+        self._wakeup = trio.Event()
 
     def is_for_own(self, notice: bytes) -> bool:
         return self._notices.brought_by(notice) == OWN
@@ -141,15 +141,15 @@ class WayBack:
 
         Returns `NO_WAY` if the notice is unknown or another peer has already delivered this answer.
         """
-        known = self._ways.get(mail.id)
-        if known is not None:
+        previous_sender = self._ways.get(mail.id)
+        if previous_sender is not None:
             # A repeat from the same peer means that it missed our acknowledgement.
-            return NoticeStatus.TAKEN if known == came_from else NoticeStatus.NO_WAY
-        towards = self._notices.brought_by(mail.notice)
-        if towards is None:
+            return NoticeStatus.TAKEN if previous_sender == came_from else NoticeStatus.NO_WAY
+        upstream = self._notices.brought_by(mail.notice)
+        if upstream is None:
             return NoticeStatus.NO_WAY
         self._ways.put(mail.id, came_from)
-        await self._send(mail, towards)
+        await self._send(mail, upstream)
         return NoticeStatus.TAKEN
 
     def note(self, answer: bytes, came_from: PeerId) -> None:
@@ -161,31 +161,31 @@ class WayBack:
 
         Returns `NO_WAY` if the route of the answer is unknown.
         """
-        towards = self._ways.get(mail.answer)
-        if towards is None:
+        next_hop = self._ways.get(mail.answer)
+        if next_hop is None:
             return NoticeStatus.NO_WAY
-        await self._send(mail, towards)
+        await self._send(mail, next_hop)
         return NoticeStatus.TAKEN
 
     async def _send(self, mail: AnswerMail | ReplyMail, towards: PeerId) -> None:
-        packed = encode_notice_message(mail)
-        self._waiting.put(mail.id, _Waiting(packed, towards, self._clock()))
-        await self._saving.save()
-        self._news.set()
+        encoded = encode_notice_message(mail)
+        self._waiting.put(mail.id, _QueuedMail(encoded, towards, self._clock()))
+        await self._store.save()
+        self._wakeup.set()
 
     async def run(self, spreading: Spreading) -> None:
         """Forward the queued answers and replies until cancelled."""
         while True:
-            self._news = trio.Event()
-            tired: set[PeerId] = set()
-            for key, one in list(self._waiting.items()):
-                await self._try(spreading, key, one, tired)
-            await self._saving.try_save()
+            self._wakeup = trio.Event()
+            busy_peers: set[PeerId] = set()
+            for key, queued in list(self._waiting.items()):
+                await self._try(spreading, key, queued, busy_peers)
+            await self._store.try_save()
             with trio.move_on_after(MAIL_RETRY_S if len(self._waiting) else float("inf")):
-                await self._news.wait()
+                await self._wakeup.wait()
 
     async def _try(
-        self, spreading: Spreading, key: bytes, one: _Waiting, tired: set[PeerId]
+        self, spreading: Spreading, key: bytes, one: _QueuedMail, tired: set[PeerId]
     ) -> None:
         """Try to forward one queued message, or drop it if it has expired.
 
@@ -196,7 +196,7 @@ class WayBack:
             return
         mail = parse_notice_message(one.mail)
         assert isinstance(mail, AnswerMail | ReplyMail), "nothing else waits here"
-        for peer in self._towards(mail, one, spreading.neighbours()):
+        for peer in self._next_hops(mail, one, spreading.neighbours()):
             if peer in tired:
                 continue
             try:
@@ -216,21 +216,21 @@ class WayBack:
                 case _:
                     assert_never(status)
 
-    def _towards(
-        self, mail: AnswerMail | ReplyMail, one: _Waiting, here: Iterable[PeerId]
+    def _next_hops(
+        self, mail: AnswerMail | ReplyMail, queued: _QueuedMail, connected: Iterable[PeerId]
     ) -> list[PeerId]:
         """Return the connected peers to which a queued message should be offered now.
 
         This is normally the preferred next hop. An answer, but not a reply, may go to any other
         peer if that hop has no route or is still offline after `MAIL_OTHER_WAY_S`.
         """
-        if one.to in here and one.to not in one.not_to:
-            return [one.to]
-        is_late = self._clock() - one.since_ms > MAIL_OTHER_WAY_S * 1000
-        if isinstance(mail, ReplyMail) or not (is_late or one.to in one.not_to):
+        if queued.to in connected and queued.to not in queued.not_to:
+            return [queued.to]
+        is_late = self._clock() - queued.since_ms > MAIL_OTHER_WAY_S * 1000
+        if isinstance(mail, ReplyMail) or not (is_late or queued.to in queued.not_to):
             return []
         came_from = self._ways.get(mail.id)
-        return [peer for peer in here if peer != came_from and peer not in one.not_to]
+        return [peer for peer in connected if peer != came_from and peer not in queued.not_to]
 
 
 class HomesCounted(msgspec.Struct, frozen=True):
@@ -267,8 +267,8 @@ def noise(draw: Callable[[int], bytes], epsilon: float = COUNT_EPSILON) -> int:
 
     def geometric() -> int:
         # Uniform in (0, 1], built from 53 random bits (the precision of a float).
-        chance = ((int.from_bytes(draw(8), "big") >> 11) + 1) / 2**53
-        return min(COUNT_NOISE_MAX, int(math.log(chance) / -epsilon))
+        uniform = ((int.from_bytes(draw(8), "big") >> 11) + 1) / 2**53
+        return min(COUNT_NOISE_MAX, int(math.log(uniform) / -epsilon))
 
     return geometric() - geometric()
 
@@ -278,7 +278,7 @@ class Counting:
 
     def __init__(self, notices: NoticeSet, kept: KeptMaps, draw: Callable[[int], bytes]) -> None:
         self._notices = notices
-        self._draw = draw
+        self._random_bytes = draw
         self._totals = kept.map("counts", HomesCounted, NOTICES_OF_MAKER_MAX)
         self._gathered: OrderedDict[bytes, HomesCounted] = OrderedDict()
         """Partial sums that are waiting to be forwarded, by notice ID.
@@ -287,8 +287,8 @@ class Counting:
         """
         self._sent: dict[bytes, CountReport] = {}
         """Outgoing count reports that the upstream peer has not acknowledged yet, by report ID."""
-        self._known: OrderedDict[bytes, None] = OrderedDict()
-        self._news = trio.Event()
+        self._seen_reports: OrderedDict[bytes, None] = OrderedDict()
+        self._wakeup = trio.Event()
 
     def total(self, notice: bytes) -> HomesCounted:
         """Return the owner count received so far for a notice that this node published."""
@@ -296,7 +296,7 @@ class Counting:
 
     def add_own(self, notice: bytes, *, has_one: bool) -> None:
         """Add this node's contribution, `has_one` plus noise, to the owner count for a notice."""
-        self._add(notice, HomesCounted(has_one + noise(self._draw), 1))
+        self._add(notice, HomesCounted(has_one + noise(self._random_bytes), 1))
 
     def take(self, report: CountReport) -> NoticeStatus:
         """Add a peer's count report to the sum for its notice, ignoring duplicates.
@@ -305,62 +305,64 @@ class Counting:
         """
         if self._notices.brought_by(report.notice) is None:
             return NoticeStatus.NO_WAY
-        if report.id not in self._known:
-            self._known[report.id] = None
-            if len(self._known) > REPORTS_KNOWN_MAX:
-                self._known.popitem(last=False)
+        if report.id not in self._seen_reports:
+            self._seen_reports[report.id] = None
+            if len(self._seen_reports) > REPORTS_KNOWN_MAX:
+                self._seen_reports.popitem(last=False)
             self._add(report.notice, HomesCounted(report.sum, report.homes))
         return NoticeStatus.TAKEN
 
-    def _add(self, notice: bytes, more: HomesCounted) -> None:
+    def _add(self, notice: bytes, count: HomesCounted) -> None:
         if self._notices.brought_by(notice) == "":
-            self._totals.put(notice, _sum(self.total(notice), more))
+            self._totals.put(notice, _sum(self.total(notice), count))
             return
-        self._gathered[notice] = _sum(self._gathered.get(notice, HomesCounted(0, 0)), more)
+        self._gathered[notice] = _sum(self._gathered.get(notice, HomesCounted(0, 0)), count)
         if len(self._gathered) > COUNTS_MAX:
             self._gathered.popitem(last=False)
-        self._news.set()
+        self._wakeup.set()
 
     async def run(self, spreading: Spreading) -> None:
         """Periodically forward the collected sums to the upstream peers, until cancelled."""
         while True:
             if not self._gathered and not self._sent:
-                await self._news.wait()
+                await self._wakeup.wait()
             await trio.sleep(COUNT_GATHER_S)
-            self._news = trio.Event()
-            here = spreading.neighbours()
-            under_way = {report.notice for report in self._sent.values()}
-            for notice, found in list(self._gathered.items()):
-                towards = self._notices.brought_by(notice)
-                if towards is None:
+            self._wakeup = trio.Event()
+            connected = spreading.neighbours()
+            in_flight = {report.notice for report in self._sent.values()}
+            for notice, count in list(self._gathered.items()):
+                upstream = self._notices.brought_by(notice)
+                if upstream is None:
                     del self._gathered[notice]
-                elif towards in here and notice not in under_way:
+                elif upstream in connected and notice not in in_flight:
                     del self._gathered[notice]
-                    report = CountReport(self._draw(_REPORT_ID), notice, found.sum, found.homes)
+                    report = CountReport(
+                        self._random_bytes(_REPORT_ID_BYTES), notice, count.sum, count.homes
+                    )
                     self._sent[report.id] = report
             for report in list(self._sent.values()):
-                await self._report(spreading, report)
+                await self._send_report(spreading, report)
 
-    async def _report(self, spreading: Spreading, report: CountReport) -> None:
+    async def _send_report(self, spreading: Spreading, report: CountReport) -> None:
         """Send a count report to the notice's upstream peer, if that peer is connected.
 
         An unacknowledged report is later resent with the same ID, so the receiver counts it once.
         """
-        towards = self._notices.brought_by(report.notice)
-        if towards is None:
+        upstream = self._notices.brought_by(report.notice)
+        if upstream is None:
             del self._sent[report.id]
-        elif towards in spreading.neighbours():
+        elif upstream in spreading.neighbours():
             try:
-                status = await spreading.say(towards, report)
+                status = await spreading.say(upstream, report)
             except RemoteError as error:
-                log.debug("%s takes no count: %s", towards, error)
+                log.debug("%s takes no count: %s", upstream, error)
                 return
             if status is not NoticeStatus.NOT_NOW:
                 del self._sent[report.id]
 
 
-def _sum(one: HomesCounted, other: HomesCounted) -> HomesCounted:
-    return HomesCounted(one.sum + other.sum, min(COUNT_HOMES_MAX, one.homes + other.homes))
+def _sum(first: HomesCounted, second: HomesCounted) -> HomesCounted:
+    return HomesCounted(first.sum + second.sum, min(COUNT_HOMES_MAX, first.homes + second.homes))
 
 
 class MakerNotices:
@@ -377,16 +379,16 @@ class MakerNotices:
         chains: Chains,
         is_trusted: Callable[[bytes], bool],
     ) -> None:
-        self.take_answer: Callable[[AnswerMail, PeerId], Awaitable[NoticeStatus]] = _is_for_nobody
+        self.take_answer: Callable[[AnswerMail, PeerId], Awaitable[NoticeStatus]] = _no_route
         """Handler for an owner's answer to a notice that this node published."""
-        self.take_reply: Callable[[ReplyMail, PeerId], Awaitable[NoticeStatus]] = _is_for_nobody
+        self.take_reply: Callable[[ReplyMail, PeerId], Awaitable[NoticeStatus]] = _no_route
         """Handler for a maker's reply to an answer that this node sent."""
         self.kept = kept = KeptMaps(path)
         self.held = NoticeSet(kept, chains.now_ms, lambda notice: is_trusted(notice.author))
         self.counting = Counting(self.held, kept, chains.draw)
         self.way_back = WayBack(self.held, kept, chains.now_ms)
         self.spreading = Spreading(network, self.held, kept, self._take)
-        self._mail = Buckets[PeerId](MAIL_PEER_PER_S, MAIL_PEER_BURST, PEERS_METERED_MAX)
+        self._rate_limit = Buckets[PeerId](MAIL_PEER_PER_S, MAIL_PEER_BURST, PEERS_METERED_MAX)
 
     async def run(self) -> None:
         async with trio.open_nursery() as nursery:
@@ -395,7 +397,7 @@ class MakerNotices:
             nursery.start_soon(self.counting.run, self.spreading)
 
     async def _take(self, passed: Passed, peer: PeerId) -> NoticeStatus:
-        if not self._mail.take(peer, trio.current_time()):
+        if not self._rate_limit.take(peer, trio.current_time()):
             return NoticeStatus.NOT_NOW
         return await self.carry(passed, peer)
 
@@ -422,5 +424,5 @@ class MakerNotices:
                 assert_never(passed)
 
 
-async def _is_for_nobody(_mail: AnswerMail | ReplyMail, _came_from: PeerId) -> NoticeStatus:
+async def _no_route(_rate_limit: AnswerMail | ReplyMail, _came_from: PeerId) -> NoticeStatus:
     return NoticeStatus.NO_WAY

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from passby.protocol.entry import Record
     from passby.protocol.maker_notice import NoticeFit, SignedNotice
 
-_CODES_SHOWN = 50
+_CODES_PAGE_SIZE = 50
 
 
 class MakersFeature(NodeFeature):
@@ -38,21 +38,23 @@ class MakersFeature(NodeFeature):
         from passby.node.features.makers.owner_contact import MakerContact, tell_of_makers
 
         self._node = node.participant
-        keeping = node.feature(ItemsFeature)
-        self._things = keeping.things
-        self._makers = MakerContact(self._node, self._things)
+        items_feature = node.feature(ItemsFeature)
+        self._inventory = items_feature.things
+        self._makers = MakerContact(self._node, self._inventory)
         tell_of_makers(self._makers, node.notices, self._node.clock, node.spoken)
         node.tasks["the notices of makers"] = self._makers.run
-        keeping.recalls = self._makers.concerned.recalls
-        keeping.mints = self._makers.minting.entries
+        items_feature.recalls = self._makers.concerned.recalls
+        items_feature.mints = self._makers.minting.entries
         node.at_end.append(self._node.part(MakerNotices).kept.close)
 
     @staticmethod
     def take_part(node: Participant) -> None:
         from passby.node.features.makers.anonymous_replies import MakerNotices
 
-        carried = MakerNotices(node.private.makers_path, node.network, node.chains, node.circle.has)
-        node.add("maker_notices", carried, carried.run)
+        maker_notices = MakerNotices(
+            node.private.makers_path, node.network, node.chains, node.circle.has
+        )
+        node.add("maker_notices", maker_notices, maker_notices.run)
 
     # --- as an owner -------------------------------------------------------------------------
 
@@ -63,8 +65,10 @@ class MakersFeature(NodeFeature):
         If `thing` is given, only the notices for that item are returned.
         """
         concerned = self._makers.concerned
-        concerns = await (concerned.about(self._things.find(thing)) if thing else concerned.every())
-        return {"notices": [self._concern(one) for one in concerns]}
+        concerns = await (
+            concerned.about(self._inventory.find(thing)) if thing else concerned.every()
+        )
+        return {"notices": [self._concern_json(concern) for concern in concerns]}
 
     @route("POST /v1/maker-notices/{id}/answer")
     async def answer(self, id: str, thing: str, text: str) -> Json:
@@ -80,45 +84,47 @@ class MakersFeature(NodeFeature):
                 _("There is no notice {notice} about your things.", notice=id),
                 "`passby thing notices` shows them.",
             )
-        found = self._things.find(thing)
-        if found.id not in concern.things:
+        item = self._inventory.find(thing)
+        if item.id not in concern.things:
             raise RefusedError("This notice is not about that thing.")
-        await self._makers.answers.give(concern.notice, found.id, text)
-        return self._concern(concern)
+        await self._makers.answers.give(concern.notice, item.id, text)
+        return self._concern_json(concern)
 
     @route("GET /v1/muted-makers")
     async def muted(self) -> Json:
         """List the makers that the user has muted."""
-        return {"makers": [self._who(author) for author in self._makers.muted()]}
+        return {"makers": [self._maker_json(author) for author in self._makers.muted()]}
 
     @route("POST /v1/muted-makers")
     # an API parameter
     async def mute(self, maker: str, muted: bool = True) -> Json:  # noqa: FBT001, FBT002
         """Mute or unmute the maker whose public key starts with the hex prefix `maker`."""
-        senders = {one.author for one in self._makers.notices} | {*self._makers.muted()}
-        found = [one for one in senders if one.hex().startswith(maker.lower())]
-        if len(found) != 1 or not maker:
+        senders = {notice.author for notice in self._makers.notices} | {*self._makers.muted()}
+        matches = [sender for sender in senders if sender.hex().startswith(maker.lower())]
+        if len(matches) != 1 or not maker:
             raise RefusedError(
                 _("No maker, or more than one, begins with {text}.", text=maker),
                 "`passby thing notices` shows who has sent each.",
             )
-        await self._makers.mute(found[0], silent=muted)
-        return {**self._who(found[0]), "muted": muted}
+        await self._makers.mute(matches[0], silent=muted)
+        return {**self._maker_json(matches[0]), "muted": muted}
 
-    def _who(self, author: bytes) -> Json:
-        said = (one.said.maker for one in self._makers.notices if one.author == author)
-        return {"maker": author.hex(), "maker_name": next(said, None)}
+    def _maker_json(self, author: bytes) -> Json:
+        names = (notice.said.maker for notice in self._makers.notices if notice.author == author)
+        return {"maker": author.hex(), "maker_name": next(names, None)}
 
-    def _concern(self, concern: Concern) -> Json:
+    def _concern_json(self, concern: Concern) -> Json:
         notice = concern.notice
         return {
-            **_notice(notice),
+            **_notice_json(notice),
             "is_makers_word": concern.is_makers_word,
             "muted": self._makers.is_silent(notice.author),
-            "things": [self._thing(notice, thing, fit) for thing, fit in concern.things.values()],
+            "things": [
+                self._item_json(notice, thing, fit) for thing, fit in concern.things.values()
+            ],
         }
 
-    def _thing(self, notice: SignedNotice, thing: OwnThing, fit: NoticeFit) -> Json:
+    def _item_json(self, notice: SignedNotice, thing: OwnThing, fit: NoticeFit) -> Json:
         product = thing.life.product
         return {
             "id": thing.id.hex(),
@@ -133,7 +139,7 @@ class MakersFeature(NodeFeature):
     @route("GET /v1/own-notices")
     async def own_notices(self) -> Json:
         """List this device's unexpired notices, newest first, with owner counts and answers."""
-        return {"notices": [self._own(one) for one in self._makers.own()]}
+        return {"notices": [self._own(notice) for notice in self._makers.own()]}
 
     @route("POST /v1/own-notices")
     async def notify(
@@ -162,7 +168,7 @@ class MakersFeature(NodeFeature):
         from passby.protocol.limits import MAKER_NOTICE_LASTS_MAX_S
         from passby.protocol.maker_notice import MakerNotice
 
-        given = {
+        fields = {
             "kind": kind,
             "text": text,
             "maker": maker or self._node.identity.name,
@@ -175,47 +181,47 @@ class MakersFeature(NodeFeature):
             "link": link,
         }
         try:
-            said = msgspec.convert(
-                {name: value for name, value in given.items() if value is not None}, MakerNotice
+            content = msgspec.convert(
+                {name: value for name, value in fields.items() if value is not None}, MakerNotice
             )
-            former = [bytes.fromhex(one) for one in replaces]
+            replaced_ids = [bytes.fromhex(notice_id) for notice_id in replaces]
         except (msgspec.ValidationError, ValueError) as error:
             raise UsageError(_("This notice cannot be read: {error}.", error=error)) from None
         latest_ms = self._node.clock() + MAKER_NOTICE_LASTS_MAX_S * 1000
-        return self._own(await self._makers.notify(said, until_ms or latest_ms, former))
+        return self._own(await self._makers.notify(content, until_ms or latest_ms, replaced_ids))
 
     def _own(self, notice: SignedNotice) -> Json:
-        counted = self._makers.counting.total(notice.id)
+        count = self._makers.counting.total(notice.id)
         return {
-            **_notice(notice),
-            "homes": counted.homes,
-            "have": min(counted.homes, max(0, counted.sum)),
-            "off_by": counted.off_by,
+            **_notice_json(notice),
+            "homes": count.homes,
+            "have": min(count.homes, max(0, count.sum)),
+            "off_by": count.off_by,
             "answers": [
                 {
                     "id": key.hex(),
-                    "who": one.name.hex(),
-                    "at_ms": one.at_ms,
-                    "text": one.text,
-                    "replies": list(one.replies),
+                    "who": answer.name.hex(),
+                    "at_ms": answer.at_ms,
+                    "text": answer.text,
+                    "replies": list(answer.replies),
                 }
-                for key, one in self._makers.answers.got(notice.id).items()
+                for key, answer in self._makers.answers.got(notice.id).items()
             ],
         }
 
     @route("POST /v1/thing-answers/{id}/reply")
     async def reply(self, id: str, text: str) -> Json:
         """Send the maker's reply to the anonymous owner's answer whose ID starts with `id`."""
-        found = [
+        answer_ids = [
             key
             for notice in self._makers.own()
             for key in self._makers.answers.got(notice.id)
             if key.hex().startswith(id.lower())
         ]
-        if len(found) != 1:
+        if len(answer_ids) != 1:
             raise RefusedError("There is no such answer.", "`passby maker answers` shows them.")
-        await self._makers.answers.reply(found[0], text)
-        return {"id": found[0].hex()}
+        await self._makers.answers.reply(answer_ids[0], text)
+        return {"id": answer_ids[0].hex()}
 
     @route("POST /v1/mints")
     async def mint(
@@ -232,14 +238,16 @@ class MakersFeature(NodeFeature):
         from passby.node.features.items.serialization import product_of
         from passby.node.features.makers.serial_numbers import in_a_row
 
-        row = () if first is None or last is None else in_a_row(first, last)
-        said = product_of({}, product)
-        return _mint((await self._makers.minting.mint(said, [*serials, *row])).record)
+        serial_range = () if first is None or last is None else in_a_row(first, last)
+        description = product_of({}, product)
+        return _mint_json(
+            (await self._makers.minting.mint(description, [*serials, *serial_range])).record
+        )
 
     @route("GET /v1/mints")
     async def mints(self) -> Json:
         """List the batches of serial numbers (mints) registered on this node, newest first."""
-        return {"mints": [_mint(one) for one in self._makers.minting.entries()]}
+        return {"mints": [_mint_json(record) for record in self._makers.minting.entries()]}
 
     @route("GET /v1/mints/{id}")
     # an API parameter
@@ -253,23 +261,23 @@ class MakersFeature(NodeFeature):
 
         from passby.node.features.items.standards.scanned_code import short_codes
 
-        found, key = self._makers.minting.find(id), self._node.identity.key
-        told = {**_mint(found.record), "serials": list(found.serials)}
-        if short and found.record.entry.author == key.public:
-            told["short"] = await trio.to_thread.run_sync(
-                short_codes, key, found.record, found.serials
+        mint, key = self._makers.minting.find(id), self._node.identity.key
+        response = {**_mint_json(mint.record), "serials": list(mint.serials)}
+        if short and mint.record.entry.author == key.public:
+            response["short"] = await trio.to_thread.run_sync(
+                short_codes, key, mint.record, mint.serials
             )
-        return told
+        return response
 
     @route("GET /v1/mints/{id}/codes")
-    async def codes(self, id: str, skip: int = 0, limit: int = _CODES_SHOWN) -> Json:
+    async def codes(self, id: str, skip: int = 0, limit: int = _CODES_PAGE_SIZE) -> Json:
         """Return one page of the item codes of a mint: serial number, link and signed code."""
         from passby.node.features.items.standards.scanned_code import minted_codes
 
-        found, end = self._makers.minting.find(id), skip + limit
-        codes = islice(minted_codes(found.record, found.serials), skip, end)
-        named = ("serial", "link", "code")
-        return {"codes": [dict(zip(named, each, strict=True)) for each in codes]}
+        mint, end = self._makers.minting.find(id), skip + limit
+        codes = islice(minted_codes(mint.record, mint.serials), skip, end)
+        columns = ("serial", "link", "code")
+        return {"codes": [dict(zip(columns, row, strict=True)) for row in codes]}
 
     @route("POST /v1/mints/{id}/make")
     async def make(self, id: str, serials: tuple[str, ...], amount: int | None = None) -> Json:
@@ -278,29 +286,29 @@ class MakersFeature(NodeFeature):
         `amount` is the content of each item in the product's unit. It defaults to the content
         stated in the mint.
         """
-        found = self._makers.minting.find(id)
-        made = await self._makers.minting.make(found, serials, amount)
-        return {"things": [{"id": one.id.hex()} for one in made]}
+        mint = self._makers.minting.find(id)
+        items = await self._makers.minting.make(mint, serials, amount)
+        return {"things": [{"id": item.id.hex()} for item in items]}
 
 
-def _notice(notice: SignedNotice) -> Json:
-    said = notice.said
+def _notice_json(notice: SignedNotice) -> Json:
+    content = notice.said
     return {
         "id": notice.id.hex(),
-        "kind": said.kind.value,
+        "kind": content.kind.value,
         "maker": notice.author.hex(),
-        "maker_name": said.maker,
-        "text": said.text,
-        "link": said.link,
+        "maker_name": content.maker,
+        "text": content.text,
+        "link": content.link,
         "at_ms": notice.at_ms,
         "until_ms": notice.until_ms,
-        "gtin": said.gtin,
-        "batch": said.batch,
-        "serials": said.serials and list(said.serials),
-        "made_ms": said.made_ms and list(said.made_ms),
-        "opened": said.opened,
-        "older_than_s": said.older_than_s,
-        "takes_answers": said.box is not None,
+        "gtin": content.gtin,
+        "batch": content.batch,
+        "serials": content.serials and list(content.serials),
+        "made_ms": content.made_ms and list(content.made_ms),
+        "opened": content.opened,
+        "older_than_s": content.older_than_s,
+        "takes_answers": content.box is not None,
     }
 
 
@@ -310,11 +318,11 @@ def _given(answer: GivenAnswer | None) -> Json | None:
     return {
         "text": answer.text,
         "at_ms": answer.at_ms,
-        "replies": [{"at_ms": one.at_ms, "text": one.text} for one in answer.replies],
+        "replies": [{"at_ms": reply.at_ms, "text": reply.text} for reply in answer.replies],
     }
 
 
-def _mint(mint: Record) -> Json:
+def _mint_json(mint: Record) -> Json:
     import msgspec
 
     from passby.node.features.items.standards.scanned_code import minted_product

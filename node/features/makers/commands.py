@@ -19,7 +19,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 
-class _Maker(CommandGroup):
+class _MakerGroup(CommandGroup):
     """The `maker` command group, which accepts aliases such as `maker recall`."""
 
     def resolve_command(
@@ -27,12 +27,12 @@ class _Maker(CommandGroup):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args and args[0].casefold() in {"list", "minted", "batches"}:
             args = ["mint", "--list", *args[1:]]
-        elif args and args[0] not in self.commands and args[0].casefold() in _GUESSED:
-            args = [*_GUESSED[args[0].casefold()].split(), *args[1:]]
+        elif args and args[0] not in self.commands and args[0].casefold() in _ALIASES:
+            args = [*_ALIASES[args[0].casefold()].split(), *args[1:]]
         return super().resolve_command(ctx, args)
 
 
-maker_command = _Maker(
+maker_command = _MakerGroup(
     "maker", help="Number what you make, and reach whoever has it, without knowing them."
 )
 maker_command.examples = (
@@ -41,13 +41,13 @@ maker_command.examples = (
     "passby maker answers",
 )
 KINDS: Final = ("recall", "take-back", "part", "software", "manual")
-_GUESSED: Final = {
+_ALIASES: Final = {
     **{kind: f"notice {kind}" for kind in KINDS},
     **dict.fromkeys(("number", "make", "new", "add", "serials"), "mint"),
     **dict.fromkeys(("answer", "reply", "replies", "notices"), "answers"),
 }
 """Maps subcommand names that users are likely to guess to the real subcommands."""
-_NAMED_MAX: Final = 40
+_BATCH_NAME_CHARS_MAX: Final = 40
 """Maximum number of characters of the product name in a generated batch name.
 
 With the date appended, the batch name stays below 64 characters.
@@ -112,16 +112,16 @@ def maker_mint(
     add CODE`, and hears what you have to say about it.
     """
     if listed:
-        found = session.call(MakersFeature.mints)
-        session.out(found, lambda: _minted(session, found["mints"]))
+        response = session.call(MakersFeature.mints)
+        session.out(response, lambda: _mint_lines(session, response["mints"]))
         return
     if codes is None:
-        what, each = _content(session, what, amount)
-        ends = use_by or best_before
-        file, name, serials = _said(session, what, name, serials)
+        what, content_fields = _extract_content(session, what, amount)
+        expiry = use_by or best_before
+        file, name, serials = _parse_mint_arguments(session, what, name, serials)
         if what and name and file is None and not (gtin or batch):
             # Without a GTIN or batch, a notice could not distinguish these items from later ones.
-            batch = f"{name[:_NAMED_MAX]} {formatting.day(formatting.now_ms())}"
+            batch = f"{name[:_BATCH_NAME_CHARS_MAX]} {formatting.day(formatting.now_ms())}"
         if name is None or (file is None) == (serials is None):
             raise UsageError(
                 "Say what the things are, and their serial numbers.",
@@ -131,43 +131,43 @@ def maker_mint(
             "name": name,
             "gtin": typed_gtin(gtin) if gtin else None,
             "batch": batch,
-            "best_before_ms": _last_ms(ends) if ends else None,
+            "best_before_ms": _parse_expiry_ms(expiry) if expiry else None,
             "use_by": bool(use_by),
-            **each,
+            **content_fields,
             "link": link,
         }
         path = out or Path(f"{clean(batch or name).replace('/', '-')}-codes.csv")
-        _check_free(path, told=out is not None)
-        numbers = _numbers_in(file) if file is not None else ()
+        _refuse_overwrite(path, told=out is not None)
+        numbers = _read_serials(file) if file is not None else ()
         first, last = (None, None) if file is not None else first_last(serials or "")
-        told = {key: one for key, one in product.items() if one}
-        codes = session.call(MakersFeature.mint, told, tuple(numbers), first, last)["id"]
+        fields = {key: value for key, value in product.items() if value}
+        codes = session.call(MakersFeature.mint, fields, tuple(numbers), first, last)["id"]
     else:
         path = out or Path(f"{codes[: formatting.SHORT_ID]}-codes.csv")
-        _check_free(path, told=out is not None)
+        _refuse_overwrite(path, told=out is not None)
     mint = session.get(f"/v1/mints/{session.identity(codes)}", short=1)
     _write_codes(mint, path)
     if keep:
         session.call(MakersFeature.make, mint["id"], tuple(mint["serials"]))
-    offer = (
+    hint = (
         _("They are among your things: {command}", command=session.line("thing list"))
         if keep
         else _("To offer one here: {command}", command=session.line("thing add CODE"))
     )
     if keep and mint["count"] > _SOLD_TO_STRANGERS:
-        offer += "\n" + _(
+        hint += "\n" + _(
             "Neighbours who do not know you see only your first ten sales or so, and five more each"
             " day. Invite your customers: {command}",
             command=session.line("invite"),
         )
-    answer = {"id": mint["id"], "count": mint["count"], "file": str(path)}
+    result = {"id": mint["id"], "count": mint["count"], "file": str(path)}
     session.out(
-        answer,
+        result,
         lambda: [
-            _("{count} things are numbered. Their codes are in {path}.", **answer, path=path),
+            _("{count} things are numbered. Their codes are in {path}.", **result, path=path),
             _("Print the short code on each thing, as a QR code."),
             _("Keep that file: who has a code can say that the thing is theirs."),
-            offer,
+            hint,
         ],
     )
 
@@ -179,7 +179,7 @@ A sale takes six entries. Nodes store 64 entries from a stranger at first, and 3
 """
 
 
-def _last_ms(typed: str) -> int:
+def _parse_expiry_ms(text: str) -> int:
     """Parse an expiry date into Unix milliseconds.
 
     A period such as a day or month gives its last millisecond. Other text, such as a duration from
@@ -188,12 +188,12 @@ def _last_ms(typed: str) -> int:
     from passby.node.parsing.periods import parse_period
 
     try:
-        return parse_period(typed, formatting.now_ms(), local_zone()).until_ms - 1
+        return parse_period(text, formatting.now_ms(), local_zone()).until_ms - 1
     except UsageError:
-        return moment_option(typed)
+        return moment_option(text)
 
 
-_EACH: Final = re.compile(
+_CONTENT_PER_ITEM: Final = re.compile(
     r"(?:,|\s(?:of|with|à|a|x|×|zu|mit|je|van))?\s*(?<![\w.])(?<!\d,)"
     r"(\d+(?:[.,]\d+)?\s?(?:[mcd]?l|k?g|lit(?:re|er)s?|gramm?s?|kilos?|oz|lbs?))(?!\w)"
     r"(?:\s(?:each|jeweils))?",
@@ -202,33 +202,33 @@ _EACH: Final = re.compile(
 """Matches the content per item with its connecting words, as in "bottles of 500 ml"."""
 
 
-def _content(
-    session: Session, what: tuple[str, ...], amount: str | None
+def _extract_content(
+    session: Session, words: tuple[str, ...], amount: str | None
 ) -> tuple[tuple[str, ...], dict[str, Any]]:
     """Extract the content per item, such as "500 ml", from a product description.
 
     Returns the remaining words, and the product fields `unit` and `content` (empty if no content is
     given). `amount`, the `--amount` option, takes precedence over the description.
     """
-    text = " ".join(what)
-    if not Path(text).expanduser().is_file() and (found := _EACH.search(text, 1)):
-        what = tuple(f"{text[: found.start()]} {text[found.end() :]}".split())
-        amount = amount or found[1]
+    text = " ".join(words)
+    if not Path(text).expanduser().is_file() and (match := _CONTENT_PER_ITEM.search(text, 1)):
+        words = tuple(f"{text[: match.start()]} {text[match.end() :]}".split())
+        amount = amount or match[1]
     if amount is None:
-        return what, {}
-    typed = amount_option(session, amount, None)
-    return what, {"unit": typed.unit.value, "content": typed.value}
+        return words, {}
+    content = amount_option(session, amount, None)
+    return words, {"unit": content.unit.value, "content": content.value}
 
 
-def _said(
-    session: Session, what: Sequence[str], name: str | None, serials: str | None
+def _parse_mint_arguments(
+    session: Session, words: Sequence[str], name: str | None, serials: str | None
 ) -> tuple[Path | None, str | None, str | None]:
     """Parse the arguments of `maker mint` into (serial number file, name, serial range).
 
     The words may be a file path, a count, or a description such as "50 jars of honey". A count N
     gives the range "1..N". Explicit `name` and `serials` options take precedence.
     """
-    text = " ".join(what)
+    text = " ".join(words)
     if not text:
         return None, name, serials
     if Path(text).expanduser().is_file() or (len(text.split()) == 1 and Path(text).suffix):
@@ -239,14 +239,14 @@ def _said(
     from passby.node.parsing.sentence_to_lot import lot_name
     from passby.protocol.units import Unit
 
-    said = read_words(session, what)
-    is_counted = said.amount.unit is Unit.PIECE and said.amount.value > 1
+    parsed = read_words(session, words)
+    is_counted = parsed.amount.unit is Unit.PIECE and parsed.amount.value > 1
     if serials is None and is_counted:
-        serials = f"1..{said.amount.value}"
-    return None, name or (lot_name(said, said.amount) if is_counted else text), serials
+        serials = f"1..{parsed.amount.value}"
+    return None, name or (lot_name(parsed, parsed.amount) if is_counted else text), serials
 
 
-def _check_free(path: Path, *, told: bool) -> None:
+def _refuse_overwrite(path: Path, *, told: bool) -> None:
     if path.exists() and not told:
         raise UsageError(_("{path} is there already.", path=path), "Name another with --out.")
 
@@ -262,17 +262,17 @@ def first_last(text: str) -> list[str]:
     return [first, last or first]
 
 
-def _numbers_in(file: Path) -> list[str]:
+def _read_serials(file: Path) -> list[str]:
     import csv
 
     try:
         with file.open(encoding="utf-8-sig", newline="") as lines:
-            found = [row[0].strip() for row in csv.reader(lines) if row and row[0].strip()]
+            serials = [row[0].strip() for row in csv.reader(lines) if row and row[0].strip()]
     except (OSError, UnicodeDecodeError) as error:
         raise unreadable(file, error) from error
     except csv.Error as error:
         raise UsageError(_("{path} cannot be read: {reason}.", path=file, reason=error)) from None
-    return found[1:] if found and found[0].casefold() in _HEADINGS else found
+    return serials[1:] if serials and serials[0].casefold() in _HEADINGS else serials
 
 
 def _write_codes(mint: dict[str, Any], path: Path) -> None:
@@ -290,14 +290,21 @@ def _write_codes(mint: dict[str, Any], path: Path) -> None:
     with writing(path), path.open("w", encoding="utf-8", newline="") as file:
         rows = csv.writer(file)
         rows.writerow(("serial", "link", "code", "short_code"))
-        short = iter(mint.get("short", ()))
+        short_codes = iter(mint.get("short", ()))
         for serial, link, code in minted_codes(record, mint["serials"]):
             # Spreadsheets preserve "12", but mangle "012" and numbers with many digits.
-            is_kept = re.fullmatch("[1-9][0-9]{0,10}", serial)
-            rows.writerow((serial if is_kept else text_cell(serial), link, code, next(short, "")))
+            is_plain_number = re.fullmatch("[1-9][0-9]{0,10}", serial)
+            rows.writerow(
+                (
+                    serial if is_plain_number else text_cell(serial),
+                    link,
+                    code,
+                    next(short_codes, ""),
+                )
+            )
 
 
-def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:
+def _mint_lines(session: Session, mints: list[dict[str, Any]]) -> list[str]:
     if not mints:
         return [
             _(
@@ -307,13 +314,13 @@ def _minted(session: Session, mints: list[dict[str, Any]]) -> list[str]:
         ]
     rows = [
         [
-            formatting.short(one["id"]),
-            clean(one["product"]["name"]),
-            clean(one["product"].get("batch") or ""),
-            f"{one['count']:,}",
-            formatting.moment(one["at_ms"]),
+            formatting.short(mint["id"]),
+            clean(mint["product"]["name"]),
+            clean(mint["product"].get("batch") or ""),
+            f"{mint['count']:,}",
+            formatting.moment(mint["at_ms"]),
         ]
-        for one in mints
+        for mint in mints
     ]
     return formatting.table(["id", "what", "batch", ">things", "numbered"], rows)
 
@@ -360,7 +367,7 @@ def maker_notice(
     from passby.node.parsing.periods import parse_period
 
     if not everything and not any((gtin, batch, serials, made, older_than)):
-        gtin, batch, text = _minted_in(session, text)
+        gtin, batch, text = _extract_batch(session, text)
     if not everything and not any((gtin, batch, serials, made, older_than)):
         raise UsageError(
             "Which things do you mean?", "Name them by --gtin, --batch or --serials, or add --all."
@@ -380,14 +387,20 @@ def maker_notice(
         period = parse_period(made, formatting.now_ms(), local_zone())
         body["made_ms"] = [period.from_ms, period.until_ms]
     if instead_of:
-        held = session.call(MakersFeature.own_notices)["notices"]
-        former = [one["id"] for one in held if one["id"].startswith(session.identity(instead_of))]
-        if len(former) != 1:
+        own_notices = session.call(MakersFeature.own_notices)["notices"]
+        replaced_ids = [
+            notice["id"]
+            for notice in own_notices
+            if notice["id"].startswith(session.identity(instead_of))
+        ]
+        if len(replaced_ids) != 1:
             raise UsageError("You have no such notice.", session.line("maker answers"))
-        body["replaces"] = former
-    sent = session.call(MakersFeature.notify, **{key: one for key, one in body.items() if one})
+        body["replaces"] = replaced_ids
+    published = session.call(
+        MakersFeature.notify, **{key: value for key, value in body.items() if value}
+    )
     session.out(
-        sent,
+        published,
         lambda: [
             _("It is on its way to every node. Those who have such a thing are told."),
             _("What comes back: {command}", command=session.line("maker answers")),
@@ -395,7 +408,7 @@ def maker_notice(
     )
 
 
-def _minted_in(
+def _extract_batch(
     session: Session, text: Sequence[str]
 ) -> tuple[str | None, str | None, tuple[str, ...]]:
     """Find a registered batch that is named at the start of a notice's text.
@@ -404,23 +417,29 @@ def _minted_in(
     (GTIN, batch, remaining words), or (None, None, all words) if there is no unambiguous match.
     """
     words = " ".join(text).split()
-    while words[1:] and words[0].casefold() in _BEFORE_BATCH:
+    while words[1:] and words[0].casefold() in _BATCH_FILLER_WORDS:
         words = words[1:]
-    mints = [one["product"] for one in session.call(MakersFeature.mints)["mints"]]
+    products = [mint["product"] for mint in session.call(MakersFeature.mints)["mints"]]
     for key in ("batch", "name"):
-        fitting = []
-        for one in mints:
-            named = (one.get(key) or "").casefold().split()
-            said = [word.casefold().strip(",:.") for word in words[: len(named)]]
-            if named and said == named and (one.get("gtin") or one.get("batch")):
-                fitting.append((one.get("gtin"), one.get("batch"), len(named)))
-        if len(set(fitting)) == 1 and len(words) > fitting[0][2]:
-            gtin, batch, end = fitting[0]
+        matches = []
+        for product in products:
+            name_words = (product.get(key) or "").casefold().split()
+            leading_words = [word.casefold().strip(",:.") for word in words[: len(name_words)]]
+            if (
+                name_words
+                and leading_words == name_words
+                and (product.get("gtin") or product.get("batch"))
+            ):
+                matches.append((product.get("gtin"), product.get("batch"), len(name_words)))
+        if len(set(matches)) == 1 and len(words) > matches[0][2]:
+            gtin, batch, end = matches[0]
             return gtin, batch, tuple(words[end:])
     return None, None, tuple(text)
 
 
-_BEFORE_BATCH: Final = frozenset({"batch", "the", "all", "my", "of", "charge", "partij", "lot"})
+_BATCH_FILLER_WORDS: Final = frozenset(
+    {"batch", "the", "all", "my", "of", "charge", "partij", "lot"}
+)
 
 
 @maker_command.add("answers", "passby maker answers", "passby maker answers 3f2a9c01 'Any garage.'")
@@ -434,31 +453,31 @@ def maker_answers(session: Session, *, answer: str | None, text: tuple[str, ...]
     if answer is not None:
         if not text:
             raise UsageError("What do you reply?", session.line(f"maker answers {answer} 'Yes.'"))
-        done = session.call(MakersFeature.reply, session.identity(answer), " ".join(text))
-        session.out(done, lambda: [_("Your reply is on its way.")])
+        result = session.call(MakersFeature.reply, session.identity(answer), " ".join(text))
+        session.out(result, lambda: [_("Your reply is on its way.")])
         return
-    found = session.call(MakersFeature.own_notices)
-    session.out(found, lambda: _answers(session, found["notices"]))
+    response = session.call(MakersFeature.own_notices)
+    session.out(response, lambda: _answer_lines(session, response["notices"]))
 
 
-def _answers(session: Session, notices: list[dict[str, Any]]) -> list[str]:
+def _answer_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     if not notices:
         command = session.line("maker notice recall --batch L7 'Do not use it.'")
         return [_("You have sent no notices yet: {command}", command=command)]
     lines = []
-    for one in notices:
+    for notice in notices:
         lines.append(
-            f"{formatting.short(one['id'])}  {formatting.moment(one['at_ms'])}  "
-            f"{clean(one['text'])}"
+            f"{formatting.short(notice['id'])}  {formatting.moment(notice['at_ms'])}  "
+            f"{clean(notice['text'])}"
         )
-        lines.append("  " + _counted(one))
-        for got in one["answers"]:
-            lines.append(f"  {formatting.short(got['id'])}  {clean(got['text'])}")
-            lines += [f"      {_('you:')} {clean(reply)}" for reply in got["replies"]]
+        lines.append("  " + _owner_count_line(notice))
+        for answer in notice["answers"]:
+            lines.append(f"  {formatting.short(answer['id'])}  {clean(answer['text'])}")
+            lines += [f"      {_('you:')} {clean(reply)}" for reply in answer["replies"]]
     return lines
 
 
-def _counted(notice: dict[str, Any]) -> str:
+def _owner_count_line(notice: dict[str, Any]) -> str:
     if notice["off_by"] >= notice["homes"]:
         return _("Too few homes are counted yet to tell how many have such a thing.")
     return _(

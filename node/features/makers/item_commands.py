@@ -31,21 +31,28 @@ def thing_notices(session: Session, *, thing: tuple[str, ...]) -> None:
 
     Your node finds out by itself. Nobody learns that you have them.
     """
-    found = session.call(MakersFeature.notices, which(session, "owned", thing) if thing else "")
-    session.out(found, lambda: _lines(session, found["notices"]))
+    response = session.call(MakersFeature.notices, which(session, "owned", thing) if thing else "")
+    session.out(response, lambda: _notice_lines(session, response["notices"]))
 
 
-def _lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
-    heard = [one for one in notices if not one["muted"]]
-    if not heard:
+def _notice_lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
+    unmuted = [notice for notice in notices if not notice["muted"]]
+    if not unmuted:
         return [_("No maker has anything to say about your things.")]
     lines = []
-    for one in heard:
-        kind, who = click.style(_(_KINDS[one["kind"]]), bold=True), clean(one["maker_name"])
-        lines.append(f"{kind}  {who}, {formatting.moment(one['at_ms'])}: {clean(one['text'])}")
-        if one["link"]:
-            lines.append(f"  {clean(one['link'])}")
-        lines += [line for thing in one["things"] for line in _about(session, one, thing)]
+    for notice in unmuted:
+        kind, maker_name = (
+            click.style(_(_KINDS[notice["kind"]]), bold=True),
+            clean(notice["maker_name"]),
+        )
+        lines.append(
+            f"{kind}  {maker_name}, {formatting.moment(notice['at_ms'])}: {clean(notice['text'])}"
+        )
+        if notice["link"]:
+            lines.append(f"  {clean(notice['link'])}")
+        lines += [
+            line for thing in notice["things"] for line in _item_lines(session, notice, thing)
+        ]
     return lines + [
         _(
             "You still offer {name} ({warning}). To take it down: {command}",
@@ -58,26 +65,30 @@ def _lines(session: Session, notices: list[dict[str, Any]]) -> list[str]:
     ]
 
 
-def _about(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> list[str]:
-    name, short = clean(thing["name"] or "?"), formatting.short(thing["id"])
-    line = f"  {short}  {name}"
+def _item_lines(session: Session, notice: dict[str, Any], thing: dict[str, Any]) -> list[str]:
+    name, short_id = clean(thing["name"] or "?"), formatting.short(thing["id"])
+    line = f"  {short_id}  {name}"
     if not thing["sure"]:
-        line += _(", if it is one of these: {which}", which=_which(notice))
+        line += _(", if it is one of these: {which}", which=_format_filters(notice))
     if not thing["is_makers_word"]:
-        told = _(
+        caveat = _(
             "Your thing names no maker: this is only the word of {who}.",
             who=clean(notice["maker_name"]),
         )
-        line += f"\n      {told}"
+        line += f"\n      {caveat}"
     answer = thing["answer"]
     if answer is None:
-        ask = session.line(f"thing answer {short} {_('Where can I bring it?')}")
-        return [line, f"      {_('to answer:')} {ask}"] if notice["takes_answers"] else [line]
-    replies = [f"      {clean(one['text'])}" for one in answer["replies"]]
+        answer_command = session.line(f"thing answer {short_id} {_('Where can I bring it?')}")
+        return (
+            [line, f"      {_('to answer:')} {answer_command}"]
+            if notice["takes_answers"]
+            else [line]
+        )
+    replies = [f"      {clean(reply['text'])}" for reply in answer["replies"]]
     return [line, f"      {_('you:')} {clean(answer['text'])}", *replies]
 
 
-def _which(notice: dict[str, Any]) -> str:
+def _format_filters(notice: dict[str, Any]) -> str:
     """Format the batch, serial range, manufacture dates and age that a notice selects."""
     parts = [notice["batch"], "..".join(notice["serials"] or ())]
     if notice["made_ms"]:
@@ -94,29 +105,34 @@ def thing_answer(session: Session, *, thing: tuple[str, ...]) -> None:
 
     The answer goes from neighbour to neighbour, sealed. Say nothing in it that tells who you are.
     """
-    named = thing_in(session, "owned", thing)
-    if not named.rest:
+    item = thing_in(session, "owned", thing)
+    if not item.rest:
         raise UsageError("What do you want to say?", session.line("thing notices"))
-    notices = session.call(MakersFeature.notices, named.id)["notices"]
-    waiting = [one for one in notices if one["takes_answers"] and not _answered(one, named.id)]
-    if not waiting and any(_answered(one, named.id) for one in notices):
+    notices = session.call(MakersFeature.notices, item.id)["notices"]
+    unanswered = [
+        notice
+        for notice in notices
+        if notice["takes_answers"] and not _is_answered(notice, item.id)
+    ]
+    if not unanswered and any(_is_answered(notice, item.id) for notice in notices):
         raise UsageError(
             "You have answered this already: each thing has one answer.",
             _("What its maker replies: {command}", command=session.line("thing notices")),
         )
-    if not waiting:
+    if not unanswered:
         raise UsageError(
             "There is no notice about this that you can answer.", session.line("thing notices")
         )
-    done = session.call(MakersFeature.answer, waiting[0]["id"], named.id, " ".join(named.rest))
-    who = clean(done["maker_name"])
+    result = session.call(MakersFeature.answer, unanswered[0]["id"], item.id, " ".join(item.rest))
+    maker_name = clean(result["maker_name"])
     session.out(
-        done, lambda: [_("Your answer is on its way to {who}, without your name.", who=who)]
+        result,
+        lambda: [_("Your answer is on its way to {who}, without your name.", who=maker_name)],
     )
 
 
-def _answered(notice: dict[str, Any], thing: str) -> bool:
-    return any(one["answer"] and one["id"].startswith(thing) for one in notice["things"])
+def _is_answered(notice: dict[str, Any], thing: str) -> bool:
+    return any(item["answer"] and item["id"].startswith(thing) for item in notice["things"])
 
 
 @command("mute", "passby thing mute Volt", "passby thing mute Volt --off")
@@ -125,10 +141,10 @@ def _answered(notice: dict[str, Any], thing: str) -> bool:
 def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
     """Hear no more of a maker, not even of recalls."""
     name = folded(" ".join(maker))
-    known = (
+    makers = (
         session.call(MakersFeature.notices)["notices"] + session.call(MakersFeature.muted)["makers"]
     )
-    keys = {one["maker"] for one in known if folded(one["maker_name"] or "") == name}
+    keys = {record["maker"] for record in makers if folded(record["maker_name"] or "") == name}
     if len(keys) > 1:
         raise UsageError(
             _("Several makers are called {name}.", name=name),
@@ -140,14 +156,14 @@ def thing_mute(session: Session, *, maker: tuple[str, ...], off: bool) -> None:
             session.line("thing notices"),
         )
     key = keys.pop() if keys else name
-    done = session.call(MakersFeature.mute, key, muted=not off)
-    who = formatting.who(done["maker_name"], done["maker"])
-    told = (
-        _("You hear of {who} again.", who=who)
+    result = session.call(MakersFeature.mute, key, muted=not off)
+    maker_label = formatting.who(result["maker_name"], result["maker"])
+    message = (
+        _("You hear of {who} again.", who=maker_label)
         if off
-        else _("You hear no more of {who}, not even of recalls.", who=who)
+        else _("You hear no more of {who}, not even of recalls.", who=maker_label)
     )
-    session.out(done, lambda: [told])
+    session.out(result, lambda: [message])
 
 
 COMMANDS: Final = (thing_notices, thing_answer, thing_mute)

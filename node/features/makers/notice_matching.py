@@ -68,15 +68,15 @@ class Concerned:
         is_trusted: Callable[[bytes], bool],
         is_silent: Callable[[bytes], bool],
     ) -> None:
-        self._things = things
+        self._inventory = things
         self._notices = notices
         self._clock = clock
         self._is_trusted = is_trusted
-        self._is_silent = is_silent
+        self._is_muted = is_silent
         self._makers: frozenset[bytes] = frozenset()
-        self._new: list[SignedNotice] = []
+        self._new_notices: list[SignedNotice] = []
         self._changed: dict[int, OwnThing] = {}
-        self._news = trio.Event()
+        self._wakeup = trio.Event()
         self.on_concerned = Callbacks[Callable[[Concern], None]]()
         """Callbacks for each notice that applies to the user's items, unless its maker is muted.
 
@@ -84,7 +84,7 @@ class Concerned:
         """
         self.on_looked = Callbacks[Callable[[Sequence[SignedNotice], Sequence[Concern]], None]]()
         """Callbacks for each batch of newly received notices and the matches found among them."""
-        things.on_changed(self._see_thing)
+        things.on_changed(self._on_item_changed)
         notices.on_new(self._see_notices)
 
     def is_heard(self, notice: SignedNotice) -> bool:
@@ -95,54 +95,54 @@ class Concerned:
         """
         return self._is_trusted(notice.author) or not self._makers.isdisjoint(notice.makers)
 
-    def _see_thing(self, thing: OwnThing) -> None:
+    def _on_item_changed(self, thing: OwnThing) -> None:
         if thing.is_here:
             self._changed[thing.number] = thing
-            self._news.set()
+            self._wakeup.set()
 
     def _see_notices(self, notices: Iterable[SignedNotice]) -> None:
-        self._new.extend(notices)
-        self._news.set()
+        self._new_notices.extend(notices)
+        self._wakeup.set()
 
     async def run(self) -> None:
         """Match notices against the inventory and call the callbacks, until cancelled."""
-        next_s = trio.current_time()
+        next_full_scan_s = trio.current_time()
         while True:
-            if trio.current_time() >= next_s:
-                next_s = trio.current_time() + CONCERNED_LOOK_S
+            if trio.current_time() >= next_full_scan_s:
+                next_full_scan_s = trio.current_time() + CONCERNED_LOOK_S
                 self._tell(await self.every())
-            with trio.move_on_at(next_s):
-                await self._news.wait()
+            with trio.move_on_at(next_full_scan_s):
+                await self._wakeup.wait()
                 await trio.sleep(CONCERNED_GATHER_S)
-            begun_s = trio.current_time()
+            started_s = trio.current_time()
             await self._look()
-            await trio.sleep(CONCERNED_RESTS * (trio.current_time() - begun_s))
+            await trio.sleep(CONCERNED_RESTS * (trio.current_time() - started_s))
 
     async def _look(self) -> None:
         """Match the notices that arrived and the items that changed since the previous pass."""
-        self._news = trio.Event()
-        new, self._new = self._new, []
+        self._wakeup = trio.Event()
+        new_notices, self._new_notices = self._new_notices, []
         changed, self._changed = list(self._changed.values()), {}
         if changed:
             self._tell(await self.find(self._notices, changed))
-        if new:
-            found = await self.find(new, self._things.every())
-            self._tell(found)
-            for tell in self.on_looked:
-                tell(new, found)
+        if new_notices:
+            concerns = await self.find(new_notices, self._inventory.every())
+            self._tell(concerns)
+            for callback in self.on_looked:
+                callback(new_notices, concerns)
 
     def _tell(self, found: Iterable[Concern]) -> None:
         for concern in found:
-            if not self._is_silent(concern.notice.author):
-                for tell in self.on_concerned:
-                    tell(concern)
+            if not self._is_muted(concern.notice.author):
+                for callback in self.on_concerned:
+                    callback(concern)
 
     async def every(self) -> list[Concern]:
         """Return all notices that apply to the user's items, most urgent first.
 
         Among notices of one kind, those from an item's own maker come first, and then the newest.
         """
-        return await self.find(self._notices, self._things.every())
+        return await self.find(self._notices, self._inventory.every())
 
     async def about(self, thing: OwnThing) -> list[Concern]:
         """Return the notices that apply to one item, most urgent first, as `every` does."""
@@ -151,38 +151,46 @@ class Concerned:
     async def find(
         self, notices: Iterable[SignedNotice], things: Iterable[OwnThing]
     ) -> list[Concern]:
-        addressed = _Addressed(notices)
-        found: dict[bytes, dict[bytes, tuple[OwnThing, NoticeFit]]] = defaultdict(dict)
-        named: dict[bytes, SignedNotice] = {}
+        index = _NoticeIndex(notices)
+        items_by_notice: dict[bytes, dict[bytes, tuple[OwnThing, NoticeFit]]] = defaultdict(dict)
+        notices_by_id: dict[bytes, SignedNotice] = {}
         makers, now_ms = set(self._makers), self._clock()
-        looks = 0
+        checks = 0
         for thing in things:
-            looks += 1
-            if looks >= LOOKS_AT_ONCE:
-                looks = 0
+            checks += 1
+            if checks >= LOOKS_AT_ONCE:
+                checks = 0
                 await trio.lowlevel.checkpoint()
             product = thing.life.product
             if product is None or not thing.is_here:
                 continue
             if product.maker is not None:
                 makers.add(product.maker)
-            for notice in addressed.about(product):
-                looks += 1
+            for notice in index.about(product):
+                checks += 1
                 fit = fits(notice, product, thing.life.opened_ms, now_ms)
                 if fit is not NoticeFit.NO:
-                    found[notice.id][thing.id] = thing, fit
-                    named[notice.id] = notice
+                    items_by_notice[notice.id][thing.id] = thing, fit
+                    notices_by_id[notice.id] = notice
         self._makers = frozenset(makers)
         concerns = [
-            Concern(named[key], about, _name_maker(named[key].makers, about.values()))
-            for key, about in found.items()
+            Concern(
+                notices_by_id[key],
+                items,
+                _any_names_maker(notices_by_id[key].makers, items.values()),
+            )
+            for key, items in items_by_notice.items()
         ]
         return sorted(
-            (one for one in concerns if one.is_makers_word or self.is_heard(one.notice)),
-            key=lambda one: (
-                _ORDER[one.notice.said.kind],
-                not one.is_makers_word,
-                -one.notice.at_ms,
+            (
+                concern
+                for concern in concerns
+                if concern.is_makers_word or self.is_heard(concern.notice)
+            ),
+            key=lambda concern: (
+                _URGENCY_ORDER[concern.notice.said.kind],
+                not concern.is_makers_word,
+                -concern.notice.at_ms,
             ),
         )
 
@@ -194,18 +202,18 @@ class Concerned:
         Each recall comes with the certainty of the match. `opened_ms` is when the product was
         opened, or None if it is unopened.
         """
-        found: list[tuple[SignedNotice, NoticeFit]] = []
-        for notice in _Addressed(self._notices).about(product):
+        recalls: list[tuple[SignedNotice, NoticeFit]] = []
+        for notice in _NoticeIndex(self._notices).about(product):
             fit = fits(notice, product, opened_ms, self._clock())
-            is_heard = product.maker in notice.makers or (
-                self.is_heard(notice) and not self._is_silent(notice.author)
+            is_credible = product.maker in notice.makers or (
+                self.is_heard(notice) and not self._is_muted(notice.author)
             )
-            if notice.said.kind is NoticeKind.RECALL and fit is not NoticeFit.NO and is_heard:
-                found.append((notice, fit))
-        return found
+            if notice.said.kind is NoticeKind.RECALL and fit is not NoticeFit.NO and is_credible:
+                recalls.append((notice, fit))
+        return recalls
 
 
-class _Addressed:
+class _NoticeIndex:
     """An index of notices by GTIN, or by maker key for notices that have no GTIN."""
 
     def __init__(self, notices: Iterable[SignedNotice]) -> None:
@@ -225,8 +233,8 @@ class _Addressed:
             yield from self._by_maker.get(product.maker, ())
 
 
-def _name_maker(makers: Set[bytes], things: Iterable[tuple[OwnThing, NoticeFit]]) -> bool:
-    return any(one.life.product and one.life.product.maker in makers for one, _ in things)
+def _any_names_maker(makers: Set[bytes], things: Iterable[tuple[OwnThing, NoticeFit]]) -> bool:
+    return any(item.life.product and item.life.product.maker in makers for item, _ in things)
 
 
-_ORDER: Final = {kind: place for place, kind in enumerate(NoticeKind)}
+_URGENCY_ORDER: Final = {kind: place for place, kind in enumerate(NoticeKind)}
