@@ -1,12 +1,13 @@
-"""The notices of all makers: one set, which every node keeps and hands on, whoever has what.
+"""Replication of maker notices: every node stores and forwards the notices of all makers.
 
-Neighbours tell neighbours, so that a notice reaches every node, however far from its maker. Two
-nodes that meet ask each other once for what they lack. From then on each knows what the other has,
-and tells it whatever is new at once. What a break or a full disk has lost is asked for again every
-hour.
+A node stores a notice whether or not it owns an affected item. Notices spread from peer to peer, so
+they reach every node, however far it is from the maker. When two nodes connect, each fetches the
+notices that it lacks. From then on, each knows which notices the other has and pushes new ones
+immediately. The fetch is repeated every hour, to recover notices lost to a broken connection or a
+full disk.
 
-Each notice is judged by itself. Where there are too many, those of makers that nobody here knows go
-first, and the oldest of them.
+Each notice is validated on its own, without the maker's chain. When there are too many, notices
+from makers unknown to the user are evicted first, starting with the oldest.
 """
 
 from __future__ import annotations
@@ -50,47 +51,66 @@ from passby.protocol.maker_notice import (
 NOTICES_PROTOCOL = "/passby/notices/1"
 Passed = AnswerMail | ReplyMail | CountReport
 Taker = Callable[[Passed, PeerId], Awaitable[NoticeStatus]]
-"""Takes what goes along the ways of notices; returns what became of it."""
+"""Handler for an answer, reply or count report from a peer. Returns the response status."""
 log = logging.getLogger(__name__)
 
 NOTICES_MAX: Final = 4096
-"""Notices of all makers, 4 MB: more than a year of what the EU's Safety Gate lists."""
+"""Maximum number of maker notices stored in total (4 MB).
+
+This is more than the EU's Safety Gate lists in a year.
+"""
 NOTICES_OF_MAKER_MAX: Final = 64
-"""Of one maker: a large one recalls something every month."""
+"""Maximum number of notices stored per maker. A large maker issues a recall every month."""
 NOTICES_OF_UNKNOWN_MAX: Final = 2048
-"""Of makers whom nobody here knows, all together: half is left for those that matter here. Keys
-cost nothing, so the neighbour that has brought most loses its oldest first."""
+"""Maximum total number of notices stored from makers that are unknown to the user.
+
+This leaves half of the space for known makers. Creating keys costs nothing, so eviction is by peer:
+the peer that delivered the most of these notices loses its oldest first.
+"""
 NOTICES_REFUSED_MAX: Final = 2048
-"""Notices remembered that had to go, so that neighbours do not bring them again."""
+"""Maximum number of dropped notices remembered, so that peers do not send them again."""
 
 PEERS_LOOK_S: Final = 5
-"""How often it is seen who has come: a node that wakes hears of a recall within seconds."""
+"""Seconds between checks for newly connected peers with which to exchange notices.
+
+The interval is short so that a node that comes online receives a recall within seconds.
+"""
 NOTICES_ASKED_AGAIN_S: Final = 3600
-"""How often a neighbour is asked again for what it did not get through."""
+"""Seconds between repeated fetches from a peer, which recover any missed notices."""
 NOTICES_ASKED_IN_A_ROW_MAX: Final = 64
-"""Answers taken from a neighbour in a row: all that it may hold, twice."""
+"""Maximum number of consecutive fetch requests to one peer.
+
+This is enough to transfer twice the number of notices that a peer may store.
+"""
 NOTICES_RETRY_S: Final = 60
-"""Until a neighbour that takes nothing now is tried again."""
+"""Seconds to wait before retrying a peer that failed or could not accept notices."""
 NOTICES_PEER_BYTES_PER_S: Final = 4 * 1024
-"""Bytes of notices that one neighbour may have or bring, on average: two long ones a second."""
+"""Rate limit for notice traffic to and from one peer, in bytes per second.
+
+This allows two notices of the maximum size per second.
+"""
 NOTICES_PEER_BURST: Final = 8 * 2**20
-"""And at once: all that there are."""
+"""Burst size of the per-peer limit on notice traffic, in bytes. Fits all stored notices."""
 PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers whose rate limit state is tracked.
+
+The oldest peer is evicted first, which resets its limit.
+"""
 
 
 class _KeptNotice(msgspec.Struct, frozen=True):
-    """A notice as it travels, and which peer brought it first; "" for an own one."""
+    """A stored notice in wire format, and the peer that delivered it first ("" if our own)."""
 
     raw: bytes
     brought_by: str
 
 
 class NoticeSet:
-    """What this node holds of them.
+    """The persistent, size-limited set of maker notices that this node stores.
 
     Attributes:
-        is_known: tells whether a notice means something to this home.
+        is_known: predicate for whether a notice comes from a maker known to the user. Other notices
+            are evicted first.
     """
 
     def __init__(
@@ -103,42 +123,46 @@ class NoticeSet:
         for key, one in list(self._kept.items()):
             try:
                 self._held[key] = signed_notice(read_record(one.raw, 0)[0])
-            except RemoteError as error:  # another version has taken it
+            except RemoteError as error:  # stored by a different version of passby
                 log.info("a notice is dropped: %s", error)
                 self._kept.drop(key)
         self._refused: OrderedDict[bytes, None] = OrderedDict()
-        """Short ids of those that had to go."""
+        """Short IDs of the notices that were dropped and must not be accepted again."""
         self._short = {_short(key) for key in self._held}
         self.on_new = Callbacks[Callable[[Iterable[SignedNotice]], None]]()
-        """Called with notices that are new here."""
+        """Callbacks that receive each batch of newly stored notices."""
         self.drop_old()
 
     def __iter__(self) -> Iterator[SignedNotice]:
-        """Yield all that are held, the one that came first before the others."""
+        """Iterate over a snapshot of the stored notices, in order of arrival."""
         return iter(list(self._held.values()))
 
     def get(self, notice: bytes) -> SignedNotice | None:
-        """Return a notice by its id; None if it is not held."""
+        """Return the notice with this ID, or None if it is not stored."""
         return self._held.get(notice)
 
     def brought_by(self, notice: bytes) -> str | None:
-        """Return which peer brought a notice first, "" for an own one; None if it is not held."""
+        """Return the notice's upstream peer, which is the peer that delivered it first.
+
+        Returns "" for a notice that this node published, and None if the notice is not stored.
+        """
         kept = self._kept.get(notice)
         return None if kept is None else kept.brought_by
 
     def known(self) -> list[bytes]:
-        """Return the short ids of all that need not be brought."""
+        """Return the short IDs of the notices that peers need not send: stored or dropped ones."""
         return [*map(_short, self._held), *self._refused]
 
     def is_news(self, notice: bytes) -> bool:
-        """Tell whether a notice would be taken, if there is room."""
+        """Return whether the notice with this ID is neither stored nor recently dropped."""
         short = _short(notice)
         return short not in self._short and short not in self._refused
 
     def add(self, notices: Iterable[SignedNotice], brought_by: str) -> list[SignedNotice]:
-        """Take notices whose signatures were checked; return those that are new and stay.
+        """Store notices whose signatures the caller has verified.
 
-        They are on disk once the maps are saved; only then tell others, by `tell`.
+        Returns the notices that are new and survived replacement and eviction. They are not durable
+        until the maps are saved, so call `tell` only after saving.
         """
         now_ms, new = self._clock(), []
         for notice in notices:
@@ -153,19 +177,19 @@ class NoticeSet:
         return [notice for notice in new if notice.id in self._held]
 
     def tell(self, notices: Iterable[SignedNotice]) -> None:
-        """Tell who listens of notices that are new."""
+        """Call the `on_new` callbacks with newly stored notices."""
         for tell in self.on_new:
             tell(notices)
 
     def drop_old(self) -> None:
-        """Let go of what holds no longer."""
+        """Remove the notices that have expired."""
         now_ms = self._clock()
         for notice in self:
             if notice.until_ms <= now_ms:
                 self._drop(notice.id)
 
     def _drop_replaced(self, authors: Set[bytes]) -> None:
-        """Let go of what these makers have said anew. Nobody replaces another's notice."""
+        """Remove notices that these makers have superseded. Only its author can replace a notice."""
         own = [one for one in self._held.values() if one.author in authors]
         replaced = {(one.author, former) for one in own for former in one.replaces}
         for notice in own:
@@ -209,12 +233,16 @@ class NoticeSet:
 
 
 def _short(notice: bytes) -> bytes:
-    """Return an id as questions name it."""
+    """Return the short form of a notice ID, as used in fetch requests."""
     return notice[:NOTICE_SHORT_ID]
 
 
 class Spreading:
-    """Brings and fetches notices, and carries what goes along their ways."""
+    """Client and server of the notices protocol, which exchanges maker notices with peers.
+
+    It also transports answers, replies and count reports, and passes incoming ones to the `take`
+    handler.
+    """
 
     def __init__(self, network: Network, notices: NoticeSet, kept: KeptMaps, take: Taker) -> None:
         self._network = network
@@ -222,7 +250,7 @@ class Spreading:
         self._kept = kept
         self._take = take
         self._has: dict[PeerId, set[bytes]] = {}
-        """What each neighbour that has asked here is known to have, by short ids."""
+        """Short IDs of the notices that each peer is known to have, once it has sent a fetch."""
         self._keeping: dict[PeerId, trio.CancelScope] = {}
         self._news = trio.Event()
         self._moved = Buckets[PeerId](
@@ -231,7 +259,7 @@ class Spreading:
         network.handle(NOTICES_PROTOCOL, self._serve)
 
     async def run(self) -> None:
-        """Keep all neighbours up to date, until cancelled."""
+        """Run one notice sync task per connected peer, until cancelled."""
         async with trio.open_nursery() as nursery:
             while True:
                 here = self._network.connected_since()
@@ -246,7 +274,7 @@ class Spreading:
                 await trio.sleep(PEERS_LOOK_S)
 
     async def add(self, notices: Iterable[SignedNotice], brought_by: PeerId) -> None:
-        """Take notices whose signatures were checked, and tell everybody what is new."""
+        """Store and save verified notices, then announce new ones to callbacks and peers."""
         new = self._notices.add(notices, brought_by)
         if new:
             await self._kept.save()
@@ -255,21 +283,25 @@ class Spreading:
             self._news = trio.Event()
 
     def neighbours(self) -> Mapping[PeerId, float]:
-        """Return who is connected now, and since when."""
+        """Return the connected peers, each with the time at which it connected."""
         return self._network.connected_since()
 
-    # --- to a neighbour ----------------------------------------------------------------------
+    # --- client side -------------------------------------------------------------------------
 
     async def _keep(self, peer: PeerId, scope: trio.CancelScope) -> None:
         with scope:
             try:
                 await self._keep_up(peer)
-            except Exception:  # logged whole
-                # Ours, or a library's; the node lives on, and this neighbour asks by itself.
+            except Exception:  # logged with its traceback
+                # A bug in passby or a library. The node keeps running, and the peer can still fetch
+                # notices from us.
                 log.exception("a bug in telling %s of notices", peer)
 
     async def _keep_up(self, peer: PeerId) -> None:
-        """Tell a neighbour what is new, and ask it now and then, until cancelled."""
+        """Push new notices to a peer and periodically fetch its notices, until cancelled.
+
+        Returns early if the peer does not support this protocol version.
+        """
         next_ask_s = trio.current_time()
         while True:
             news, wait_s = self._news, NOTICES_ASKED_AGAIN_S
@@ -293,7 +325,7 @@ class Spreading:
                 await news.wait()
 
     async def _fetch(self, peer: PeerId) -> None:
-        """Get from a neighbour all that is lacking here."""
+        """Fetch from a peer the notices that this node lacks."""
         for _ in range(NOTICES_ASKED_IN_A_ROW_MAX):
             asked = encode_notice_message(NoticesAsked(frozenset(self._notices.known())))
             answer = await ask(
@@ -305,12 +337,13 @@ class Spreading:
             self._note(peer, notices)
             new = [notice.id for notice in notices if self._notices.is_news(notice.id)]
             await self.add(notices, peer)
-            # What is dated ahead is not taken yet, and would come again at once.
+            # Stop if none was accepted. Notices dated in the future would be returned again at
+            # once.
             if all(map(self._notices.is_news, new)):
                 return
 
     async def _bring(self, peer: PeerId) -> bool:
-        """Tell a neighbour what it lacks; return False if it takes nothing now."""
+        """Push the notices that a peer lacks. Return False if the peer cannot accept them now."""
         while (has := self._has.get(peer)) is not None:
             told = list(_first(notice for notice in self._notices if _short(notice.id) not in has))
             if not told:
@@ -321,7 +354,11 @@ class Spreading:
         return True
 
     async def say(self, peer: PeerId, message: NoticeMessage) -> NoticeStatus:
-        """Hand something on to a neighbour; return what became of it."""
+        """Send a message of the notices protocol to a peer and return the response status.
+
+        Raises:
+            RemoteError: the request failed or the response is malformed.
+        """
         framed = _framed(encode_notice_message(message))
         answer = await ask(self._network, peer, NOTICES_PROTOCOL, framed, 1)
         try:
@@ -333,10 +370,10 @@ class Spreading:
         if (has := self._has.get(peer)) is not None:
             has.update(_short(notice.id) for notice in notices)
             if len(has) > 2 * NOTICES_ASKED_MAX:
-                # Of what is not held here, it does not matter who has it.
+                # Bound the set by forgetting notices that this node does not store.
                 has.intersection_update(_short(notice.id) for notice in self._notices)
 
-    # --- from a neighbour --------------------------------------------------------------------
+    # --- server side -------------------------------------------------------------------------
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
@@ -344,7 +381,7 @@ class Spreading:
             if self._moved.take(stream.peer, trio.current_time(), len(data)):
                 answer = await self._answer(stream.peer, parse_notice_message(data))
             else:
-                # Unread: hundreds of signatures could stand in it.
+                # Rate limited. Do not parse the request, which could hold hundreds of signatures.
                 answer = b"" if is_question(data) else bytes([NoticeStatus.NOT_NOW])
             await stream.send_all(_framed(answer))
 
@@ -365,7 +402,11 @@ class Spreading:
         return NoticeStatus.TAKEN
 
     def _lacking(self, peer: PeerId, known: frozenset[bytes]) -> bytes:
-        """Return notices that a neighbour lacks, as many as fit into an answer."""
+        """Build a fetch response with as many of the notices that a peer lacks as will fit.
+
+        Also records `known` as the notices that the peer has. The response is empty if it would
+        exceed the peer's rate limit.
+        """
         told: Sequence[SignedNotice] = list(
             _first(notice for notice in self._notices if _short(notice.id) not in known)
         )
@@ -378,7 +419,7 @@ class Spreading:
 
 
 def _first(notices: Iterable[SignedNotice]) -> Iterator[SignedNotice]:
-    """Yield as many notices as go together."""
+    """Yield the leading notices that together fit into `NOTICES_ANSWER_MAX` bytes."""
     size = 0
     for notice in notices:
         size += len(notice.raw)

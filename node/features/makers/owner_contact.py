@@ -1,9 +1,9 @@
-"""Makers and owners, in touch without a list of customers.
+"""Contact between makers and the owners of their products, without a customer list.
 
-A maker's notice goes to every node (`maker_notices`), and each looks whether it is about
-something here (`concerned`). An owner may answer under a name for that one thing (`answers`); the
-answer goes back from neighbour to neighbour, and so does a number of homes with noise in it
-(`maker_answers`).
+A maker's notice is replicated to every node (`notice_replication`), and each node checks whether
+the notice applies to one of its items (`notice_matching`). An owner may answer under a pseudonym
+for that one item (`Answers`). The answer travels back to the maker from peer to peer, as does a
+noisy count of owners (`anonymous_replies`).
 """
 
 from __future__ import annotations
@@ -57,23 +57,35 @@ from passby.protocol.payloads import Genesis, decode_payload, plain_text
 from passby.protocol.sealed_box import BoxKey
 
 ENTRY_ROOM: Final = 600
-"""Bytes that a notice has besides its payload: signature, entry with eight refs, and salt."""
+"""Bytes reserved in a notice besides its payload: signature, entry with 8 refs, and salt."""
 OWN_LOOKED_AT: Final = 64
-"""Own last entries that are looked at after a start, for a notice that a crash kept here."""
+"""Number of this device's latest entries scanned at startup for notices unsent in a crash."""
 MINTS_LOOKED_AT: Final = 4096
-"""Last entries of another own device among which a mint is looked for: ten years' worth."""
+"""Number of latest entries searched for a mint on each of the maker's other devices.
+
+This is about ten years' worth of entries.
+"""
 MUTED_MAX: Final = 1024
-"""Makers of whom the person wants to hear no more."""
+"""Maximum number of makers that the user can mute."""
 COUNT_NEWS_S: Final = 7 * 24 * 3600
-"""How old a notice may be that is still counted: who sleeps for longer is left out."""
+"""Maximum age in seconds of a notice to whose owner count this node still contributes.
+
+Nodes that are offline for longer are left out of the count.
+"""
 COUNT_THING_AGAIN_S: Final = 30 * 24 * 3600
-"""A thing counts once in that time. Who sends many notices about it would else see through the
-noise, as it differs each time."""
+"""Seconds before the same item can count as 1 in an owner count again.
+
+The noise differs for each notice, so a maker could otherwise average it out by sending many notices
+about one item.
+"""
 log = logging.getLogger(__name__)
 
 
 class MakerContact:
-    """What makers say to owners, and owners to makers."""
+    """Entry point for the maker features: notices, muting, serial numbers and answers.
+
+    It serves the user both as a maker and as an owner of makers' products.
+    """
 
     def __init__(self, home: Participant, things: OwnThings) -> None:
         self._chains = home.chains
@@ -83,7 +95,7 @@ class MakerContact:
         self._kept = kept = carried.kept
         self._muted = kept.map("muted", int, MUTED_MAX)
         self._counted = kept.map("counted", int, THINGS_MAX)
-        """When a thing here was counted last."""
+        """When each item last counted in an owner count, in Unix milliseconds by item ID."""
         self.notices, self.counting = carried.held, carried.counting
         self.concerned = Concerned(
             things, self.notices, self._clock, home.circle.has, self.is_silent
@@ -94,19 +106,23 @@ class MakerContact:
         self.concerned.on_looked(self._count)
 
     async def run(self) -> None:
-        """Take part, until cancelled."""
+        """Recover unsent notices, then match notices against the inventory until cancelled."""
         await self._take_up_own()
         await self.concerned.run()
 
     async def notify(
         self, said: MakerNotice, until_ms: int, replaces: Sequence[bytes] = ()
     ) -> SignedNotice:
-        """Tell whoever has a thing; the notice is on disk when this returns, and then goes out.
+        """Sign and publish a maker notice. The notice is durable on return and then spreads.
 
         Args:
-            said: what is told, and for which things; answers are taken.
-            until_ms: until when it holds, Unix milliseconds.
-            replaces: own notices that it takes the place of.
+            said: the content of the notice and the filters that select items. The key for
+                encrypting answers is added to it.
+            until_ms: the expiry time, in Unix milliseconds.
+            replaces: the IDs of this maker's earlier notices that it supersedes.
+
+        Raises:
+            UsageError: the notice is invalid or too long, or the expiry time is out of range.
         """
         said = msgspec.structs.replace(said, box=self.answers.box)
         said = for_all_devices(said, self._chains.reader, self._chains.author)
@@ -128,12 +144,12 @@ class MakerContact:
         return notice
 
     def own(self) -> list[SignedNotice]:
-        """Return the own notices that still hold, the newest first."""
+        """Return the stored notices that this device published, newest first."""
         own = [one for one in self.notices if one.author == self._chains.author]
         return sorted(own, key=lambda one: -one.at_ms)
 
     async def _take_up_own(self) -> None:
-        """Send out what was written before a crash, and not sent."""
+        """Distribute notices that were appended to our chain but not sent before a crash."""
         me = self._chains.author
         last = self._chains.reader.log(me, None, OWN_LOOKED_AT)
         said = [
@@ -144,18 +160,18 @@ class MakerContact:
         except LocalError as error:
             log.warning("a notice of yours waits for the next start: %s", error)
 
-    # --- whom one hears ----------------------------------------------------------------------
+    # --- muting and counting -----------------------------------------------------------------
 
     def is_silent(self, author: bytes) -> bool:
-        """Tell whether the person wants to hear nothing of a maker."""
+        """Return whether the user has muted or blocked this maker."""
         return author in self._muted or self._blocking.has(author)
 
     def muted(self) -> list[bytes]:
-        """Return the makers of whom the person wants to hear no more."""
+        """Return the public keys of the makers that the user has muted."""
         return [author for author, _ in self._muted.items()]
 
     async def mute(self, author: bytes, *, silent: bool) -> None:
-        """Hear no more of a maker, or hear of it again."""
+        """Mute a maker, or unmute it if `silent` is false. Durable on return."""
         if silent:
             self._muted.put(author, self._clock())
         else:
@@ -166,7 +182,11 @@ class MakerContact:
         return notice.author == self._chains.author or self.concerned.is_heard(notice)
 
     def _count(self, new: Sequence[SignedNotice], concerns: Sequence[Concern]) -> None:
-        """Have this home counted for notices that are new; see `maker_answers`."""
+        """Contribute to the owner count of each newly received notice (see `anonymous_replies`).
+
+        The contribution is 1 only if the maker is not muted and an item that was not counted
+        recently definitely matches.
+        """
         now_ms = self._clock()
         about = {concern.notice.id: concern.things for concern in concerns}
         for notice in new:
@@ -185,7 +205,11 @@ class MakerContact:
 
 
 def for_all_devices(said: MakerNotice, reader: SqliteReader, author: bytes) -> MakerNotice:
-    """Return a notice that is also for the things of the maker's other devices."""
+    """Extend a notice so that it also covers items registered by the maker's other devices.
+
+    Adds the certificates that prove that those devices belong to the same person as `author`. The
+    notice is returned unchanged if there is no such device or `author` has no public certificate.
+    """
     own = _begun(reader, author)
     if own is None:
         return said
@@ -203,7 +227,10 @@ def _has_minted(reader: SqliteReader, device: bytes) -> bool:
 
 
 def _begun(reader: SqliteReader, device: bytes) -> MakersDevice | None:
-    """Return the proof whose device it is; None where that is not shown, as on a trip."""
+    """Return the proof of who owns a device, taken from the device's genesis entry.
+
+    Returns None if that entry is unavailable or hides the owner, as it does for a trip device.
+    """
     first = reader.record_at(device, 1)
     if first is None or first.payload is None:
         return None
@@ -216,7 +243,7 @@ def _begun(reader: SqliteReader, device: bytes) -> MakersDevice | None:
     return MakersDevice(first.entry.raw, said.certificate_salt, said.certificate)
 
 
-# Notices from the makers of own things: each once, however many things it is about.
+# User notifications for maker notices: one per notice, however many items it applies to.
 
 _SAID: Final[dict[NoticeKind, Callable[..., str]]] = {
     NoticeKind.RECALL: lambda **told: _("{who} recalls {thing}: {text}", **told),
@@ -227,13 +254,19 @@ _SAID: Final[dict[NoticeKind, Callable[..., str]]] = {
 }
 
 THINGS_NOTICED_MAX: Final = 100
-"""Things for which a maker's notice is remembered as told: a shop with more hears it once."""
+"""Maximum number of items per maker notice that are recorded as already notified.
+
+A shop with more affected items still gets only one notification.
+"""
 
 
 def tell_of_makers(
     makers: MakerContact, book: NoticeStore, clock: Clock, language: Catalogue | None = None
 ) -> None:
-    """Have the person hear what makers say about things here, and what they reply."""
+    """Register callbacks that notify the user of matching notices and of makers' replies.
+
+    The notifications are translated into `language` and added to the store `book`.
+    """
 
     def see_concern(concern: Concern) -> None:
         with use_catalogue(language):
@@ -248,9 +281,10 @@ def tell_of_makers(
 
 
 def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
-    """Note what a maker says of things here, unless it was noted of all of them before.
+    """Add a user notification for a maker notice that applies to the user's items.
 
-    So the person hears it again for what came since, and for nothing else.
+    Items that an earlier notification covered are skipped, so the user is notified again only for
+    items added since.
     """
     notice, said = concern.notice, concern.notice.said
     about = list(concern.things.values())[:THINGS_NOTICED_MAX]
@@ -276,7 +310,7 @@ def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
 
 
 def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: GivenAnswer) -> None:
-    """Note what a maker has replied to an answer."""
+    """Add a user notification for the maker's latest reply to one of the user's answers."""
     found, reply = makers.notices.get(notice), answer.replies[-1]
     who = "?" if found is None else found.said.maker
     text = shortened(_("{who} replies: {text}", who=who, text=reply.text))
@@ -286,7 +320,7 @@ def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: G
 
 
 def which_ones(said: MakerNotice) -> str:
-    """Return which of its things a maker means, as far as something on them tells."""
+    """Describe for the user which batch, serial numbers, dates and age a notice selects."""
     parts = []
     if said.batch is not None:
         parts.append(_("of batch {batch}", batch=said.batch))
@@ -309,24 +343,30 @@ def _named(notice: bytes, thing: bytes) -> str:
     return notice_id("maker", notice, thing)
 
 
-# What owners answer to makers, and makers to them: under a name for one thing, and sealed.
+# Owners' answers to makers, and makers' replies. Both are encrypted, and answers are pseudonymous.
 #
-# The name is a key made from a secret of the home and the thing's id. So all answers about one
-# thing are from the same name, those about two things of a home from two, and after it was handed
-# on the thing has another.
+# The pseudonym is a key derived from a secret of this node and the item's ID. All answers about one
+# item therefore share a pseudonym, two items on one node have different pseudonyms, and an item
+# gets a new pseudonym when it changes owner.
 
 ANSWERS_MAX: Final = 4096
-"""Own answers remembered, so that each is given once."""
+"""Maximum number of sent answers remembered, so that no answer is sent twice."""
 ANSWERS_GOT_MAX: Final = 100_000
-"""Answers that a maker keeps, 100 MB: one in ten owners of a million things."""
+"""Maximum number of owners' answers that a maker stores (100 MB).
+
+This is enough for one in ten owners of a million items.
+"""
 REPLIES_MAX: Final = 8
-"""Replies to one answer: what needs more is better said by a call."""
+"""Maximum number of replies that a maker can send to one answer.
+
+A longer conversation is better held by phone.
+"""
 _MAKER: Final = b""
-"""Stands for the box key of this home as a maker, where those of things have the thing's id."""
+"""Used in place of an item ID to derive the encryption key that this node has as a maker."""
 
 
 class MakerReply(msgspec.Struct, frozen=True):
-    """What a maker has said to an answer, and when it came."""
+    """A maker's reply to one of the user's answers, with the time at which it arrived."""
 
     id: bytes
     at_ms: int
@@ -334,7 +374,7 @@ class MakerReply(msgspec.Struct, frozen=True):
 
 
 class GivenAnswer(msgspec.Struct, frozen=True):
-    """What the owner of a thing has answered to a notice."""
+    """An answer that the user sent to a maker notice about one item, with the replies."""
 
     mail: bytes
     thing: bytes
@@ -344,7 +384,11 @@ class GivenAnswer(msgspec.Struct, frozen=True):
 
 
 class GotAnswer(msgspec.Struct, frozen=True):
-    """What somebody has answered, of whom only the name for their one thing is known."""
+    """An answer that this node received as a maker, with the replies sent to it.
+
+    The sender is known only by `name`, the pseudonym for their item. `box` is the key for
+    encrypting replies.
+    """
 
     notice: bytes
     name: bytes
@@ -355,7 +399,7 @@ class GotAnswer(msgspec.Struct, frozen=True):
 
 
 class Answers:
-    """Gives answers and gets them."""
+    """Sends, receives and stores owners' encrypted answers to notices and makers' replies."""
 
     def __init__(self, chains: Chains, carried: MakerNotices, secret: bytes) -> None:
         self._chains = chains
@@ -365,18 +409,18 @@ class Answers:
         self._secret = secret
         kept = carried.kept
         self._given = kept.map("given", GivenAnswer, ANSWERS_MAX)
-        """By notice and thing."""
+        """The answers that the user has sent, keyed by notice ID followed by item ID."""
         self._got = kept.map("got", GotAnswer, ANSWERS_GOT_MAX)
-        """By the id of the answer."""
+        """The answers received as a maker, keyed by answer ID."""
         self._names = {one.notice + one.name for _, one in self._got.items()}
-        """Who has answered what."""
+        """Notice ID followed by pseudonym for each received answer, to accept only one per item."""
         self.on_reply = Callbacks[Callable[[bytes, GivenAnswer], None]]()
-        """Called with the notice and the own answer that a maker has replied to."""
+        """Callbacks for a maker's reply. They receive the notice ID and the updated answer."""
         carried.take_answer, carried.take_reply = self._take_answer, self._take_reply
 
     @property
     def box(self) -> bytes:
-        """The key to which answers to own notices are sealed."""
+        """The public key with which owners encrypt their answers to this node's notices."""
         return self._box_of(_MAKER).public
 
     def _box_of(self, thing: bytes) -> BoxKey:
@@ -388,11 +432,19 @@ class Answers:
     # --- as an owner -------------------------------------------------------------------------
 
     def given(self, notice: bytes, thing: bytes) -> GivenAnswer | None:
-        """Return what was answered to a notice about a thing; None for nothing."""
+        """Return the answer that the user sent to a notice about an item, or None."""
         return self._given.get(notice + thing)
 
     async def give(self, notice: SignedNotice, thing: bytes, text: str) -> GivenAnswer:
-        """Answer a notice about a thing, once; it is on disk when this returns, and goes out."""
+        """Sign, encrypt and queue the user's answer to a notice about an item.
+
+        The answer is durable on return and is forwarded in the background.
+
+        Raises:
+            RefusedError: the maker accepts no answers, the user has already answered for this item,
+                or the notice is no longer stored.
+            UsageError: the text is empty or too long.
+        """
         if notice.said.box is None:
             raise RefusedError("This maker takes no answers.")
         if self.given(notice.id, thing) is not None:
@@ -410,11 +462,19 @@ class Answers:
     # --- as a maker --------------------------------------------------------------------------
 
     def got(self, notice: bytes) -> dict[bytes, GotAnswer]:
-        """Return the answers to an own notice by their ids, the first one first."""
+        """Return the answers received for one of this node's notices, by ID, oldest first."""
         return {key: one for key, one in self._got.items() if one.notice == notice}
 
     async def reply(self, answer: bytes, text: str) -> GotAnswer:
-        """Reply to an answer. It is on disk when this returns, and then goes out."""
+        """Encrypt and queue the maker's reply to an owner's answer, and return the updated answer.
+
+        The reply is durable on return and is forwarded in the background.
+
+        Raises:
+            RefusedError: the answer or the route to its sender is unknown, or the answer already
+                has `REPLIES_MAX` replies.
+            UsageError: the text is empty or too long.
+        """
         got = self._got.get(answer)
         if got is None:
             raise RefusedError("There is no such answer.", "`passby maker answers` shows them.")
@@ -437,7 +497,7 @@ class Answers:
         except RemoteError:
             raise RefusedError("What is given as the key for answers is none.") from None
 
-    # --- what comes --------------------------------------------------------------------------
+    # --- incoming messages -------------------------------------------------------------------
 
     async def _take_answer(self, mail: AnswerMail, came_from: PeerId) -> NoticeStatus:
         if mail.id in self._got:
@@ -446,7 +506,7 @@ class Answers:
         if words is None or not are_signed(words, mail.notice) or not words.key or not words.box:
             log.info("an answer that is not from whom it names is not kept")
             return NoticeStatus.TAKEN
-        # A thing has one answer. Whoever sends more under its name has changed their node for it.
+        # Store one answer per item. Only a modified node sends more under the same pseudonym.
         if mail.notice + words.key not in self._names:
             if len(self._names) >= 2 * ANSWERS_GOT_MAX:
                 self._names = {one.notice + one.name for _, one in self._got.items()}
@@ -477,9 +537,10 @@ class Answers:
         return NoticeStatus.TAKEN
 
     def _opened(self, sealed: bytes, thing: bytes) -> OwnerWords | None:
-        """Return what was sealed to a key of this home; None if it cannot be read.
+        """Decrypt an answer or reply with the key for `thing`, or return None if that fails.
 
-        Who has brought it cannot see inside, and would bring it again for ever if it were refused.
+        Callers still acknowledge an unreadable message. The peer that delivered it cannot see its
+        content, and would resend it for ever if it were refused.
         """
         try:
             return unseal_words(sealed, [self._box_of(thing)])
@@ -489,7 +550,7 @@ class Answers:
 
 
 def _plain(text: str) -> str:
-    """Return words as they are sealed."""
+    """Normalise the text of an answer or reply, raising `UsageError` if it is empty."""
     said = plain_text(text)
     if not said:
         raise UsageError("An answer needs words.")

@@ -1,4 +1,7 @@
-"""What makers say about things at home: recalls first, in words that tell how sure it is."""
+"""Web UI for maker notices about the user's items: display, answering and muting.
+
+Recalls come first, and each notice says how certain it is that it applies to the item.
+"""
 
 from __future__ import annotations
 
@@ -25,17 +28,17 @@ _SAFE_LINK: Final = "https://"
 
 
 class MakerWord(NamedTuple):
-    """A notice about one thing.
+    """View model of one maker notice for one item.
 
     Attributes:
-        id, maker: hex.
-        sign: an icon for its kind.
-        title: what kind of notice it is, and whose.
-        doubt: why it may not be true of this thing; "" if it is sure.
-        link: the maker's page, "" for none.
-        answer: what was answered; "" for nothing yet.
-        replies: what the maker has said to that.
-        is_open: it is a recall that waits for this person.
+        id, maker: the notice ID and the maker's public key, in hex.
+        sign: the name of the icon for the kind of notice.
+        title: a heading that names the maker and the kind of notice.
+        doubt: why the notice may not apply to this item, or "" if it certainly does.
+        link: the maker's HTTPS link, or "" if there is none.
+        answer: the user's answer, or "" if the user has not answered yet.
+        replies: the maker's replies to that answer.
+        is_open: whether this is a recall that the user has neither answered nor muted.
     """
 
     id: str
@@ -56,7 +59,7 @@ class MakerWord(NamedTuple):
 
 
 async def _words(visit: RequestContext, thing: dict[str, Any]) -> Markup:
-    """Show what makers say about a thing at home, the most urgent first."""
+    """Render the maker notices for the page of an inventory item, most urgent first."""
     told = [
         _word(visit, one, about)
         for one in await _notices(visit, thing["id"])
@@ -74,7 +77,7 @@ async def _notices(visit: RequestContext, thing: str = "") -> list[dict[str, Any
 
 
 async def _recalled(visit: RequestContext) -> list[HomeRow]:
-    """Return the things at home that their makers call back, as long as nobody has answered."""
+    """Return a home page row for each item with a recall that is not answered or muted."""
     found = []
     for notice in await _notices(visit):
         for about in notice["things"]:
@@ -123,7 +126,7 @@ def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) 
 
 
 async def answer(visit: RequestContext) -> Response:
-    """Answer a maker, who does not learn whose the thing is."""
+    """Handle the form that sends an anonymous answer to a maker notice."""
     notice = visit.form.get("notice", "-")
     body = {"thing": visit.part("id"), "text": visit.form.get("answer", "")}
     await visit.do(visit.node.feature(MakersFeature).answer, notice, **body)
@@ -131,7 +134,7 @@ async def answer(visit: RequestContext) -> Response:
 
 
 async def mute(visit: RequestContext) -> Response:
-    """Hear nothing more of a maker, or hear it again."""
+    """Handle the form that mutes or unmutes a maker."""
     body = {"maker": visit.form.get("maker", ""), "muted": "again" not in visit.form}
     await visit.do(visit.node.feature(MakersFeature).mute, **body)
     return visit.go(f"/at-home/{visit.part('id')}?done=noted")

@@ -1,4 +1,8 @@
-"""Minting: one entry for the serial numbers of many things, of which each can prove itself."""
+"""Minting: registering the serial numbers of many items in a single ledger entry.
+
+The entry holds the root of a Merkle tree over the serial numbers, so each item can prove with a
+Merkle proof that its maker registered it.
+"""
 
 from __future__ import annotations
 
@@ -24,18 +28,23 @@ from passby.protocol.maker_notice import SerialRange
 from passby.protocol.product_description import Minted, Product, encode_detail
 
 MINTED_MAX: Final = 100_000
-"""Serial numbers in one mint: their list is a request of 2 MB. Each further doubling adds 43
-letters to the code of every thing."""
+"""Maximum number of serial numbers in one mint, at which the API request is 2 MB.
+
+Each further doubling would add 43 characters to every item's code.
+"""
 MINTS_MAX: Final = 1024
-"""Mints of which the list of serial numbers is kept."""
+"""Maximum number of mints whose list of serial numbers is stored."""
 CODE_MAX: Final = 1600
-"""Letters of a thing's code: a QR code of 133 modules, 5 cm wide, that any phone reads."""
+"""Maximum length of an item's code, in characters.
+
+This gives a QR code of 133 modules, 5 cm wide, that any phone can scan.
+"""
 SERIAL_MAX: Final = 64
-"""Letters of a serial number, as a `Product` has it."""
+"""Maximum length of a serial number in characters, the same as in `Product`."""
 
 
 class Mint(NamedTuple):
-    """What was minted together: the entry, what the things are, and their serial numbers."""
+    """A registered batch: its ledger entry, its product description and its serial numbers."""
 
     record: Record
     product: Product
@@ -43,28 +52,35 @@ class Mint(NamedTuple):
 
 
 class _SerialList(msgspec.Struct, frozen=True):
-    """Serial numbers, packed; `mint` is their entry, once it is there."""
+    """The zlib-compressed serial numbers of a mint.
+
+    `mint` is the ID of the mint's entry, or empty until that entry has been appended.
+    """
 
     serials: bytes
     mint: bytes = b""
 
 
 class Minting:
-    """Mints, and makes own things of what was minted."""
+    """Registers batches of serial numbers (mints) and adds their items to the inventory."""
 
     def __init__(self, chains: Chains, things: OwnThings, kept: KeptMaps) -> None:
         self._chains = chains
         self._things = things
         self._saving = kept
         self._lists = kept.map("minted", _SerialList, MINTS_MAX)
-        """By the root of their tree."""
+        """The serial number list of each mint, keyed by the root of its Merkle tree."""
 
     async def mint(self, product: Product, serials: Sequence[str]) -> Mint:
-        """Publish serial numbers; the entry and their list are on disk when this returns.
+        """Register serial numbers in a ledger entry. The entry and list are durable on return.
 
         Args:
-            product: what the things have in common.
-            serials: in the order that the proofs name.
+            product: the description that all the items share.
+            serials: the serial numbers, in the order of the Merkle tree's leaves.
+
+        Raises:
+            UsageError: the serial numbers are invalid, duplicated or too many, or the items' codes
+                would be too long.
         """
         self._check(serials)
         common = msgspec.structs.replace(product, serial=None, minted=None, maker=None, code=None)
@@ -75,7 +91,8 @@ class Minting:
                 "Say less of them, or number fewer at a time. A link can lead to the rest.",
             )
         root = (await trio.to_thread.run_sync(_tree, common, serials)).root
-        # The list first: a crash in between leaves one without an entry, which costs only room.
+        # Save the list first. A crash before the append leaves an orphaned list, which only wastes
+        # space.
         kept = _SerialList(zlib.compress("\n".join(serials).encode()))
         self._lists.put(root, kept)
         await self._saving.save()
@@ -109,28 +126,33 @@ class Minting:
         return Mint(record, minted_product(record), serials)
 
     def find(self, text: str) -> Mint:
-        """Return what was minted by the one own entry whose id begins with `text`."""
+        """Return this node's mint whose entry ID starts with the hex prefix `text`.
+
+        Raises:
+            RefusedError: no mint matches, or several do.
+        """
         found = [one for one in self.every() if text and one.hex().startswith(text.lower())]
         return self.get(found[0] if len(found) == 1 else bytes(HASH_BYTES))
 
     def entries(self) -> list[Record]:
-        """Return own mints without their lists, the newest first."""
+        """Return the ledger records of this node's mints, newest first, without serial numbers."""
         found = (self._chains.reader.record(one) for one in self.every())
         return [one for one in found if one is not None]
 
     def every(self) -> list[bytes]:
-        """Return the ids of own mints, the newest first."""
+        """Return the entry IDs of this node's mints, newest first."""
         return [one.mint for _, one in self._lists.items() if one.mint][::-1]
 
     async def make(
         self, mint: Mint, serials: Sequence[str], amount: int | None = None
     ) -> list[OwnThing]:
-        """Write down that some of what was minted is here, as things of one's own.
+        """Add items from a mint to the user's inventory, each with its Merkle proof.
 
         Args:
-            mint: from which.
-            serials: those that are here.
-            amount: how much is in each, in the product's unit; None: as it was minted.
+            mint: the mint that registered the items.
+            serials: the serial numbers of the items to add.
+            amount: the content of each item in the product's unit, or None for the content stated
+                in the mint.
         """
         places = {serial: place for place, serial in enumerate(mint.serials)}
         if missing := [serial for serial in serials if serial not in places]:
@@ -154,7 +176,11 @@ def _tree(product: Product, serials: Sequence[str]) -> SerialTree:
 
 
 def in_a_row(first: str, last: str) -> SerialRange:
-    """Return the serial numbers from the first to the last, if they are not too many."""
+    """Return the inclusive range of serial numbers from `first` to `last`.
+
+    Raises:
+        UsageError: the two do not form a range, or the range is larger than `MINTED_MAX`.
+    """
     try:
         between = SerialRange(first, last)
     except ValueError:

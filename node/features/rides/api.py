@@ -1,7 +1,8 @@
-"""Rides: own ways of the next hours, and what lies beside them; and ways made again and again.
+"""API for the user's planned routes, learnt commutes and the offers along them.
 
-Only this node knows them, but for what a person publishes for a ride. The home keeps them in
-`rides.json`. Begin reading in `rides.py`.
+The code calls a planned route a ride. Routes are known only to this node, apart from any listings
+that the user publishes for them, and are stored in `rides.json` in the data directory. The main
+logic is in `ride_planner.py`.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class RidesFeature(NodeFeature):
-    """Keeps rides and habits, and finds the stops beside them."""
+    """API endpoints for planned routes and commutes, and for finding offers along them."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.events import lot_on_the_way
@@ -52,17 +53,21 @@ class RidesFeature(NodeFeature):
 
     @route("GET /v1/rides")
     async def every(self, limit: int = 20, likely: int | None = None) -> Json:
-        """Return the rides that are not over, each with at most `limit` stops beside it.
+        """List the current and upcoming routes, each with the offers (stops) along it.
 
         Args:
-            limit: how many stops of each.
-            likely: how likely a stop must be within the detour, in per cent; 55 unless told.
+            limit: the maximum number of stops per route.
+            likely: the minimum probability, in per cent, that a stop is within the detour limit.
+                Defaults to 55.
         """
         return {"rides": [self._shown(ride, limit, likely) for ride in self.rides.planned()]}
 
     @route("POST /v1/rides")
     async def add(self, plan: RidePlan, *, likely: int | None = None) -> Json:
-        """Keep a ride, publish what goes with it, and return it with the stops beside it."""
+        """Save a route, publish its listings if any, and return it with the offers along it.
+
+        If publishing fails, the route is removed again.
+        """
         from passby.node.api.limits import API_LIST_MAX
         from passby.node.market.listing import read_listed
 
@@ -80,7 +85,7 @@ class RidesFeature(NodeFeature):
 
     @route("POST /v1/rides/{id}/stop")
     async def stop(self, id: str) -> Json:
-        """Take off the market what was published for a ride, and forget it."""
+        """Close the listings that were published for a route, and delete the route."""
         ride = self.rides.find(id)
         taken_back = await self._listings.take_back(ride)
         self.rides.stop(ride.id)
@@ -88,20 +93,24 @@ class RidesFeature(NodeFeature):
 
     @route("GET /v1/commutes")
     async def commutes(self) -> Json:
-        """Return the ways that are made again and again."""
+        """List the commutes (regular routes) learnt from the user's trips."""
         return {"commutes": [_commute(one) for one in self.rides.commutes()]}
 
     @route("POST /v1/commutes")
     async def learn(
         self,
         trips: Annotated[list[list[tuple[Latitude, Longitude, int]]], Meta(max_length=TRIPS_MAX)],
-        more: bool = False,  # noqa: FBT001, FBT002  # a question of the API
+        more: bool = False,  # noqa: FBT001, FBT002 - an API parameter
     ) -> Json:
-        """Learn such ways from recorded trips, in place of those before, or `more` of them."""
+        """Learn commutes from recorded trips, and return all known commutes.
+
+        The result replaces the commutes learnt from earlier recordings, or adds to them if `more`
+        is true.
+        """
         return {"commutes": [_commute(one) for one in self.rides.learn(trips, more=more)]}
 
     def _kept(self) -> Iterator[Json]:
-        """Yield what a copy of everything says of own rides."""
+        """Yield the user's current and upcoming routes as JSON for the data export."""
         for ride in self.rides.planned():
             from_ms, until_ms = self.rides.times_ms(ride)
             yield {
@@ -150,7 +159,10 @@ class RidesFeature(NodeFeature):
         }
 
     def _published(self, text: str) -> Json | None:
-        """Return what everybody was told by an own entry: which cell, and when."""
+        """Return the public cell and time window of a listing that was published for a route.
+
+        `entry_id` is in hex. Returns None if the listing's payload is not available.
+        """
         from passby.geo.cells import cell_text
         from passby.geo.places.reverse_geocode import place_near
         from passby.ledger.lot_views import said_in
@@ -171,7 +183,7 @@ class RidesFeature(NodeFeature):
 
 
 def _town(at: Sequence[float]) -> str:
-    """Return the name of the town or quarter nearest to a point; empty where nobody lives."""
+    """Return the name of the town or district nearest to a point, or "" if there is none."""
     from passby.geo.places.reverse_geocode import nearest_place
 
     town = nearest_place((at[0], at[1]))
@@ -179,7 +191,7 @@ def _town(at: Sequence[float]) -> str:
 
 
 def _commute(commute: Commute) -> Json:
-    """Return a habit without its track."""
+    """Serialise a commute as JSON, with its start and end points instead of the whole track."""
     return {
         "weekdays": list(commute.weekdays),
         "minute": commute.minute,
