@@ -98,7 +98,7 @@ The oldest peer is evicted first, which resets its limit.
 """
 
 
-class _KeptNotice(msgspec.Struct, frozen=True):
+class _StoredNotice(msgspec.Struct, frozen=True):
     """A stored notice in wire format, and the peer that delivered it first ("" if our own)."""
 
     raw: bytes
@@ -118,45 +118,45 @@ class NoticeSet:
     ) -> None:
         self._clock = clock
         self.is_known = is_known
-        self._kept = kept.map("notices", _KeptNotice, 2 * NOTICES_MAX)
-        self._held: dict[bytes, SignedNotice] = {}
-        for key, one in list(self._kept.items()):
+        self._kept = kept.map("notices", _StoredNotice, 2 * NOTICES_MAX)
+        self._by_id: dict[bytes, SignedNotice] = {}
+        for key, stored in list(self._kept.items()):
             try:
-                self._held[key] = signed_notice(read_record(one.raw, 0)[0])
+                self._by_id[key] = signed_notice(read_record(stored.raw, 0)[0])
             except RemoteError as error:  # stored by a different version of passby
                 log.info("a notice is dropped: %s", error)
                 self._kept.drop(key)
-        self._refused: OrderedDict[bytes, None] = OrderedDict()
+        self._dropped: OrderedDict[bytes, None] = OrderedDict()
         """Short IDs of the notices that were dropped and must not be accepted again."""
-        self._short = {_short(key) for key in self._held}
+        self._short = {_short(key) for key in self._by_id}
         self.on_new = Callbacks[Callable[[Iterable[SignedNotice]], None]]()
         """Callbacks that receive each batch of newly stored notices."""
         self.drop_old()
 
     def __iter__(self) -> Iterator[SignedNotice]:
         """Iterate over a snapshot of the stored notices, in order of arrival."""
-        return iter(list(self._held.values()))
+        return iter(list(self._by_id.values()))
 
     def get(self, notice: bytes) -> SignedNotice | None:
         """Return the notice with this ID, or None if it is not stored."""
-        return self._held.get(notice)
+        return self._by_id.get(notice)
 
     def brought_by(self, notice: bytes) -> str | None:
         """Return the notice's upstream peer, which is the peer that delivered it first.
 
         Returns "" for a notice that this node published, and None if the notice is not stored.
         """
-        kept = self._kept.get(notice)
-        return None if kept is None else kept.brought_by
+        stored = self._kept.get(notice)
+        return None if stored is None else stored.brought_by
 
     def known(self) -> list[bytes]:
         """Return the short IDs of the notices that peers need not send: stored or dropped ones."""
-        return [*map(_short, self._held), *self._refused]
+        return [*map(_short, self._by_id), *self._dropped]
 
     def is_news(self, notice: bytes) -> bool:
         """Return whether the notice with this ID is neither stored nor recently dropped."""
-        short = _short(notice)
-        return short not in self._short and short not in self._refused
+        short_id = _short(notice)
+        return short_id not in self._short and short_id not in self._dropped
 
     def add(self, notices: Iterable[SignedNotice], brought_by: str) -> list[SignedNotice]:
         """Store notices whose signatures the caller has verified.
@@ -164,22 +164,22 @@ class NoticeSet:
         Returns the notices that are new and survived replacement and eviction. They are not durable
         until the maps are saved, so call `tell` only after saving.
         """
-        now_ms, new = self._clock(), []
+        now_ms, added = self._clock(), []
         for notice in notices:
             if self.is_news(notice.id) and is_current(notice, now_ms):
-                self._held[notice.id] = notice
+                self._by_id[notice.id] = notice
                 self._short.add(_short(notice.id))
-                self._kept.put(notice.id, _KeptNotice(notice.raw, brought_by))
-                new.append(notice)
-        if new:
-            self._drop_replaced({notice.author for notice in new})
-            self._make_room({notice.author for notice in new})
-        return [notice for notice in new if notice.id in self._held]
+                self._kept.put(notice.id, _StoredNotice(notice.raw, brought_by))
+                added.append(notice)
+        if added:
+            self._drop_replaced({notice.author for notice in added})
+            self._evict_excess({notice.author for notice in added})
+        return [notice for notice in added if notice.id in self._by_id]
 
     def tell(self, notices: Iterable[SignedNotice]) -> None:
         """Call the `on_new` callbacks with newly stored notices."""
-        for tell in self.on_new:
-            tell(notices)
+        for callback in self.on_new:
+            callback(notices)
 
     def drop_old(self) -> None:
         """Remove the notices that have expired."""
@@ -190,46 +190,51 @@ class NoticeSet:
 
     def _drop_replaced(self, authors: Set[bytes]) -> None:
         """Remove notices that these makers have superseded. Only its author can replace a notice."""
-        own = [one for one in self._held.values() if one.author in authors]
-        replaced = {(one.author, former) for one in own for former in one.replaces}
-        for notice in own:
+        candidates = [notice for notice in self._by_id.values() if notice.author in authors]
+        replaced = {
+            (notice.author, replaced_id) for notice in candidates for replaced_id in notice.replaces
+        }
+        for notice in candidates:
             if (notice.author, notice.id) in replaced:
                 self._drop(notice.id)
 
-    def _make_room(self, authors: Iterable[bytes]) -> None:
+    def _evict_excess(self, authors: Iterable[bytes]) -> None:
         for author in authors:
             self._keep_newest(
-                [one for one in self._held.values() if one.author == author], NOTICES_OF_MAKER_MAX
+                [notice for notice in self._by_id.values() if notice.author == author],
+                NOTICES_OF_MAKER_MAX,
             )
-        if len(self._held) <= min(NOTICES_MAX, NOTICES_OF_UNKNOWN_MAX):
+        if len(self._by_id) <= min(NOTICES_MAX, NOTICES_OF_UNKNOWN_MAX):
             return
-        unknown = [one for one in self._held.values() if not self.is_known(one)]
-        by_peer = Counter(self.brought_by(one.id) for one in unknown)
-        unknown.sort(key=lambda one: one.at_ms)
-        most = min(NOTICES_OF_UNKNOWN_MAX, max(0, NOTICES_MAX - len(self._held) + len(unknown)))
-        while by_peer.total() > most:
-            loudest = by_peer.most_common(1)[0][0]
-            gone = next(
-                one
-                for one in unknown
-                if one.id in self._held and self.brought_by(one.id) == loudest
+        unknown = [notice for notice in self._by_id.values() if not self.is_known(notice)]
+        by_peer = Counter(self.brought_by(notice.id) for notice in unknown)
+        unknown.sort(key=lambda notice: notice.at_ms)
+        unknown_limit = min(
+            NOTICES_OF_UNKNOWN_MAX, max(0, NOTICES_MAX - len(self._by_id) + len(unknown))
+        )
+        while by_peer.total() > unknown_limit:
+            top_peer = by_peer.most_common(1)[0][0]
+            evicted = next(
+                notice
+                for notice in unknown
+                if notice.id in self._by_id and self.brought_by(notice.id) == top_peer
             )
-            self._drop(gone.id)
-            by_peer[loudest] -= 1
-        self._keep_newest(list(self._held.values()), NOTICES_MAX)
+            self._drop(evicted.id)
+            by_peer[top_peer] -= 1
+        self._keep_newest(list(self._by_id.values()), NOTICES_MAX)
 
-    def _keep_newest(self, notices: list[SignedNotice], most: int) -> None:
-        notices.sort(key=lambda one: one.at_ms, reverse=True)
-        for notice in notices[most:]:
+    def _keep_newest(self, notices: list[SignedNotice], limit: int) -> None:
+        notices.sort(key=lambda notice: notice.at_ms, reverse=True)
+        for notice in notices[limit:]:
             self._drop(notice.id)
 
     def _drop(self, notice: bytes) -> None:
-        del self._held[notice]
+        del self._by_id[notice]
         self._short.discard(_short(notice))
         self._kept.drop(notice)
-        self._refused[_short(notice)] = None
-        if len(self._refused) > NOTICES_REFUSED_MAX:
-            self._refused.popitem(last=False)
+        self._dropped[_short(notice)] = None
+        if len(self._dropped) > NOTICES_REFUSED_MAX:
+            self._dropped.popitem(last=False)
 
 
 def _short(notice: bytes) -> bytes:
@@ -251,8 +256,8 @@ class Spreading:
         self._take = take
         self._has: dict[PeerId, set[bytes]] = {}
         """Short IDs of the notices that each peer is known to have, once it has sent a fetch."""
-        self._keeping: dict[PeerId, trio.CancelScope] = {}
-        self._news = trio.Event()
+        self._peer_scopes: dict[PeerId, trio.CancelScope] = {}
+        self._wakeup = trio.Event()
         self._moved = Buckets[PeerId](
             NOTICES_PEER_BYTES_PER_S, NOTICES_PEER_BURST, PEERS_METERED_MAX
         )
@@ -262,25 +267,25 @@ class Spreading:
         """Run one notice sync task per connected peer, until cancelled."""
         async with trio.open_nursery() as nursery:
             while True:
-                here = self._network.connected_since()
-                for gone in [peer for peer in self._keeping if peer not in here]:
-                    self._keeping.pop(gone).cancel()
-                for gone in [peer for peer in self._has if peer not in here]:
-                    del self._has[gone]
-                for peer in here:
-                    if peer not in self._keeping:
-                        self._keeping[peer] = scope = trio.CancelScope()
+                connected = self._network.connected_since()
+                for disconnected in [peer for peer in self._peer_scopes if peer not in connected]:
+                    self._peer_scopes.pop(disconnected).cancel()
+                for disconnected in [peer for peer in self._has if peer not in connected]:
+                    del self._has[disconnected]
+                for peer in connected:
+                    if peer not in self._peer_scopes:
+                        self._peer_scopes[peer] = scope = trio.CancelScope()
                         nursery.start_soon(self._keep, peer, scope)
                 await trio.sleep(PEERS_LOOK_S)
 
     async def add(self, notices: Iterable[SignedNotice], brought_by: PeerId) -> None:
         """Store and save verified notices, then announce new ones to callbacks and peers."""
-        new = self._notices.add(notices, brought_by)
-        if new:
+        added = self._notices.add(notices, brought_by)
+        if added:
             await self._kept.save()
-            self._notices.tell(new)
-            self._news.set()
-            self._news = trio.Event()
+            self._notices.tell(added)
+            self._wakeup.set()
+            self._wakeup = trio.Event()
 
     def neighbours(self) -> Mapping[PeerId, float]:
         """Return the connected peers, each with the time at which it connected."""
@@ -291,25 +296,25 @@ class Spreading:
     async def _keep(self, peer: PeerId, scope: trio.CancelScope) -> None:
         with scope:
             try:
-                await self._keep_up(peer)
+                await self._sync_peer(peer)
             except Exception:  # logged with its traceback
                 # A bug in passby or a library. The node keeps running, and the peer can still fetch
                 # notices from us.
                 log.exception("a bug in telling %s of notices", peer)
 
-    async def _keep_up(self, peer: PeerId) -> None:
+    async def _sync_peer(self, peer: PeerId) -> None:
         """Push new notices to a peer and periodically fetch its notices, until cancelled.
 
         Returns early if the peer does not support this protocol version.
         """
-        next_ask_s = trio.current_time()
+        next_fetch_s = trio.current_time()
         while True:
-            news, wait_s = self._news, NOTICES_ASKED_AGAIN_S
+            wakeup, wait_s = self._wakeup, NOTICES_ASKED_AGAIN_S
             try:
-                if trio.current_time() >= next_ask_s:
+                if trio.current_time() >= next_fetch_s:
                     await self._fetch(peer)
-                    next_ask_s = trio.current_time() + NOTICES_ASKED_AGAIN_S
-                if not await self._bring(peer):
+                    next_fetch_s = trio.current_time() + NOTICES_ASKED_AGAIN_S
+                if not await self._push(peer):
                     wait_s = NOTICES_RETRY_S
             except RemoteError as error:
                 log.debug("%s and notices: %s", peer, error)
@@ -322,35 +327,39 @@ class Spreading:
                 log.warning("notices of makers are not kept: %s", error)
                 wait_s = NOTICES_RETRY_S
             with trio.move_on_after(wait_s):
-                await news.wait()
+                await wakeup.wait()
 
     async def _fetch(self, peer: PeerId) -> None:
         """Fetch from a peer the notices that this node lacks."""
         for _ in range(NOTICES_ASKED_IN_A_ROW_MAX):
-            asked = encode_notice_message(NoticesAsked(frozenset(self._notices.known())))
-            answer = await ask(
-                self._network, peer, NOTICES_PROTOCOL, _framed(asked), NOTICES_ANSWER_MAX
+            request = encode_notice_message(NoticesAsked(frozenset(self._notices.known())))
+            response = await ask(
+                self._network, peer, NOTICES_PROTOCOL, _framed(request), NOTICES_ANSWER_MAX
             )
-            if not answer:
+            if not response:
                 return
-            notices = read_notices(answer)
+            notices = read_notices(response)
             self._note(peer, notices)
-            new = [notice.id for notice in notices if self._notices.is_news(notice.id)]
+            new_ids = [notice.id for notice in notices if self._notices.is_news(notice.id)]
             await self.add(notices, peer)
             # Stop if none was accepted. Notices dated in the future would be returned again at
             # once.
-            if all(map(self._notices.is_news, new)):
+            if all(map(self._notices.is_news, new_ids)):
                 return
 
-    async def _bring(self, peer: PeerId) -> bool:
+    async def _push(self, peer: PeerId) -> bool:
         """Push the notices that a peer lacks. Return False if the peer cannot accept them now."""
-        while (has := self._has.get(peer)) is not None:
-            told = list(_first(notice for notice in self._notices if _short(notice.id) not in has))
-            if not told:
+        while (peer_has := self._has.get(peer)) is not None:
+            batch = list(
+                _first_batch(
+                    notice for notice in self._notices if _short(notice.id) not in peer_has
+                )
+            )
+            if not batch:
                 break
-            if await self.say(peer, NoticesTold(tuple(told))) is not NoticeStatus.TAKEN:
+            if await self.say(peer, NoticesTold(tuple(batch))) is not NoticeStatus.TAKEN:
                 return False
-            self._note(peer, told)
+            self._note(peer, batch)
         return True
 
     async def say(self, peer: PeerId, message: NoticeMessage) -> NoticeStatus:
@@ -360,18 +369,18 @@ class Spreading:
             RemoteError: the request failed or the response is malformed.
         """
         framed = _framed(encode_notice_message(message))
-        answer = await ask(self._network, peer, NOTICES_PROTOCOL, framed, 1)
+        response = await ask(self._network, peer, NOTICES_PROTOCOL, framed, 1)
         try:
-            return NoticeStatus(answer[0])
+            return NoticeStatus(response[0])
         except (IndexError, ValueError):
             raise RemoteError(Code.MALFORMED, "no answer about notices") from None
 
     def _note(self, peer: PeerId, notices: Iterable[SignedNotice]) -> None:
-        if (has := self._has.get(peer)) is not None:
-            has.update(_short(notice.id) for notice in notices)
-            if len(has) > 2 * NOTICES_ASKED_MAX:
+        if (peer_has := self._has.get(peer)) is not None:
+            peer_has.update(_short(notice.id) for notice in notices)
+            if len(peer_has) > 2 * NOTICES_ASKED_MAX:
                 # Bound the set by forgetting notices that this node does not store.
-                has.intersection_update(_short(notice.id) for notice in self._notices)
+                peer_has.intersection_update(_short(notice.id) for notice in self._notices)
 
     # --- server side -------------------------------------------------------------------------
 
@@ -379,18 +388,18 @@ class Spreading:
         with trio.move_on_after(ASK_WITHIN_S):
             data = await read_framed(stream, QUESTION_MAX)
             if self._moved.take(stream.peer, trio.current_time(), len(data)):
-                answer = await self._answer(stream.peer, parse_notice_message(data))
+                response = await self._respond(stream.peer, parse_notice_message(data))
             else:
                 # Rate limited. Do not parse the request, which could hold hundreds of signatures.
-                answer = b"" if is_question(data) else bytes([NoticeStatus.NOT_NOW])
-            await stream.send_all(_framed(answer))
+                response = b"" if is_question(data) else bytes([NoticeStatus.NOT_NOW])
+            await stream.send_all(_framed(response))
 
-    async def _answer(self, peer: PeerId, message: NoticeMessage) -> bytes:
+    async def _respond(self, peer: PeerId, message: NoticeMessage) -> bytes:
         if isinstance(message, NoticesAsked):
-            return self._lacking(peer, message.known)
-        return bytes([await self._taken(peer, message)])
+            return self._fetch_response(peer, message.known)
+        return bytes([await self._accept(peer, message)])
 
-    async def _taken(self, peer: PeerId, message: NoticesTold | Passed) -> NoticeStatus:
+    async def _accept(self, peer: PeerId, message: NoticesTold | Passed) -> NoticeStatus:
         try:
             if not isinstance(message, NoticesTold):
                 return await self._take(message, peer)
@@ -401,24 +410,24 @@ class Spreading:
             return NoticeStatus.NOT_NOW
         return NoticeStatus.TAKEN
 
-    def _lacking(self, peer: PeerId, known: frozenset[bytes]) -> bytes:
+    def _fetch_response(self, peer: PeerId, known: frozenset[bytes]) -> bytes:
         """Build a fetch response with as many of the notices that a peer lacks as will fit.
 
         Also records `known` as the notices that the peer has. The response is empty if it would
         exceed the peer's rate limit.
         """
-        told: Sequence[SignedNotice] = list(
-            _first(notice for notice in self._notices if _short(notice.id) not in known)
+        batch: Sequence[SignedNotice] = list(
+            _first_batch(notice for notice in self._notices if _short(notice.id) not in known)
         )
-        answer = b"".join(notice.raw for notice in told)
+        response = b"".join(notice.raw for notice in batch)
         self._has[peer] = set(known)
-        if not self._moved.take(peer, trio.current_time(), len(answer)):
+        if not self._moved.take(peer, trio.current_time(), len(response)):
             return b""
-        self._note(peer, told)
-        return answer
+        self._note(peer, batch)
+        return response
 
 
-def _first(notices: Iterable[SignedNotice]) -> Iterator[SignedNotice]:
+def _first_batch(notices: Iterable[SignedNotice]) -> Iterator[SignedNotice]:
     """Yield the leading notices that together fit into `NOTICES_ANSWER_MAX` bytes."""
     size = 0
     for notice in notices:

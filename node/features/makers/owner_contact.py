@@ -91,23 +91,23 @@ class MakerContact:
         self._chains = home.chains
         self._blocking = home.blocking
         self._clock = home.chains.now_ms
-        self._carried = carried = home.part(MakerNotices)
-        self._kept = kept = carried.kept
-        self._muted = kept.map("muted", int, MUTED_MAX)
-        self._counted = kept.map("counted", int, THINGS_MAX)
+        self._maker_notices = maker_notices = home.part(MakerNotices)
+        self._kept = store = maker_notices.kept
+        self._muted = store.map("muted", int, MUTED_MAX)
+        self._last_counted_ms = store.map("counted", int, THINGS_MAX)
         """When each item last counted in an owner count, in Unix milliseconds by item ID."""
-        self.notices, self.counting = carried.held, carried.counting
+        self.notices, self.counting = maker_notices.held, maker_notices.counting
         self.concerned = Concerned(
             things, self.notices, self._clock, home.circle.has, self.is_silent
         )
-        self.minting = Minting(home.chains, things, kept)
-        self.answers = Answers(home.chains, carried, home.identity.code_key)
-        carried.held.is_known = self._is_known
-        self.concerned.on_looked(self._count)
+        self.minting = Minting(home.chains, things, store)
+        self.answers = Answers(home.chains, maker_notices, home.identity.code_key)
+        maker_notices.held.is_known = self._is_known
+        self.concerned.on_looked(self._contribute_counts)
 
     async def run(self) -> None:
         """Recover unsent notices, then match notices against the inventory until cancelled."""
-        await self._take_up_own()
+        await self._recover_own_notices()
         await self.concerned.run()
 
     async def notify(
@@ -140,23 +140,25 @@ class MakerContact:
         draft = Draft(EntryType.MAKER_NOTICE, tuple(replaces), (until_ms,), payload)
         (record,) = await self._chains.say(lambda _at_ms: [draft])
         notice = signed_notice(record)
-        await self._carried.spreading.add([notice], OWN)
+        await self._maker_notices.spreading.add([notice], OWN)
         return notice
 
     def own(self) -> list[SignedNotice]:
         """Return the stored notices that this device published, newest first."""
-        own = [one for one in self.notices if one.author == self._chains.author]
-        return sorted(own, key=lambda one: -one.at_ms)
+        own_notices = [notice for notice in self.notices if notice.author == self._chains.author]
+        return sorted(own_notices, key=lambda notice: -notice.at_ms)
 
-    async def _take_up_own(self) -> None:
+    async def _recover_own_notices(self) -> None:
         """Distribute notices that were appended to our chain but not sent before a crash."""
-        me = self._chains.author
-        last = self._chains.reader.log(me, None, OWN_LOOKED_AT)
-        said = [
-            one for one in last if one.entry.body.type == EntryType.MAKER_NOTICE and one.payload
+        author = self._chains.author
+        recent = self._chains.reader.log(author, None, OWN_LOOKED_AT)
+        notice_records = [
+            record
+            for record in recent
+            if record.entry.body.type == EntryType.MAKER_NOTICE and record.payload
         ]
         try:
-            await self._carried.spreading.add(map(signed_notice, said), OWN)
+            await self._maker_notices.spreading.add(map(signed_notice, notice_records), OWN)
         except LocalError as error:
             log.warning("a notice of yours waits for the next start: %s", error)
 
@@ -181,26 +183,28 @@ class MakerContact:
     def _is_known(self, notice: SignedNotice) -> bool:
         return notice.author == self._chains.author or self.concerned.is_heard(notice)
 
-    def _count(self, new: Sequence[SignedNotice], concerns: Sequence[Concern]) -> None:
+    def _contribute_counts(
+        self, new_notices: Sequence[SignedNotice], concerns: Sequence[Concern]
+    ) -> None:
         """Contribute to the owner count of each newly received notice (see `anonymous_replies`).
 
         The contribution is 1 only if the maker is not muted and an item that was not counted
         recently definitely matches.
         """
         now_ms = self._clock()
-        about = {concern.notice.id: concern.things for concern in concerns}
-        for notice in new:
+        items_by_notice = {concern.notice.id: concern.things for concern in concerns}
+        for notice in new_notices:
             if now_ms - notice.at_ms > COUNT_NEWS_S * 1000:
                 continue
-            things = {} if self.is_silent(notice.author) else about.get(notice.id, {})
-            sure = (thing for thing, (_, fit) in things.items() if fit is NoticeFit.SURE)
-            fresh = list(filter(self._may_count, sure))
-            for thing in fresh:
-                self._counted.put(thing, now_ms)
-            self.counting.add_own(notice.id, has_one=bool(fresh))
+            things = {} if self.is_silent(notice.author) else items_by_notice.get(notice.id, {})
+            certain_items = (thing for thing, (_, fit) in things.items() if fit is NoticeFit.SURE)
+            countable = list(filter(self._may_count, certain_items))
+            for thing in countable:
+                self._last_counted_ms.put(thing, now_ms)
+            self.counting.add_own(notice.id, has_one=bool(countable))
 
     def _may_count(self, thing: bytes) -> bool:
-        last_ms = self._counted.get(thing)
+        last_ms = self._last_counted_ms.get(thing)
         return last_ms is None or self._clock() - last_ms > COUNT_THING_AGAIN_S * 1000
 
 
@@ -210,20 +214,26 @@ def for_all_devices(said: MakerNotice, reader: SqliteReader, author: bytes) -> M
     Adds the certificates that prove that those devices belong to the same person as `author`. The
     notice is returned unchanged if there is no such device or `author` has no public certificate.
     """
-    own = _begun(reader, author)
-    if own is None:
+    own_proof = _begun(reader, author)
+    if own_proof is None:
         return said
-    others = [one.key for one in reader.devices(reader.person_of(author)) if one.key != author]
-    minted = [_begun(reader, one) for one in reversed(others) if _has_minted(reader, one)]
-    devices = tuple(one for one in minted if one is not None)[:MAKERS_DEVICES_MAX]
+    other_devices = [
+        device.key for device in reader.devices(reader.person_of(author)) if device.key != author
+    ]
+    proofs = [
+        _begun(reader, device_key)
+        for device_key in reversed(other_devices)
+        if _has_minted(reader, device_key)
+    ]
+    devices = tuple(proof for proof in proofs if proof is not None)[:MAKERS_DEVICES_MAX]
     if not devices:
         return said
-    return msgspec.structs.replace(said, certificate=own.certificate, devices=devices)
+    return msgspec.structs.replace(said, certificate=own_proof.certificate, devices=devices)
 
 
 def _has_minted(reader: SqliteReader, device: bytes) -> bool:
-    last = reader.log(device, None, MINTS_LOOKED_AT)
-    return any(one.entry.body.type == EntryType.MINT for one in last)
+    recent = reader.log(device, None, MINTS_LOOKED_AT)
+    return any(record.entry.body.type == EntryType.MINT for record in recent)
 
 
 def _begun(reader: SqliteReader, device: bytes) -> MakersDevice | None:
@@ -231,21 +241,21 @@ def _begun(reader: SqliteReader, device: bytes) -> MakersDevice | None:
 
     Returns None if that entry is unavailable or hides the owner, as it does for a trip device.
     """
-    first = reader.record_at(device, 1)
-    if first is None or first.payload is None:
+    genesis_record = reader.record_at(device, 1)
+    if genesis_record is None or genesis_record.payload is None:
         return None
     try:
-        said = decode_payload(first.payload, Genesis)
+        genesis = decode_payload(genesis_record.payload, Genesis)
     except RemoteError:
         return None
-    if said.certificate is None or said.certificate_salt is None:
+    if genesis.certificate is None or genesis.certificate_salt is None:
         return None
-    return MakersDevice(first.entry.raw, said.certificate_salt, said.certificate)
+    return MakersDevice(genesis_record.entry.raw, genesis.certificate_salt, genesis.certificate)
 
 
 # User notifications for maker notices: one per notice, however many items it applies to.
 
-_SAID: Final[dict[NoticeKind, Callable[..., str]]] = {
+_NOTIFICATION_TEXTS: Final[dict[NoticeKind, Callable[..., str]]] = {
     NoticeKind.RECALL: lambda **told: _("{who} recalls {thing}: {text}", **told),
     NoticeKind.TAKE_BACK: lambda **told: _("{who} takes back {thing}: {text}", **told),
     NoticeKind.PART: lambda **told: _("{who} has a part for {thing}: {text}", **told),
@@ -268,16 +278,16 @@ def tell_of_makers(
     The notifications are translated into `language` and added to the store `book`.
     """
 
-    def see_concern(concern: Concern) -> None:
+    def on_concern(concern: Concern) -> None:
         with use_catalogue(language):
             tell_concern(book, concern, clock())
 
-    def see_reply(notice: bytes, answer: GivenAnswer) -> None:
+    def on_reply(notice: bytes, answer: GivenAnswer) -> None:
         with use_catalogue(language):
             tell_reply(book, makers, notice, answer)
 
-    makers.concerned.on_concerned(see_concern)
-    makers.answers.on_reply(see_reply)
+    makers.concerned.on_concerned(on_concern)
+    makers.answers.on_reply(on_reply)
 
 
 def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
@@ -286,24 +296,30 @@ def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
     Items that an earlier notification covered are skipped, so the user is notified again only for
     items added since.
     """
-    notice, said = concern.notice, concern.notice.said
-    about = list(concern.things.values())[:THINGS_NOTICED_MAX]
-    new = [(thing, fit) for thing, fit in about if not book.knows(_named(notice.id, thing.id))]
-    if not new:
+    notice, content = concern.notice, concern.notice.said
+    affected = list(concern.things.values())[:THINGS_NOTICED_MAX]
+    unreported = [
+        (item_label, fit)
+        for item_label, fit in affected
+        if not book.knows(_notification_id(notice.id, item_label.id))
+    ]
+    if not unreported:
         return
-    new.sort(key=lambda one: not (one[0].life.product and one[0].life.product.maker))
-    (first, fit), product = new[0], new[0][0].life.product
-    thing = product.name if product else "?"
-    if len(new) > 1:
-        thing = _("{thing} and {number} more", thing=thing, number=len(new) - 1)
+    unreported.sort(key=lambda pair: not (pair[0].life.product and pair[0].life.product.maker))
+    (first, fit), product = unreported[0], unreported[0][0].life.product
+    item_label = product.name if product else "?"
+    if len(unreported) > 1:
+        item_label = _("{thing} and {number} more", thing=item_label, number=len(unreported) - 1)
     if fit is NoticeFit.MAYBE:
-        thing = _("{thing} (if it is {which})", thing=thing, which=which_ones(said))
-    who = said.maker
+        item_label = _("{thing} (if it is {which})", thing=item_label, which=which_ones(content))
+    sender = content.maker
     if product is None or product.maker not in notice.makers:
-        who = _("{who} (perhaps not its maker)", who=who)
-    text = shortened(_SAID[said.kind](who=who, thing=thing, text=said.text))
-    kind: Kind = "recall" if said.kind is NoticeKind.RECALL else "maker"
-    ids = [_named(notice.id, one.id) for one, _ in new]
+        sender = _("{who} (perhaps not its maker)", who=sender)
+    text = shortened(
+        _NOTIFICATION_TEXTS[content.kind](who=sender, thing=item_label, text=content.text)
+    )
+    kind: Kind = "recall" if content.kind is NoticeKind.RECALL else "maker"
+    ids = [_notification_id(notice.id, item.id) for item, _ in unreported]
     book.add(
         Notice(ids[0], kind, text, now_ms, who=notice.author.hex(), thing=first.id.hex()), ids[1:]
     )
@@ -311,12 +327,14 @@ def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
 
 def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: GivenAnswer) -> None:
     """Add a user notification for the maker's latest reply to one of the user's answers."""
-    found, reply = makers.notices.get(notice), answer.replies[-1]
-    who = "?" if found is None else found.said.maker
-    text = shortened(_("{who} replies: {text}", who=who, text=reply.text))
-    author = "" if found is None else found.author.hex()
-    named = notice_id("reply", reply.id)
-    book.add(Notice(named, "maker", text, reply.at_ms, who=author, thing=answer.thing.hex()))
+    signed_notice_or_none, reply = makers.notices.get(notice), answer.replies[-1]
+    maker_name = "?" if signed_notice_or_none is None else signed_notice_or_none.said.maker
+    text = shortened(_("{who} replies: {text}", who=maker_name, text=reply.text))
+    author = "" if signed_notice_or_none is None else signed_notice_or_none.author.hex()
+    notification_id = notice_id("reply", reply.id)
+    book.add(
+        Notice(notification_id, "maker", text, reply.at_ms, who=author, thing=answer.thing.hex())
+    )
 
 
 def which_ones(said: MakerNotice) -> str:
@@ -328,18 +346,18 @@ def which_ones(said: MakerNotice) -> str:
         first, last = said.serials
         parts.append(_("number {first} to {last}", first=first, last=last))
     if said.made_ms is not None:
-        first, last = map(_day, said.made_ms)
+        first, last = map(_format_date, said.made_ms)
         parts.append(_("made from {first} to {last}", first=first, last=last))
     if said.older_than_s is not None:
         parts.append(_("older than {days} days", days=said.older_than_s // 86_400))
     return ", ".join(parts)
 
 
-def _day(at_ms: int) -> str:
+def _format_date(at_ms: int) -> str:
     return f"{datetime.fromtimestamp(at_ms / 1000, local_zone()):%Y-%m-%d}"
 
 
-def _named(notice: bytes, thing: bytes) -> str:
+def _notification_id(notice: bytes, thing: bytes) -> str:
     return notice_id("maker", notice, thing)
 
 
@@ -403,16 +421,16 @@ class Answers:
 
     def __init__(self, chains: Chains, carried: MakerNotices, secret: bytes) -> None:
         self._chains = chains
-        self._carried = carried
+        self._maker_notices = carried
         self._way_back = carried.way_back
         self._clock = chains.now_ms
         self._secret = secret
-        kept = carried.kept
-        self._given = kept.map("given", GivenAnswer, ANSWERS_MAX)
+        store = carried.kept
+        self._sent = store.map("given", GivenAnswer, ANSWERS_MAX)
         """The answers that the user has sent, keyed by notice ID followed by item ID."""
-        self._got = kept.map("got", GotAnswer, ANSWERS_GOT_MAX)
+        self._received = store.map("got", GotAnswer, ANSWERS_GOT_MAX)
         """The answers received as a maker, keyed by answer ID."""
-        self._names = {one.notice + one.name for _, one in self._got.items()}
+        self._pseudonyms = {answer.notice + answer.name for _, answer in self._received.items()}
         """Notice ID followed by pseudonym for each received answer, to accept only one per item."""
         self.on_reply = Callbacks[Callable[[bytes, GivenAnswer], None]]()
         """Callbacks for a maker's reply. They receive the notice ID and the updated answer."""
@@ -421,19 +439,19 @@ class Answers:
     @property
     def box(self) -> bytes:
         """The public key with which owners encrypt their answers to this node's notices."""
-        return self._box_of(_MAKER).public
+        return self._box_key(_MAKER).public
 
-    def _box_of(self, thing: bytes) -> BoxKey:
-        return BoxKey(self._seed(thing, b"passby replies"))
+    def _box_key(self, thing: bytes) -> BoxKey:
+        return BoxKey(self._derive_seed(thing, b"passby replies"))
 
-    def _seed(self, thing: bytes, use: bytes) -> bytes:
-        return hashlib.blake2b(thing, key=self._secret, person=use, digest_size=32).digest()
+    def _derive_seed(self, thing: bytes, purpose: bytes) -> bytes:
+        return hashlib.blake2b(thing, key=self._secret, person=purpose, digest_size=32).digest()
 
     # --- as an owner -------------------------------------------------------------------------
 
     def given(self, notice: bytes, thing: bytes) -> GivenAnswer | None:
         """Return the answer that the user sent to a notice about an item, or None."""
-        return self._given.get(notice + thing)
+        return self._sent.get(notice + thing)
 
     async def give(self, notice: SignedNotice, thing: bytes, text: str) -> GivenAnswer:
         """Sign, encrypt and queue the user's answer to a notice about an item.
@@ -449,13 +467,17 @@ class Answers:
             raise RefusedError("This maker takes no answers.")
         if self.given(notice.id, thing) is not None:
             raise RefusedError("You have answered this already: each thing has one answer.")
-        said, box = _plain(text), self._box_of(thing).public
-        words = sign_words(SigningKey(self._seed(thing, b"passby thing")), notice.id, said, box)
-        mail = AnswerMail(self._chains.draw(MAIL_ID), notice.id, self._seal(words, notice.said.box))
-        answer = GivenAnswer(mail.id, thing, said, self._clock())
-        self._given.put(notice.id + thing, answer)
-        if await self._carried.carry(mail, OWN) is not NoticeStatus.TAKEN:
-            self._given.drop(notice.id + thing)
+        clean_text, box = _clean_text(text), self._box_key(thing).public
+        content = sign_words(
+            SigningKey(self._derive_seed(thing, b"passby thing")), notice.id, clean_text, box
+        )
+        mail = AnswerMail(
+            self._chains.draw(MAIL_ID), notice.id, self._encrypt(content, notice.said.box)
+        )
+        answer = GivenAnswer(mail.id, thing, clean_text, self._clock())
+        self._sent.put(notice.id + thing, answer)
+        if await self._maker_notices.carry(mail, OWN) is not NoticeStatus.TAKEN:
+            self._sent.drop(notice.id + thing)
             raise RefusedError("This notice no longer holds.")
         return answer
 
@@ -463,7 +485,7 @@ class Answers:
 
     def got(self, notice: bytes) -> dict[bytes, GotAnswer]:
         """Return the answers received for one of this node's notices, by ID, oldest first."""
-        return {key: one for key, one in self._got.items() if one.notice == notice}
+        return {key: answer for key, answer in self._received.items() if answer.notice == notice}
 
     async def reply(self, answer: bytes, text: str) -> GotAnswer:
         """Encrypt and queue the maker's reply to an owner's answer, and return the updated answer.
@@ -475,23 +497,25 @@ class Answers:
                 has `REPLIES_MAX` replies.
             UsageError: the text is empty or too long.
         """
-        got = self._got.get(answer)
-        if got is None:
+        received = self._received.get(answer)
+        if received is None:
             raise RefusedError("There is no such answer.", "`passby maker answers` shows them.")
-        if len(got.replies) >= REPLIES_MAX:
+        if len(received.replies) >= REPLIES_MAX:
             raise RefusedError("This answer has had as many replies as it can have.")
         if not self._way_back.leads_to(answer):
             raise RefusedError("Nobody knows the way to this owner any more.")
-        said = _plain(text)
-        mail = ReplyMail(self._chains.draw(MAIL_ID), answer, self._seal(OwnerWords(said), got.box))
-        got = msgspec.structs.replace(got, replies=(*got.replies, said))
-        self._got.put(answer, got)
-        await self._carried.carry(mail, OWN)
-        return got
+        clean_text = _clean_text(text)
+        mail = ReplyMail(
+            self._chains.draw(MAIL_ID), answer, self._encrypt(OwnerWords(clean_text), received.box)
+        )
+        received = msgspec.structs.replace(received, replies=(*received.replies, clean_text))
+        self._received.put(answer, received)
+        await self._maker_notices.carry(mail, OWN)
+        return received
 
-    def _seal(self, words: OwnerWords, reader: bytes) -> bytes:
+    def _encrypt(self, content: OwnerWords, recipient_key: bytes) -> bytes:
         try:
-            return seal_words(words, reader, self._chains.draw)
+            return seal_words(content, recipient_key, self._chains.draw)
         except ValueError:
             raise UsageError("That is too long for an answer.", "Say it shorter.") from None
         except RemoteError:
@@ -500,58 +524,68 @@ class Answers:
     # --- incoming messages -------------------------------------------------------------------
 
     async def _take_answer(self, mail: AnswerMail, came_from: PeerId) -> NoticeStatus:
-        if mail.id in self._got:
+        if mail.id in self._received:
             return NoticeStatus.TAKEN
-        words = self._opened(mail.sealed, _MAKER)
-        if words is None or not are_signed(words, mail.notice) or not words.key or not words.box:
+        content = self._decrypt(mail.sealed, _MAKER)
+        if (
+            content is None
+            or not are_signed(content, mail.notice)
+            or not content.key
+            or not content.box
+        ):
             log.info("an answer that is not from whom it names is not kept")
             return NoticeStatus.TAKEN
         # Store one answer per item. Only a modified node sends more under the same pseudonym.
-        if mail.notice + words.key not in self._names:
-            if len(self._names) >= 2 * ANSWERS_GOT_MAX:
-                self._names = {one.notice + one.name for _, one in self._got.items()}
-            self._names.add(mail.notice + words.key)
+        if mail.notice + content.key not in self._pseudonyms:
+            if len(self._pseudonyms) >= 2 * ANSWERS_GOT_MAX:
+                self._pseudonyms = {
+                    answer.notice + answer.name for _, answer in self._received.items()
+                }
+            self._pseudonyms.add(mail.notice + content.key)
             self._way_back.note(mail.id, came_from)
-            self._got.put(
+            self._received.put(
                 mail.id,
-                GotAnswer(mail.notice, words.key, words.box, words.text, self._clock()),
+                GotAnswer(mail.notice, content.key, content.box, content.text, self._clock()),
             )
-            await self._carried.kept.save()
+            await self._maker_notices.kept.save()
         return NoticeStatus.TAKEN
 
     async def _take_reply(self, mail: ReplyMail, _came_from: PeerId) -> NoticeStatus:
-        found = next((one for one in self._given.items() if one[1].mail == mail.answer), None)
-        if found is None:
+        match = next((pair for pair in self._sent.items() if pair[1].mail == mail.answer), None)
+        if match is None:
             return NoticeStatus.NO_WAY
-        key, given = found
-        if all(one.id != mail.id for one in given.replies) and len(given.replies) < REPLIES_MAX:
-            words = self._opened(mail.sealed, given.thing)
-            if words is None:
+        key, answer = match
+        if (
+            all(earlier.id != mail.id for earlier in answer.replies)
+            and len(answer.replies) < REPLIES_MAX
+        ):
+            content = self._decrypt(mail.sealed, answer.thing)
+            if content is None:
                 return NoticeStatus.TAKEN
-            reply = MakerReply(mail.id, self._clock(), words.text)
-            given = msgspec.structs.replace(given, replies=(*given.replies, reply))
-            self._given.put(key, given)
-            await self._carried.kept.save()
-            for tell in self.on_reply:
-                tell(key[:32], given)
+            reply = MakerReply(mail.id, self._clock(), content.text)
+            answer = msgspec.structs.replace(answer, replies=(*answer.replies, reply))
+            self._sent.put(key, answer)
+            await self._maker_notices.kept.save()
+            for callback in self.on_reply:
+                callback(key[:32], answer)
         return NoticeStatus.TAKEN
 
-    def _opened(self, sealed: bytes, thing: bytes) -> OwnerWords | None:
+    def _decrypt(self, sealed: bytes, thing: bytes) -> OwnerWords | None:
         """Decrypt an answer or reply with the key for `thing`, or return None if that fails.
 
         Callers still acknowledge an unreadable message. The peer that delivered it cannot see its
         content, and would resend it for ever if it were refused.
         """
         try:
-            return unseal_words(sealed, [self._box_of(thing)])
+            return unseal_words(sealed, [self._box_key(thing)])
         except RemoteError as error:
             log.info("something came that cannot be read: %s", error)
             return None
 
 
-def _plain(text: str) -> str:
+def _clean_text(text: str) -> str:
     """Normalise the text of an answer or reply, raising `UsageError` if it is empty."""
-    said = plain_text(text)
-    if not said:
+    clean_text = plain_text(text)
+    if not clean_text:
         raise UsageError("An answer needs words.")
-    return said
+    return clean_text

@@ -17,7 +17,7 @@ from passby.node.web import formatting
 from passby.node.web.request_context import HomeRow, Path, RequestContext, Slots
 from passby.protocol.i18n import gettext as _
 
-_SIGNS: Final = {
+_ICONS: Final = {
     "recall": "triangle-alert",
     "take_back": "recycle",
     "part": "puzzle",
@@ -60,35 +60,41 @@ class MakerWord(NamedTuple):
 
 async def _words(visit: RequestContext, thing: dict[str, Any]) -> Markup:
     """Render the maker notices for the page of an inventory item, most urgent first."""
-    told = [
-        _word(visit, one, about)
-        for one in await _notices(visit, thing["id"])
-        for about in one["things"]
-        if about["id"] == thing["id"]
+    views = [
+        _word(visit, notice, item)
+        for notice in await _notices(visit, thing["id"])
+        for item in notice["things"]
+        if item["id"] == thing["id"]
     ]
-    return visit.piece("maker_words", visit=visit, path=f"/at-home/{thing['id']}", maker_words=told)
+    return visit.piece(
+        "maker_words", visit=visit, path=f"/at-home/{thing['id']}", maker_words=views
+    )
 
 
 async def _notices(visit: RequestContext, thing: str = "") -> list[dict[str, Any]]:
-    found: list[dict[str, Any]] = (await visit.node.feature(MakersFeature).notices(thing))[
+    notices: list[dict[str, Any]] = (await visit.node.feature(MakersFeature).notices(thing))[
         "notices"
     ]
-    return found
+    return notices
 
 
-async def _recalled(visit: RequestContext) -> list[HomeRow]:
+async def _open_recall_rows(visit: RequestContext) -> list[HomeRow]:
     """Return a home page row for each item with a recall that is not answered or muted."""
-    found = []
+    rows = []
     for notice in await _notices(visit):
-        for about in notice["things"]:
-            word = _word(visit, notice, about)
-            if word.is_open:
-                thing = await visit.node.feature(ItemsFeature).get(about["id"])
+        for item in notice["things"]:
+            notice_view = _word(visit, notice, item)
+            if notice_view.is_open:
+                thing = await visit.node.feature(ItemsFeature).get(item["id"])
                 view = kept_thing(thing, visit.now_ms, visit.zone)
-                heading = _("{maker} recalls: {thing}", maker=word.maker_name, thing=view.name)
+                heading = _(
+                    "{maker} recalls: {thing}", maker=notice_view.maker_name, thing=view.name
+                )
                 mark, button = _("Your turn"), _("See what to do")
-                found.append(HomeRow(mark, heading, word.text, view.path, view.picture, button))
-    return found
+                rows.append(
+                    HomeRow(mark, heading, notice_view.text, view.path, view.picture, button)
+                )
+    return rows
 
 
 def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) -> MakerWord:
@@ -110,14 +116,14 @@ def _word(visit: RequestContext, notice: dict[str, Any], about: dict[str, Any]) 
         id=notice["id"],
         maker=notice["maker"],
         maker_name=maker,
-        sign=_SIGNS.get(notice["kind"], "bell"),
+        sign=_ICONS.get(notice["kind"], "bell"),
         title=titles.get(notice["kind"], maker),
         text=notice["text"],
         when=formatting.ago(notice["at_ms"], visit.now_ms, visit.zone),
         doubt=doubt,
         link=link if link.startswith(_SAFE_LINK) else "",
         answer=answer["text"] if answer else "",
-        replies=tuple(one["text"] for one in answer["replies"]) if answer else (),
+        replies=tuple(reply["text"] for reply in answer["replies"]) if answer else (),
         takes_answers=notice["takes_answers"],
         is_recall=is_recall,
         is_open=is_recall and not answer and not notice["muted"],
@@ -144,4 +150,4 @@ PATHS: Final[list[Path]] = [
     ("POST", "/at-home/{id}/answer", answer),
     ("POST", "/at-home/{id}/mute", mute),
 ]
-SLOTS: Final[Slots] = {"home": _recalled, "thing-told": _words}
+SLOTS: Final[Slots] = {"home": _open_recall_rows, "thing-told": _words}

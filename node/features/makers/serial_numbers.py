@@ -66,9 +66,9 @@ class Minting:
 
     def __init__(self, chains: Chains, things: OwnThings, kept: KeptMaps) -> None:
         self._chains = chains
-        self._things = things
-        self._saving = kept
-        self._lists = kept.map("minted", _SerialList, MINTS_MAX)
+        self._inventory = things
+        self._store = kept
+        self._serial_lists = kept.map("minted", _SerialList, MINTS_MAX)
         """The serial number list of each mint, keyed by the root of its Merkle tree."""
 
     async def mint(self, product: Product, serials: Sequence[str]) -> Mint:
@@ -82,7 +82,7 @@ class Minting:
             UsageError: the serial numbers are invalid, duplicated or too many, or the items' codes
                 would be too long.
         """
-        self._check(serials)
+        self._validate_serials(serials)
         common = msgspec.structs.replace(product, serial=None, minted=None, maker=None, code=None)
         payload = encode_detail(common)
         if code_length(len(serials), len(payload)) > CODE_MAX:
@@ -90,39 +90,43 @@ class Minting:
                 "With this description, the code of each thing is too long for a sticker.",
                 "Say less of them, or number fewer at a time. A link can lead to the rest.",
             )
-        root = (await trio.to_thread.run_sync(_tree, common, serials)).root
+        root = (await trio.to_thread.run_sync(_build_tree, common, serials)).root
         # Save the list first. A crash before the append leaves an orphaned list, which only wastes
         # space.
-        kept = _SerialList(zlib.compress("\n".join(serials).encode()))
-        self._lists.put(root, kept)
-        await self._saving.save()
+        serial_list = _SerialList(zlib.compress("\n".join(serials).encode()))
+        self._serial_lists.put(root, serial_list)
+        await self._store.save()
         draft = Draft(EntryType.MINT, facts=(root, len(serials)), payload=payload)
         (record,) = await self._chains.say(lambda _at_ms: [draft])
-        self._lists.put(root, msgspec.structs.replace(kept, mint=record.entry.id))
-        await self._saving.try_save()
+        self._serial_lists.put(root, msgspec.structs.replace(serial_list, mint=record.entry.id))
+        await self._store.try_save()
         return Mint(record, minted_product(record), serials)
 
-    def _check(self, serials: Sequence[str]) -> None:
+    def _validate_serials(self, serials: Sequence[str]) -> None:
         if not 1 <= len(serials) <= MINTED_MAX:
-            raise _too_many()
+            raise _count_error()
         if len(set(serials)) < len(serials):
             raise UsageError("A serial number stands there twice.", "Each thing needs its own.")
-        for one in serials:
-            if not 1 <= len(one) <= SERIAL_MAX or not one.isprintable() or one != one.strip():
+        for serial in serials:
+            if (
+                not 1 <= len(serial) <= SERIAL_MAX
+                or not serial.isprintable()
+                or serial != serial.strip()
+            ):
                 raise UsageError(
-                    _("{serial!r} is no serial number.", serial=one[:SERIAL_MAX]),
+                    _("{serial!r} is no serial number.", serial=serial[:SERIAL_MAX]),
                     "Use 1 to 64 letters and digits.",
                 )
 
     def get(self, mint: bytes) -> Mint:
         record = self._chains.reader.record(mint)
         root = record.entry.body.facts[0] if record and record.entry.body.facts else None
-        kept = self._lists.get(root) if isinstance(root, bytes) else None
-        if record is None or kept is None or record.entry.body.type != EntryType.MINT:
+        serial_list = self._serial_lists.get(root) if isinstance(root, bytes) else None
+        if record is None or serial_list is None or record.entry.body.type != EntryType.MINT:
             raise RefusedError(
                 "You have numbered nothing with this id.", "`passby maker mint --list` shows all."
             )
-        serials = zlib.decompress(kept.serials).decode().split("\n")
+        serials = zlib.decompress(serial_list.serials).decode().split("\n")
         return Mint(record, minted_product(record), serials)
 
     def find(self, text: str) -> Mint:
@@ -131,17 +135,21 @@ class Minting:
         Raises:
             RefusedError: no mint matches, or several do.
         """
-        found = [one for one in self.every() if text and one.hex().startswith(text.lower())]
-        return self.get(found[0] if len(found) == 1 else bytes(HASH_BYTES))
+        matches = [
+            mint_id for mint_id in self.every() if text and mint_id.hex().startswith(text.lower())
+        ]
+        return self.get(matches[0] if len(matches) == 1 else bytes(HASH_BYTES))
 
     def entries(self) -> list[Record]:
         """Return the ledger records of this node's mints, newest first, without serial numbers."""
-        found = (self._chains.reader.record(one) for one in self.every())
-        return [one for one in found if one is not None]
+        records = (self._chains.reader.record(mint_id) for mint_id in self.every())
+        return [record for record in records if record is not None]
 
     def every(self) -> list[bytes]:
         """Return the entry IDs of this node's mints, newest first."""
-        return [one.mint for _, one in self._lists.items() if one.mint][::-1]
+        return [
+            serial_list.mint for _, serial_list in self._serial_lists.items() if serial_list.mint
+        ][::-1]
 
     async def make(
         self, mint: Mint, serials: Sequence[str], amount: int | None = None
@@ -154,25 +162,25 @@ class Minting:
             amount: the content of each item in the product's unit, or None for the content stated
                 in the mint.
         """
-        places = {serial: place for place, serial in enumerate(mint.serials)}
-        if missing := [serial for serial in serials if serial not in places]:
+        leaf_indexes = {serial: index for index, serial in enumerate(mint.serials)}
+        if missing := [serial for serial in serials if serial not in leaf_indexes]:
             raise UsageError(_("{serial} is not among these numbers.", serial=missing[0]))
         product = mint.product
-        tree = await trio.to_thread.run_sync(_tree, product, mint.serials)
+        tree = await trio.to_thread.run_sync(_build_tree, product, mint.serials)
 
         def draft(serial: str) -> ThingDraft:
-            place = places[serial]
-            minted = Minted(mint.record.entry.id, place, tree.path(place))
+            index = leaf_indexes[serial]
+            minted = Minted(mint.record.entry.id, index, tree.path(index))
             return ThingDraft(
                 amount=amount or product.content or 1,
                 product=msgspec.structs.replace(product, serial=serial, minted=minted),
             )
 
-        return await self._things.add([draft(serial) for serial in serials])
+        return await self._inventory.add([draft(serial) for serial in serials])
 
 
-def _tree(product: Product, serials: Sequence[str]) -> SerialTree:
-    return SerialTree([serial_leaf(product.gtin, product.batch, one) for one in serials])
+def _build_tree(product: Product, serials: Sequence[str]) -> SerialTree:
+    return SerialTree([serial_leaf(product.gtin, product.batch, serial) for serial in serials])
 
 
 def in_a_row(first: str, last: str) -> SerialRange:
@@ -182,16 +190,16 @@ def in_a_row(first: str, last: str) -> SerialRange:
         UsageError: the two do not form a range, or the range is larger than `MINTED_MAX`.
     """
     try:
-        between = SerialRange(first, last)
+        serial_range = SerialRange(first, last)
     except ValueError:
         raise UsageError(
             "These are no serial numbers in a row.", "Like this: A0001..A9999"
         ) from None
-    if between.count > MINTED_MAX:
-        raise _too_many()
-    return between
+    if serial_range.count > MINTED_MAX:
+        raise _count_error()
+    return serial_range
 
 
-def _too_many() -> UsageError:
+def _count_error() -> UsageError:
     message = _("From 1 to {most} things are numbered at once.", most=MINTED_MAX)
     return UsageError(message, "Number the rest after them.")

@@ -36,11 +36,11 @@ class RidesFeature(NodeFeature):
 
         self._lots, self._node = node.shown, node.participant
         chains, market, clock = self._node.chains, self._node.market, self._node.clock
-        told, tell = self._node.location_privacy.cell, self._node.events.tell
-        self._listings = RideListings(chains, market.home, clock, told)
+        published_cell, emit = self._node.location_privacy.cell, self._node.events.tell
+        self._listings = RideListings(chains, market.home, clock, published_cell)
         self.rides = rides = Rides(Home(node.home).rides_path, market, chains.author, clock)
         rides.know_places(self._node.quotes.places)
-        rides.on_stop(lambda stop: tell(lot_on_the_way(stop.ride.id, stop.lot, stop.meeting)))
+        rides.on_stop(lambda stop: emit(lot_on_the_way(stop.ride.id, stop.lot, stop.meeting)))
         rides.on_topics(self._node.interest.travel)
         rides.on_over(self._listings.forget)
         node.tasks["the rides that are over"] = rides.run
@@ -60,7 +60,7 @@ class RidesFeature(NodeFeature):
             likely: the minimum probability, in per cent, that a stop is within the detour limit.
                 Defaults to 55.
         """
-        return {"rides": [self._shown(ride, limit, likely) for ride in self.rides.planned()]}
+        return {"rides": [self._ride_json(ride, limit, likely) for ride in self.rides.planned()]}
 
     @route("POST /v1/rides")
     async def add(self, plan: RidePlan, *, likely: int | None = None) -> Json:
@@ -72,16 +72,16 @@ class RidesFeature(NodeFeature):
         from passby.node.market.listing import read_listed
 
         ride = plan.ride()
-        wish = read_listed(plan.wish) if plan.wish is not None else None
-        drafts = self._listings.drafts(ride, wish, [read_listed(room) for room in plan.rooms])
-        kept = self.rides.add(ride)
+        request = read_listed(plan.wish) if plan.wish is not None else None
+        drafts = self._listings.drafts(ride, request, [read_listed(room) for room in plan.rooms])
+        saved = self.rides.add(ride)
         if drafts:
             try:
-                kept = self.rides.note(kept, await self._listings.publish(drafts))
+                saved = self.rides.note(saved, await self._listings.publish(drafts))
             except LocalError:
-                self.rides.stop(kept.id)
+                self.rides.stop(saved.id)
                 raise
-        return self._shown(kept, API_LIST_MAX, likely)
+        return self._ride_json(saved, API_LIST_MAX, likely)
 
     @route("POST /v1/rides/{id}/stop")
     async def stop(self, id: str) -> Json:
@@ -94,7 +94,7 @@ class RidesFeature(NodeFeature):
     @route("GET /v1/commutes")
     async def commutes(self) -> Json:
         """List the commutes (regular routes) learnt from the user's trips."""
-        return {"commutes": [_commute(one) for one in self.rides.commutes()]}
+        return {"commutes": [_commute_json(commute) for commute in self.rides.commutes()]}
 
     @route("POST /v1/commutes")
     async def learn(
@@ -107,7 +107,9 @@ class RidesFeature(NodeFeature):
         The result replaces the commutes learnt from earlier recordings, or adds to them if `more`
         is true.
         """
-        return {"commutes": [_commute(one) for one in self.rides.learn(trips, more=more)]}
+        return {
+            "commutes": [_commute_json(commute) for commute in self.rides.learn(trips, more=more)]
+        }
 
     def _kept(self) -> Iterator[Json]:
         """Yield the user's current and upcoming routes as JSON for the data export."""
@@ -121,18 +123,18 @@ class RidesFeature(NodeFeature):
                 "until_ms": until_ms,
             }
 
-    def _shown(self, ride: Ride, limit: int, likely: int | None) -> Json:
+    def _ride_json(self, ride: Ride, limit: int, likely: int | None) -> Json:
         from passby.geo.cells import cell_text
         from passby.geo.route_corridor import LIKELY
         from passby.node.api.limits import API_LIST_MAX
 
         from_ms, until_ms = self.rides.times_ms(ride)
-        ends = ride.track or ride.places
-        least = LIKELY if likely is None else min(likely, 100) / 100
+        points = ride.track or ride.places
+        min_likelihood = LIKELY if likely is None else min(likely, 100) / 100
         return {
             "id": ride.id,
-            "from": _town(ends[0]),
-            "to": None if ride.is_moving else _town(ends[-1]),
+            "from": _town_name(points[0]),
+            "to": None if ride.is_moving else _town_name(points[-1]),
             "places": [list(place) for place in ride.places],
             "vehicle": str(ride.vehicle),
             "heading_deg": ride.heading_deg,
@@ -142,7 +144,9 @@ class RidesFeature(NodeFeature):
             "limit_s": ride.limit_s,
             "category": ride.category,
             "capacity": {unit.value: amount for unit, amount in ride.capacity.items()},
-            "published": [shown for text in ride.listed if (shown := self._published(text))],
+            "published": [
+                listing for entry_id in ride.listed if (listing := self._listing_json(entry_id))
+            ],
             "stops": [
                 {
                     "lot": self._lots.lot(stop.lot),
@@ -152,13 +156,13 @@ class RidesFeature(NodeFeature):
                     "likelihood": round(stop.meeting.likelihood, 2),
                     "exact": stop.exact,
                 }
-                for stop in self.rides.stops(ride, min(limit, API_LIST_MAX), least)
+                for stop in self.rides.stops(ride, min(limit, API_LIST_MAX), min_likelihood)
             ],
             "listens": [cell_text(cell) for cell in self.rides.listened(ride)],
             "as_trip": self._node.identity.trip,
         }
 
-    def _published(self, text: str) -> Json | None:
+    def _listing_json(self, entry_id: str) -> Json | None:
         """Return the public cell and time window of a listing that was published for a route.
 
         `entry_id` is in hex. Returns None if the listing's payload is not available.
@@ -169,28 +173,28 @@ class RidesFeature(NodeFeature):
         from passby.node.api.lots import shown_window
         from passby.protocol.payloads import Offer
 
-        said = said_in(self._node.chains.reader.record(bytes.fromhex(text)))
-        if said is None:
+        payload = said_in(self._node.chains.reader.record(bytes.fromhex(entry_id)))
+        if payload is None:
             return None
         return {
-            "id": text,
-            "side": "offer" if isinstance(said, Offer) else "request",
-            "name": said.name,
-            "cell": cell_text(said.cell),
-            "near": place_near(said.cell),
-            "window": shown_window(said.window),
+            "id": entry_id,
+            "side": "offer" if isinstance(payload, Offer) else "request",
+            "name": payload.name,
+            "cell": cell_text(payload.cell),
+            "near": place_near(payload.cell),
+            "window": shown_window(payload.window),
         }
 
 
-def _town(at: Sequence[float]) -> str:
+def _town_name(point: Sequence[float]) -> str:
     """Return the name of the town or district nearest to a point, or "" if there is none."""
     from passby.geo.places.reverse_geocode import nearest_place
 
-    town = nearest_place((at[0], at[1]))
+    town = nearest_place((point[0], point[1]))
     return town.name if town else ""
 
 
-def _commute(commute: Commute) -> Json:
+def _commute_json(commute: Commute) -> Json:
     """Serialise a commute as JSON, with its start and end points instead of the whole track."""
     return {
         "weekdays": list(commute.weekdays),
