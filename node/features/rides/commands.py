@@ -1,4 +1,4 @@
-"""ride: what you can fetch or bring on your way; commute: the ways that you make each week."""
+"""The `passby ride` and `passby commute` commands, which find offers along routes."""
 
 from __future__ import annotations
 
@@ -168,7 +168,10 @@ def _dropped_line(dropped: dict[str, Any]) -> str:
 
 
 def _ask_where(session: Session, given: dict[str, Any]) -> None:
-    """Ask the lister of a lot where it is, by a bid at the full price; a quote can answer it."""
+    """Ask the seller of a listing for its exact location, in a private bid at full price.
+
+    The seller can respond with a quote that includes the location.
+    """
     question = _("I pass by: where exactly is it, and when can I have it?")
     body: dict[str, Any] = {"lot": which(session, "take", given["ask"]), "text": question}
     if given["amount"]:
@@ -178,15 +181,15 @@ def _ask_where(session: Session, given: dict[str, Any]) -> None:
     session.out(bid, lambda: [line])
 
 
-# --- on the move ---------------------------------------------------------------------------
+# --- live positions ------------------------------------------------------------------------
 
 
 def _follow_positions(session: Session, given: dict[str, Any], query: dict[str, int]) -> None:
-    """Read positions from stdin until it ends, and show each stop once, when it is in reach.
+    """Read positions from stdin until EOF, and print each offer once when it comes in reach.
 
-    A line is latitude,longitude,heading,speed (degrees, km/h); or latitude,longitude,time, where
-    two lines together give heading and speed. Lines that cannot be read change nothing, and
-    neither do those of somebody who stands still.
+    A line is either latitude,longitude,heading,speed (in degrees and km/h) or
+    latitude,longitude,time. In the second form, heading and speed are computed from two lines.
+    Unparsable lines and positions at which the user is standing still are skipped.
     """
     if given["publish"] or given["seats"] or given["boot"]:
         raise UsageError(
@@ -228,10 +231,13 @@ def _follow_positions(session: Session, given: dict[str, Any], query: dict[str, 
 def _read_position(
     line: str, last: TrackPoint | None
 ) -> tuple[list[float], tuple[float, float] | None, TrackPoint | None]:
-    """Return the place, heading and speed if known, and the point to compare the next line with.
+    """Parse one line of `--follow` input into (position, course, reference point).
+
+    The course is (heading, speed), or None if it is not known yet. Pass the reference point as
+    `last` when parsing the next line.
 
     Raises:
-        ValueError, IndexError, OverflowError: `line` is no position.
+        ValueError, IndexError, OverflowError: `line` is not a valid position.
     """
     parts = line.split(",")
     latitude, longitude, more = float(parts[0]), float(parts[1]), parts[2:]
@@ -246,11 +252,11 @@ def _read_position(
     return [latitude, longitude], course, point if course else last
 
 
-# --- as lines ---
+# --- output ---
 
 
 def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
-    """Return the lines of a ride and of the lots along its way."""
+    """Format a route, its published listings and the offers along it as terminal lines."""
     title = click.style(_("Ride {id}", id=ride["id"]), bold=True)
     detour = _("detours up to {limit_s} min", limit_s=ride["limit_s"] // 60)
     ends = formatting.way({**ride, "window": None}) if ride["to"] else ""
@@ -292,7 +298,7 @@ def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
 
 
 def _published_lines(ride: dict[str, Any]) -> list[str]:
-    """Return what everybody can read of a ride, and under whose key."""
+    """Format the lines that say what is public about a route, and which key signed it."""
     requests = [lot for lot in ride["published"] if lot["side"] == "request"]
     rooms = [lot for lot in ride["published"] if lot["side"] == "offer"]
     key = _("this trip device's key") if ride["as_trip"] else _("your device's key")
@@ -327,7 +333,7 @@ def _published_lines(ride: dict[str, Any]) -> list[str]:
 # --- commutes ---
 
 POINTS_MAX: Final = 60_000
-"""Points of all trips together: so many fit into one request to the node."""
+"""Maximum total number of track points sent to the node, so that they fit in one request."""
 _TRACKS: Final = click.Path(path_type=Path, exists=True)
 _DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
@@ -369,7 +375,11 @@ def commute_command(
 
 
 def _recorded(session: Session, named: Sequence[Path]) -> Iterator[list[TrackPoint]]:
-    """Yield the trips in files and folders; one file that is no track holds up no other."""
+    """Yield the trips recorded in the given files and folders.
+
+    An unreadable file is skipped with a warning. If all files are unreadable, the first
+    `UsageError` is raised.
+    """
     files = [
         file
         for path in named

@@ -1,4 +1,4 @@
-"""A ride: a way that the person here is going to make, and how much can be taken along."""
+"""The `Ride` type: a route that the user plans to travel, and how much they can carry."""
 
 from __future__ import annotations
 
@@ -21,28 +21,37 @@ if TYPE_CHECKING:
 
 
 RIDE_PLACES_MAX: Final = 16
-"""Places that a ride leads through: more than anybody names by hand."""
+"""Maximum number of waypoints of a route, which is more than anyone enters by hand."""
 WAY_FIXES_MAX: Final = 16_384
-"""Points of a recorded track that are read: half a day at one every three seconds."""
+"""Maximum number of points in a recorded track: half a day at one every three seconds."""
 RIDE_LISTED_MAX: Final = 32
-"""Own entries that go with one ride: its published wish, and the room on it."""
+"""Maximum number of listings published for one route: requests, seats and cargo space."""
 RIDE_DETOUR_MAX_S: Final = 2 * 3600
-"""The longest detour: beyond it nobody passes by, but makes another trip."""
+"""Largest detour limit that a route may have, in seconds.
+
+A longer detour is a separate trip rather than a stop on the way.
+"""
 RIDE_AHEAD_S: Final = 30 * 60
-"""How far somebody on the move is expected to go straight on; the next position says better."""
+"""Seconds for which a moving user is assumed to continue in a straight line.
+
+The next position that the user reports replaces this estimate.
+"""
 RIDE_SPEED_MIN_KM_H: Final = 1
-"""A walker with a pram; anything slower was mistyped."""
+"""Lowest valid travel speed: walking with a pram. A lower value must be a typo."""
 RIDE_SPEED_MAX_KM_H: Final = 400
-"""The fastest train; anything faster was mistyped."""
+"""Highest valid travel speed: the fastest train. A higher value must be a typo."""
 RIDE_ROOMS_MAX: Final = 6
-"""Offers of room on one way: seats, boot, roof."""
+"""Maximum number of offers of space on one route, such as seats, boot and roof."""
 TRIPS_MAX: Final = 10_000
-"""Trips from which habits are learnt: each is held against every habit found so far."""
+"""Maximum number of trips from which commutes are learnt in one request.
+
+Each trip is compared with every commute found so far.
+"""
 _AtMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
 class Vehicle(StrEnum):
-    """What the person travels with."""
+    """The user's means of transport on a route."""
 
     FOOT = "foot"
     BICYCLE = "bicycle"
@@ -50,27 +59,27 @@ class Vehicle(StrEnum):
 
 
 SPEED_KM_H: Final = {Vehicle.FOOT: 5.0, Vehicle.BICYCLE: 15.0, Vehicle.CAR: 30.0}
-"""Average speeds in a town, stops included."""
+"""Default speed of each vehicle: its average speed in a town, including stops."""
 
 
 class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A way that the person here is going to make.
+    """A route that the user plans to travel.
 
-    It is given in one of three forms: by two or more `places`; by a recorded `track`; or by one
-    place and `heading_deg`, for somebody who is already on the move.
+    The route has one of three forms: two or more `places`, a recorded `track`, or one place and
+    `heading_deg` for a user who is already moving.
 
     Attributes:
-        id: names it; drawn when it is added.
-        places: where it leads, degrees.
-        track: recorded points that it follows, with their times: latitude, longitude, Unix ms.
-        heading_deg: straight on in this direction: 0 is north, 90 east.
-        speed_km_h: on the way and on detours; the vehicle's if not given.
-        depart_ms: the earliest start; a track says so itself.
-        until_ms: the latest end; 0: as soon as possible.
-        limit_s: the longest detour that is worth it.
-        category: only lots under it.
-        capacity: how much can be taken along, by unit; units that are not named have no bound.
-        listed: hex ids of own entries that were published for it.
+        id: the route's ID, chosen at random when the route is added.
+        places: the waypoints in travel order, as latitude and longitude in degrees.
+        track: the recorded points to follow, as latitude, longitude and Unix milliseconds.
+        heading_deg: the direction of travel in a straight line. 0 is north and 90 is east.
+        speed_km_h: the speed on the route and on detours, or None for the vehicle's default.
+        depart_ms: the earliest departure time. Ignored for a track, which has its own times.
+        until_ms: the latest arrival time, or 0 to arrive as early as possible.
+        limit_s: the longest acceptable detour.
+        category: if set, only offers in this category are considered.
+        capacity: how much the user can carry, by unit. Other units are unlimited.
+        listed: the hex IDs of the listings that were published for this route.
     """
 
     places: Annotated[tuple[tuple[Latitude, Longitude], ...], Meta(max_length=RIDE_PLACES_MAX)] = ()
@@ -90,16 +99,20 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
     @property
     def is_moving(self) -> bool:
-        """Whether the person is on the move already, known by heading and speed."""
+        """Whether the route is a live position with heading and speed, without a destination."""
         return self.heading_deg is not None
 
     def speed(self) -> float:
-        """Return kilometres an hour."""
+        """Return the travel speed in km/h, falling back to the vehicle's default."""
         return SPEED_KM_H[self.vehicle] if self.speed_km_h is None else self.speed_km_h
 
     def way(self) -> Way:
-        """Return its points, and when each is passed at the earliest."""
-        # With numpy, for which no command has to wait.
+        """Compute the points of the route, each with the earliest time at which it is passed.
+
+        Raises:
+            UsageError: the speed is out of range, or the route has too few places.
+        """
+        # Imported lazily because it loads numpy, which would slow down every command.
         from passby.geo.route_corridor import ahead, planned, recorded
 
         if not RIDE_SPEED_MIN_KM_H <= self.speed() <= RIDE_SPEED_MAX_KM_H:
@@ -126,11 +139,14 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
         return planned(self.places, self.depart_ms, self.speed())
 
     def slack_ms(self, way: Way) -> int:
-        """Return how much later than `way` says the ride may begin."""
+        """Return how many milliseconds the departure can slip and still meet `until_ms`."""
         return max(0, self.until_ms - int(way.at_ms[-1])) if self.until_ms else 0
 
     def room_for(self, lot: BookLot) -> int:
-        """Return how much of a lot can be taken along, 0 if there is not enough room."""
+        """Return the largest quantity of a listing that the user can take on this route.
+
+        The result respects the listing's minimum and step. It is 0 if the minimum does not fit.
+        """
         most = min(lot.remaining, self.capacity.get(lot.unit, lot.remaining))
         if most < lot.minimum:
             return 0
@@ -138,18 +154,18 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
 
 class RidePlan(Ride, frozen=True, kw_only=True):
-    """A ride as the local API takes it, and what is to be published for it.
+    """The API request for adding a route, including the listings to publish for it.
 
     Attributes:
-        wish: a request, listed in every topic cell along the way.
-        rooms: offers of room on it.
+        wish: a request to publish in every topic cell along the route.
+        rooms: offers of seats or cargo space on the route.
     """
 
     wish: dict[str, Any] | None = None
     rooms: Annotated[tuple[dict[str, Any], ...], Meta(max_length=RIDE_ROOMS_MAX)] = ()
 
     def ride(self) -> Ride:
-        """Return the ride alone, with nothing published yet."""
+        """Convert the request to a plain `Ride` with a parsed category and no listings yet."""
         from passby.geo.categories import parse_category
 
         plain = {field: getattr(self, field) for field in Ride.__struct_fields__}

@@ -1,4 +1,7 @@
-"""A ride as a person types it, in the form of the local API: the way, the room, what is wanted."""
+"""Converts the arguments of `passby ride` into the body of an API request.
+
+The body describes the route, the user's capacity, and any offers or request to publish.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +42,10 @@ _BY_CAR: Final = re.compile(
 
 
 def spoken_ride(session: Session, words: Sequence[str], given: dict[str, Any]) -> dict[str, Any]:
-    """Return the options of `passby ride`, with what `words` say: ends, time, seats and price.
+    """Parse a ride described in words, and merge it into the options of `passby ride`.
 
-    Who says a ride in words offers a seat in it, unless another number is said.
+    The words can give the start, destination, time, number of seats and price. Explicit options in
+    `given` take precedence. The ride offers one seat unless another number is stated.
     """
     text = until_clear(session, words, lambda typed, _: typed)
     text = _ROOM_FOR.sub(r"\1 seats", _BY_CAR.sub("", text))
@@ -59,7 +63,7 @@ def spoken_ride(session: Session, words: Sequence[str], given: dict[str, Any]) -
 
 
 def ride_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
-    """Return all that was typed of a ride but its way."""
+    """Build the API request fields for all `passby ride` options except the route itself."""
     capacity: dict[str, int] = {}
     for text in given["capacity"]:
         amount = amount_option(session, text, None)
@@ -97,7 +101,7 @@ def _published_request(session: Session, given: dict[str, Any]) -> dict[str, Any
 
 
 def _offered_rooms(session: Session, given: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the offers that go with a ride: its seats, and room in the boot."""
+    """Build the offers of seats and boot space that the `passby ride` options describe."""
     rooms = []
     if given["seats"]:
         rooms.append(
@@ -132,9 +136,10 @@ def _offered_rooms(session: Session, given: dict[str, Any]) -> list[dict[str, An
 
 
 def _seat(session: Session, vehicle: str, goal: str | None) -> str:
-    """Return the name of a seat; it says where the ride goes if no map has that.
+    """Return the title for a seat offer, naming the destination only if it is not on the map.
 
-    Others see towns and quarters by themselves, and nobody is told of own places.
+    Other users can derive towns and districts from the offer's cells, and the user's private place
+    names must not be published.
     """
     from passby.node.home.named_places import OwnPlaces, UnnamedPlaceError
 
@@ -149,15 +154,19 @@ def _seat(session: Session, vehicle: str, goal: str | None) -> str:
 
 
 def _lot(session: Session, side: str, price: str | None, **typed: str | None) -> dict[str, Any]:
-    """Return a lot for which only these options were typed."""
+    """Build a listing from the given options, treating all other options as unset."""
     return lot_of(session, side, price or "free", defaultdict(lambda: None, typed))
 
 
-# --- the way -------------------------------------------------------------------------------
+# --- the route -----------------------------------------------------------------------------
 
 
 def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
-    """Return the way that was typed: places and a time, a direction, or a recorded track."""
+    """Build the API request fields for the route given in the `passby ride` options.
+
+    The route is a recorded track, a position with a heading, or waypoints with a departure time or
+    window.
+    """
     if given["track"] is not None:
         way = next_way(read_trips(given["track"]).values(), formatting.now_ms())
         return {"track": thinned(way, WAY_FIXES_MAX)}
@@ -187,7 +196,7 @@ def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
 
 
 def moving_body(place: list[float], heading_deg: float, speed_km_h: float) -> dict[str, Any]:
-    """Return the way of somebody who is at `place` now, and goes straight on."""
+    """Build the API request fields for a user who is at `place` now and moving straight on."""
     return {
         "places": [place],
         "heading_deg": heading_deg,
@@ -202,5 +211,5 @@ def _depart_ms(when: str | None) -> int:
 
 
 def _place(session: Session, text: str) -> list[float]:
-    """Return latitude and longitude as exactly as typed: they never leave this computer."""
+    """Resolve a place to [latitude, longitude], unrounded since it never leaves this machine."""
     return list(place_option(session, text).at)

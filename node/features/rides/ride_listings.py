@@ -1,15 +1,17 @@
-"""What a ride publishes, if its person wants that: a wish along the way, and the room on it.
+"""The listings that a user can choose to publish for a route: a request, and spare space.
 
-A wish is a request in each topic cell that the way passes, with a window of whole hours. Whoever
-reads it learns those cells, some 250 km² each, and those hours, under the key of this device; no
-points, no track, and not where in the first and the last cell the way begins and ends.
+A request along a route is published once in each topic cell that the route crosses, with a window
+of whole hours. Readers learn those cells (about 250 km² each), those hours and this device's key.
+They learn no points, no track, and not where the route begins and ends within its first and last
+cell.
 
-Room (seats, a boot) is offered from the cell where the way begins to the cell where it ends. They
-are as small as the cells of other lots: whoever offers seats tells everybody that much.
+Space (seats or a boot) is offered from the cell where the route begins to the cell where it ends.
+These cells are as small as those of other listings, so offering seats reveals that much to
+everyone.
 
-The requests of one wish share no id: their author links them anyway, and takes back the others once
-one is fulfilled. None tells a cell finer than the topic's, so that two ways through the same cells
-in the same hours publish the same.
+The requests for one route share no ID. Their common author links them anyway, and withdraws the
+rest once one is fulfilled. No request has a cell finer than a topic cell, so two routes through the
+same cells in the same hours publish identical requests.
 """
 
 from __future__ import annotations
@@ -31,14 +33,14 @@ from passby.node.storage.chains import Chains
 from passby.protocol.errors import LocalError, RefusedError, UsageError
 
 RIDE_BOARDING_S: Final = 15 * 60
-"""How long somebody who offers room on a way waits for the passenger, unless told otherwise."""
+"""Seconds for which a driver waits for a passenger, unless the route allows more slack."""
 log = logging.getLogger(__name__)
 
 
 class RideListings:
-    """Publishes what goes with a ride, and takes it off the market again.
+    """Publishes and closes the listings that belong to a route.
 
-    `told` gives the cell that a lot publishes for a cell.
+    `told` maps a listing's real cell to the cell that is published, for location privacy.
     """
 
     def __init__(
@@ -54,7 +56,15 @@ class RideListings:
         self._told = told
 
     def drafts(self, ride: Ride, wish: Listing | None, rooms: Sequence[Listing]) -> list[Draft]:
-        """Return the entries that publish `wish` along a ride's way, and `rooms` on it."""
+        """Build the entry drafts for the request `wish` along a route and the offers `rooms`.
+
+        There is one request per topic cell on the route. `rooms` are offers of seats or cargo
+        space.
+
+        Raises:
+            UsageError: `wish` is not a request, one of `rooms` is not an offer, or space is offered
+                on a route without a destination.
+        """
         found: list[Listing] = []
         way = ride.way()
         slack_ms = ride.slack_ms(way)
@@ -72,7 +82,7 @@ class RideListings:
                 raise UsageError("Room is offered to a place.", "Name it with --to.")
             begins_ms = int(way.at_ms[0])
             cells = cell_at(*ends[0][:2]), cell_at(*ends[-1][:2])
-            # Others may wait along the way, so the offer lasts until its end.
+            # Passengers may join along the route, so the offer lasts until the arrival.
             last_ms = begins_ms + max(slack_ms, RIDE_BOARDING_S * 1000) + drive_ms(*cells)
             start, goal = map(cell_text, cells)
             for room in rooms:
@@ -83,12 +93,13 @@ class RideListings:
         now_ms = self._clock()
         return [draft_of(one, self._home, now_ms, self._told) for one in found]
 
-    # A crash after this and before the ride is noted leaves lots that go with their window.
+    # A crash after this call and before the route records the IDs leaves orphaned listings, which
+    # expire with their time window.
     async def publish(self, drafts: Sequence[Draft]) -> list[str]:
-        """Append these entries, announce them, and return their ids.
+        """Append and announce the drafted listings, and return their hex IDs.
 
         Raises:
-            LocalError: nothing can be appended now; nothing was.
+            LocalError: the chain cannot be appended to now. Nothing was appended.
         """
         if not drafts:
             return []
@@ -96,10 +107,10 @@ class RideListings:
         return [record.entry.id.hex() for record in records]
 
     async def take_back(self, ride: Ride) -> int:
-        """Take off the market what was published for a ride; return how many lots are gone.
+        """Close the listings published for a route, and return how many are now closed.
 
-        Those that were over before count too. An offer of which something is set aside for a trade
-        stays, since that is agreed.
+        The count includes listings that had already ended. An offer stays open if part of it is
+        reserved for a trade, because that trade is agreed.
         """
         gone = 0
         for text in ride.listed:
@@ -117,7 +128,7 @@ class RideListings:
         return gone
 
     async def forget(self, ride: Ride) -> None:
-        """Take back what was published for a ride that is over; a failure is logged."""
+        """Close the listings of a finished route, logging a failure instead of raising it."""
         try:
             await self.take_back(ride)
         except LocalError as error:

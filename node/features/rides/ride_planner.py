@@ -1,8 +1,9 @@
-"""Own ways of the next hours, planned or habitual, and the lots beside them.
+"""Stores the user's planned routes and commutes, and finds the offers along them.
 
-Nothing about a way leaves this node, unless its person publishes something for it (see
-`ride_listings`). A ride is compared on this machine with the cells that lots publish. Neighbours
-can only learn that this node listens to the topics along the way, as any node there does.
+Nothing about a route leaves this node unless the user publishes listings for it (see
+`ride_listings`). Routes are compared locally with the cells that offers publish. Peers can learn
+only that this node subscribes to the gossip topics along the route, as any node in those areas
+does.
 """
 
 from __future__ import annotations
@@ -46,28 +47,31 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Window
 
 RIDES_MAX: Final = 32
-"""Rides planned at once: each new lot is compared with every one."""
+"""Maximum number of planned routes. Each new offer is compared with all of them."""
 COMMUTES_MAX: Final = 16
-"""Habits learnt from own tracks, those of the most trips."""
+"""Maximum number of commutes learnt from the user's tracks. The most travelled are kept."""
 RIDE_LOTS_MAX: Final = 4096
-"""Lots beside one way that are looked at, at a millisecond each."""
+"""Maximum number of offers checked along one route. Each check takes a millisecond."""
 _LOOK_RESOLUTION: Final = 7
-"""A way is searched in steps of such cells, some 2.4 km wide."""
+"""H3 resolution of the cells in which a route is searched for offers (about 2.4 km wide)."""
 _LOOK_SPREAD_M: Final = 1_500
-"""How far the way may be from the middle of such a cell."""
+"""Maximum distance in metres between a route and the centre of a search cell on it."""
 
 _MINUTE_MS: Final = 60_000
 TRIPS_KEPT_MAX: Final = 200
-"""Trips whose ends are kept: the ways to work and back of five months."""
+"""Maximum number of recorded trips whose start and end points are stored.
+
+This covers five months of travel to work and back.
+"""
 _DAY_MS: Final = 24 * 3_600_000
 
 
 class Stop(msgspec.Struct, frozen=True):
-    """A lot beside a way, and what stopping for it costs.
+    """An offer along a route, with the detour needed to collect it.
 
     Attributes:
-        amount: how much of it there is room for.
-        exact: whether its place is known, and not only its cell.
+        amount: the quantity of the offer that the user can carry.
+        exact: whether the offer's exact location is known, rather than only its cell.
     """
 
     ride: Ride
@@ -78,12 +82,13 @@ class Stop(msgspec.Struct, frozen=True):
 
 
 class OwnWays(msgspec.Struct, frozen=True):
-    """What the private file holds: rides to come, and habits.
+    """The contents of the private routes file: upcoming routes and learnt commutes.
 
     Attributes:
-        commutes: learnt from recorded trips that the person gave.
-        seen: learnt from positions that came by themselves.
-        ends: first and last point of the newest recorded trips: later ones make habits with them.
+        commutes: the commutes learnt from recorded trips that the user imported.
+        seen: the commutes learnt from positions received automatically, such as from a phone.
+        ends: the first and last point of the newest recorded trips, which can form commutes
+            together with trips imported later.
     """
 
     rides: tuple[Ride, ...] = ()
@@ -93,7 +98,7 @@ class OwnWays(msgspec.Struct, frozen=True):
 
 
 class Rides:
-    """The rides that are planned or under way, and the stops beside them."""
+    """Manages the user's planned routes and commutes, and finds the offers along them."""
 
     def __init__(
         self, path: Path | None, market: Market, me: bytes, clock: Clock, zone: tzinfo | None = None
@@ -112,33 +117,33 @@ class Rides:
         self._me = me
         self._clock = clock
         self._ways: dict[str, Way] = {}
-        """By ride: its way, which takes long to compute."""
+        """Cache of each route's points by route ID, because they are slow to compute."""
         self.on_topics = Callbacks[Callable[[frozenset[int]], None]]()
-        """Called with the topic cells of all ways whenever they change."""
+        """Callbacks that receive the topic cells along all routes whenever that set changes."""
         self.on_stop = Callbacks[Callable[[Stop], None]]()
-        """Called with each stop that a newly listed lot makes."""
+        """Callbacks that receive a `Stop` whenever a new offer lies along a route."""
         self._topics: frozenset[int] = frozenset()
         self._ahead: Sequence[Ride] | None = None
-        """The rides to come, as they last were: every new lot is compared with them."""
+        """Cached list of upcoming routes, with which every new offer is compared."""
         self._places: Callable[[], Mapping[bytes, MeetingPlace]] = dict
         self.on_forgotten = Callbacks[Callable[[], None]]()
-        """Called when the person wants all habits forgotten."""
+        """Callbacks that are called when the user deletes all learnt commutes."""
         self.on_over = Callbacks[Callable[[Ride], Awaitable[None]]]()
-        """Awaited with each ride that is over, before it is forgotten."""
+        """Async callbacks for each finished route that has listings, awaited before its removal."""
         market.on_lot(self._hear_lot)
 
     def know_places(self, places: Callable[[], Mapping[bytes, MeetingPlace]]) -> None:
-        """Ask `places` for the exact places of lots, as far as their listers have told them."""
+        """Set the function that returns the exact locations shared by sellers, by listing ID."""
         self._places = places
 
     async def run(self) -> None:
-        """Remove rides that are over, until cancelled."""
+        """Periodically remove finished routes, until cancelled."""
         while True:
             await self.end()
             await trio.sleep(EXPIRE_EVERY_S)
 
     async def end(self) -> None:
-        """Remove rides that are over, and what was published for them."""
+        """Remove finished routes, after the `on_over` callbacks have closed their listings."""
         now_ms = self._clock()
         for ride in self._file.read().rides:
             if self.times_ms(ride)[1] < now_ms:
@@ -148,10 +153,10 @@ class Rides:
             self._file.write(self._current())
         self._update_topics()
 
-    # --- the person's rides ----------------------------------------------------------
+    # --- routes and commutes ---------------------------------------------------------
 
     def planned(self) -> Sequence[Ride]:
-        """Return the rides that are not over, the next one first."""
+        """Return the unfinished routes, soonest first, with today's and tomorrow's commutes."""
         now_ms = self._clock()
         kept = self._file.read()
         rides = (*kept.rides, *self._habitual(self.commutes(), now_ms))
@@ -170,38 +175,40 @@ class Rides:
                 "Give a longer --window, or another --by or --speed.",
             )
         if named.is_moving:
-            # Only the last position of somebody on the move counts.
+            # A new live position replaces the previous one.
             self._keep(tuple(one for one in self._current().rides if not one.is_moving))
         self._kept.keep(named)
         self._update_topics()
         return named
 
     def note(self, ride: Ride, listed: Sequence[str]) -> Ride:
-        """Note which entries were published for a ride; return it with them."""
+        """Record the IDs of the listings published for a route, and return the updated route."""
         noted = msgspec.structs.replace(ride, listed=tuple(listed))
         self._keep(tuple(noted if one.id == ride.id else one for one in self._current().rides))
         return noted
 
     def find(self, ride_id: str) -> Ride:
-        """Return the ride whose id begins with `ride_id`."""
+        """Return the saved route whose ID starts with `ride_id`."""
         return self._kept.find(ride_id)
 
     def stop(self, ride_id: str) -> Ride:
-        """Forget a ride, by its id or the beginning of it."""
+        """Delete and return the saved route whose ID starts with `ride_id`."""
         gone = self._kept.drop(ride_id)
         self._update_topics()
         return gone
 
     def learn(self, trips: Sequence[Sequence[Fix]], *, more: bool = False) -> Sequence[Commute]:
-        """Learn habits from recorded trips, in place of those learnt before; return all habits.
+        """Learn commutes from recorded trips, and return all known commutes.
 
-        With `more` they add to the trips and habits from before; no trip counts twice. Else,
-        without any trip, those that were learnt by `learn_more` are forgotten, too.
+        By default, the result replaces the commutes from earlier recordings. With `more`, the trips
+        are combined with the earlier trips and commutes, and no trip counts twice. Without `more`,
+        an empty `trips` also deletes the commutes that `learn_more` has learnt.
         """
         kept = self._current()
         before = [*kept.ends, *(one.track for one in kept.commutes)] if more else []
         every = {trip[0][2]: trip for trip in (*before, *trips) if trip}
-        whole = [trip for trip in every.values() if len(trip) > 2]  # not only its ends
+        # more than just the two end points
+        whole = [trip for trip in every.values() if len(trip) > 2]
         found = [
             self._with_way(one, whole)
             for one in learn([*every.values()], self._local)[:COMMUTES_MAX]
@@ -219,20 +226,21 @@ class Rides:
         return self.commutes()
 
     def _with_way(self, habit: Commute, whole: Sequence[Sequence[Fix]]) -> Commute:
-        """Return a habit with the way of one of these trips, if it has only the ends of its own."""
+        """Give a commute the full track of a matching trip if it has only its two end points."""
         others = (msgspec.structs.replace(habit, track=tuple(trip)) for trip in whole)
         same = (one for one in others if is_same_way(habit, one, self._local))
-        return habit if len(habit.track) > 2 else next(same, habit)  # more than its ends
+        # more than just the two end points
+        return habit if len(habit.track) > 2 else next(same, habit)
 
     def learn_more(self, trips: Sequence[Sequence[Fix]], kept_ms: int) -> None:
-        """Learn habits from trips that came by themselves, beside all that are known.
+        """Learn commutes from automatically received trips, in addition to the known commutes.
 
-        One that is known keeps its way and its time for a while, so that what lies along it does
-        not change from day to day.
+        A known commute keeps its track and departure time until the track is half of `kept_ms` old,
+        so that the offers along it do not change from day to day.
 
         Args:
-            trips: the fixes of each, in order of time.
-            kept_ms: how old the way of a habit may be that is made no longer.
+            trips: the GPS fixes of each trip, in chronological order.
+            kept_ms: the age of its track at which a commute that is no longer travelled is dropped.
         """
         kept, now_ms = self._current(), self._clock()
         young = [one for one in kept.seen if one.track[0][2] > now_ms - kept_ms // 2]
@@ -250,11 +258,11 @@ class Rides:
 
     def _learnt(self, kept: OwnWays) -> None:
         self._file.write(kept)
-        self._ways.clear()  # another habit may have the id of one before
+        self._ways.clear()  # a different commute may now have a cached ID
         self._update_topics()
 
     def commutes(self) -> Sequence[Commute]:
-        """Return the habits that were learnt, each once."""
+        """Return the commutes learnt from imported and automatic trips, without duplicates."""
         kept = self._file.read()
         new = (
             one
@@ -264,15 +272,16 @@ class Rides:
         return (*kept.commutes, *new)
 
     def stops(self, ride: Ride, limit: int, least: float = LIKELY) -> list[Stop]:
-        """Return the stops beside the ride's way, the shortest detour first.
+        """Return the offers that can be collected along a route, shortest detour first.
 
-        Where more than RIDE_LOTS_MAX lots lie beside it, those nearest to its beginning are looked
-        at.
+        If more than `RIDE_LOTS_MAX` offers lie along the route, only those nearest to its start are
+        checked.
 
         Args:
-            ride: an own ride.
-            limit: how many stops at most.
-            least: how likely it must be that a lot's exact place is within the detour.
+            ride: one of the user's routes.
+            limit: the maximum number of stops to return.
+            least: the minimum probability, from 0 to 1, that an offer's exact location is within
+                the detour limit.
         """
         around_m = self._farthest_m(ride) + _LOOK_SPREAD_M
         offers = self._market.offers
@@ -293,22 +302,22 @@ class Rides:
         return found[:limit]
 
     def listened(self, ride: Ride) -> list[int]:
-        """Return the topic cells that this node listens to for the ride, and not for its home.
+        """Return the topic cells to which the node subscribes for a route, outside its home area.
 
-        That is all that neighbours can learn of the ride.
+        These subscriptions are all that peers can learn about the route.
         """
         along = topics_along(self._way(ride), self._farthest_m(ride))
         return sorted(along - set(topics_around(self._market.home)))
 
     def times_ms(self, ride: Ride) -> tuple[int, int]:
-        """Return when the ride begins at the earliest and ends at the latest."""
+        """Return a route's earliest departure and latest arrival, in Unix milliseconds."""
         at_ms = self._way(ride).at_ms
         return int(at_ms[0]), max(int(at_ms[-1]), ride.until_ms)
 
-    # --- parts -----------------------------------------------------------------------
+    # --- helpers ---------------------------------------------------------------------
 
     def _current(self) -> OwnWays:
-        """Return what the file holds, without rides that are over."""
+        """Return the contents of the routes file without the finished routes."""
         kept, now_ms = self._file.read(), self._clock()
         rides = tuple(ride for ride in kept.rides if self.times_ms(ride)[1] >= now_ms)
         return msgspec.structs.replace(kept, rides=rides)
@@ -321,7 +330,7 @@ class Rides:
         return at.weekday(), at.hour * 60 + at.minute
 
     def _habitual(self, commutes: Sequence[Commute], now_ms: int) -> Iterator[Ride]:
-        """Yield the rides of today and tomorrow that habits make likely."""
+        """Yield a route for each commute that the user usually travels today or tomorrow."""
         for day in (0, 1):
             weekday, minute = self._local(now_ms + day * _DAY_MS)
             midnight_ms = now_ms + day * _DAY_MS - minute * _MINUTE_MS - now_ms % _MINUTE_MS
@@ -331,7 +340,7 @@ class Rides:
                 depart_ms = midnight_ms + commute.minute * _MINUTE_MS
                 later_ms = depart_ms - commute.track[0][2]
                 track = tuple((lat, lon, at_ms + later_ms) for lat, lon, at_ms in commute.track)
-                # The day is part of the id, since ways are remembered by it.
+                # The ID includes the day, because computed points are cached by ID.
                 yield Ride(track=track, id=f"c{number}-{depart_ms // _DAY_MS % 100_000}")
 
     def _hear_lot(self, lot: BookLot) -> None:
@@ -341,7 +350,7 @@ class Rides:
             self._ahead = self.planned()
         now_ms = self._clock()
         for ride in [ride for ride in self._ahead if self.times_ms(ride)[1] >= now_ms]:
-            # Nobody can have told the exact place of a lot that was listed just now.
+            # The seller of a new offer cannot have shared its exact location yet.
             if (stop := self._stop_at(ride, lot, {})) is not None:
                 for tell in self.on_stop:
                     tell(stop)
@@ -358,7 +367,8 @@ class Rides:
                 return None
         way, place = self._way(ride), places.get(lot.id)
         window = (place.window if place else None) or lot.window or Window(0, lot.until_ms)
-        # Whoever can leave later also reaches later windows: as if they began that much sooner.
+        # A flexible departure also reaches later windows, so extend the window's start by the
+        # slack.
         slack_ms = ride.slack_ms(way)
         open_ = Window(max(0, window.from_ms - slack_ms), window.until_ms)
         if place is not None:
@@ -386,7 +396,7 @@ class Rides:
         return farthest_m(ride.limit_s, ride.speed())
 
     def _update_topics(self) -> None:
-        """Find out which rides are to come, and tell if the topics along them have changed."""
+        """Refresh the cached upcoming routes, and call `on_topics` if their topic cells changed."""
         rides = self.planned()
         self._ahead, self._ways = rides, {ride.id: self._way(ride) for ride in rides}
         topics = frozenset(

@@ -1,12 +1,13 @@
-"""Recorded ways in files, known by what they hold and not by their names.
+"""Reads recorded trips from GPS track files, detecting the format from the content.
 
-GPX 1.0 and 1.1 (https://www.topografix.com/GPX/1/1/), Garmin's TCX
-(https://www8.garmin.com/xmlschemas/TrainingCenterDatabasev2.xsd), the forms of `track_json`, and
-tables; all of them may be gzipped.
+The supported formats are GPX 1.0 and 1.1 (https://www.topografix.com/GPX/1/1/), Garmin's TCX
+(https://www8.garmin.com/xmlschemas/TrainingCenterDatabasev2.xsd), the JSON formats of `track_json`,
+and CSV tables. Any of them may be gzipped.
 
-A table has a column each for latitude, longitude and time, or both in one place.
-Loggers and apps write them below a title or notes, with any separator, the day beside the hour,
-"52.3N" or "52,3", and say in a title whether times are UTC.
+A table has a time column, and either latitude and longitude columns or one column with both. The
+parser tolerates what loggers and apps write: a title or notes above the header, various separators,
+separate date and time columns, coordinates such as "52.3N" or "52,3", and a header that marks times
+as UTC.
 """
 
 from __future__ import annotations
@@ -31,14 +32,20 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.text_encoding import in_utf_8
 
 TRACK_FILE_MAX: Final = 128 * 2**20
-"""Bytes of a file with recorded ways, unpacked: ten years of a phone's timeline. JSON takes several
-times as much memory while it is read."""
+"""Maximum size of a track file after decompression, in bytes.
+
+This fits ten years of a phone's timeline. Parsing JSON takes several times as much memory.
+"""
 _GZIP: Final = b"\x1f\x8b"
 _BAD: Final = (ValueError, TypeError, OverflowError)
 
 
 def trips_in(path: Path) -> Trips:
-    """Return the points of each trip in a file, by the trip's name, each in order of time."""
+    """Read a track file and return the points of each trip in time order, by trip name.
+
+    Raises:
+        UsageError: the file is unreadable or too large, or contains no trip in a supported format.
+    """
     data = _in_utf_8(_unpacked(path))
     start = data[:_HEAD].lstrip()
     trips: Trips | None = None
@@ -51,7 +58,7 @@ def trips_in(path: Path) -> Trips:
     found = _table(path, data) if trips is None else trips
     if not found:
         raise no_track(path, "it holds no trip")
-    # The key alone: two fixes of one moment stay in the order of the file.
+    # Sort by time only, so that points with the same time keep their order from the file.
     return {name: sorted(fixes, key=lambda fix: fix[2]) for name, fixes in found.items()}
 
 
@@ -68,7 +75,7 @@ def _table(path: Path, data: bytes) -> Trips:
 
 
 def no_track(path: Path, reason: str) -> UsageError:
-    """Return the error for a file that is no track."""
+    """Build the error that says why a file is not a valid GPS track."""
     return UsageError(
         _("{path} is no track: {reason}.", path=path, reason=reason),
         "A track is GPX, GeoJSON, OwnTracks, Google Timeline, or CSV with the columns lat, lon and"
@@ -97,13 +104,14 @@ def _unpacked(path: Path) -> bytes:
 
 
 def _in_utf_8(data: bytes) -> bytes:
-    """Return a text in UTF-8 that an editor may have saved as UTF-16, or in an old code page."""
+    """Re-encode text as UTF-8 if it was saved as UTF-16 or in a legacy code page."""
     data = in_utf_8(data)
     if _CONTROLS.search(data[:_HEAD]) is None:
         try:
             data.decode()
         except UnicodeDecodeError:
-            # Of western pages alike: numbers are the same, and names only have to differ.
+            # Latin-1 will do for any Western code page: digits are the same, and trip names only
+            # need to stay distinct.
             return data.decode("latin-1").encode()
     return data
 
@@ -112,7 +120,7 @@ _CONTROLS: Final = re.compile(rb"[\x00-\x08\x0e-\x1f]")
 
 
 def _xml_trips(path: Path, data: bytes) -> Trips:
-    """Return the points of each track; where there is none, of each route."""
+    """Parse GPX or TCX into the points of each track, or of each route if there is no track."""
     tracks: Trips = {}
     routes: Trips = {}
     timeless, line = 0, 1
@@ -129,7 +137,7 @@ def _xml_trips(path: Path, data: bytes) -> Trips:
             north = point.attributes.get("lat") or told.get("Position/LatitudeDegrees")
             east = point.attributes.get("lon") or told.get("Position/LongitudeDegrees")
             if point.name == "Trackpoint" and north is None:
-                continue  # a watch goes on counting heartbeats without a signal
+                continue  # a watch keeps logging heart rate without a GPS signal
             fix = fix_of(north, east, ms_of(time))
             into = routes if point.name == "rtept" else tracks
             into.setdefault(str(point.within), []).append(fix)
@@ -167,15 +175,15 @@ _TRIP: Final = words("trip tripid track trackid")
 _UTC: Final = words("utc gmt utctime gpstime")
 _SEPARATORS: Final = ",;\t|"
 _HEAD_ROWS: Final = 50
-"""Rows among which the titles are; above them are a name and some notes."""
+"""Number of leading rows searched for the header, which may follow a title and notes."""
 _DEGREES: Final = re.compile(r"([-+]?)([0-9]+(?:[.,][0-9]+)?)\s*°?\s*([NSEW]?)", re.IGNORECASE)
 _BOTH: Final = re.compile(r"[(\[]?\s*(-?[0-9]+\.[0-9]+)\s*[,; ]\s*(-?[0-9]+\.[0-9]+)\s*[)\]]?")
 _HOUR: Final = re.compile(r"[0-9]{1,2}:.*|[0-9]{4,6}")
-"""A time without its day, such as 7:10 or 071000."""
+"""Matches a time of day without a date, such as 7:10 or 071000."""
 
 
 class _Titles(NamedTuple):
-    """Which column holds what; `north` is `east` where one holds both."""
+    """The column indexes of a track table. `north` equals `east` if one column holds both."""
 
     north: int
     east: int
@@ -186,7 +194,7 @@ class _Titles(NamedTuple):
 
 
 class WaylessTableError(ValueError):
-    """A table of no ways: `reason` says what is wrong with it."""
+    """A CSV table cannot be parsed as a GPS track. `reason` says why."""
 
     def __init__(self, reason: str) -> None:
         super().__init__(reason)
@@ -194,10 +202,11 @@ class WaylessTableError(ValueError):
 
 
 def table_trips(text: str) -> dict[str, list[TrackPoint]]:
-    """Return the points of each trip in a table, by the trip's name.
+    """Parse a CSV table and return the points of each trip, by trip name.
 
     Raises:
-        WaylessTableError: no table, a column is missing, or a row tells no place and time.
+        WaylessTableError: the text is not CSV, a column is missing, or a row has no valid position
+            and time.
     """
     titles, parting, start = _titled(text)
     rows = csv.reader(io.StringIO(text, newline=""), delimiter=parting)
@@ -210,9 +219,9 @@ def table_trips(text: str) -> dict[str, list[TrackPoint]]:
             if not any(map(str.strip, row)) or not (
                 row[titles.north].strip(" -") or row[titles.east].strip(" -")
             ):
-                continue  # a receiver without a signal writes the time alone
+                continue  # a receiver without a signal writes only the time
             if not any(map(str.isdigit, row[titles.north] + row[titles.east] + row[titles.time])):
-                continue  # titles come again where an app has begun anew
+                continue  # the header is repeated where the app restarted
             when = row[titles.time].strip()
             if titles.day is not None and _HOUR.fullmatch(when):
                 when = f"{row[titles.day].strip()} {when}"
@@ -231,10 +240,10 @@ def table_trips(text: str) -> dict[str, list[TrackPoint]]:
 
 
 def _place(titles: _Titles, north: str, east: str) -> tuple[float, float]:
-    """Return the degrees in two cells, or in one that holds both.
+    """Parse (latitude, longitude) in degrees from two cells, or from one cell with both.
 
     Raises:
-        ValueError: none.
+        ValueError: the cells do not contain coordinates.
     """
     if titles.north == titles.east:
         both = _BOTH.fullmatch(north.strip())
@@ -253,10 +262,12 @@ def _degrees(text: str) -> float:
 
 
 def _titled(text: str) -> tuple[_Titles, str, int]:
-    """Return the titles of the columns, what parts these, and how many rows come before the first.
+    """Find the header row of a CSV track.
+
+    Returns the column indexes, the delimiter, and the number of rows before the first data row.
 
     Raises:
-        WaylessTableError: a column is missing.
+        WaylessTableError: a required column is missing.
     """
     head = text[:_HEAD_LETTERS]
     missing: list[str] = []
@@ -270,7 +281,7 @@ def _titled(text: str) -> tuple[_Titles, str, int]:
                 missing.append(titles)
         except csv.Error:
             continue
-    # The row that lacks least tells most.
+    # Report the missing column of the row that came closest to being a header.
     told = max(missing, key=_ORDER.index, default="lat")
     raise WaylessTableError(f"the column {told!r} is missing")
 
@@ -280,7 +291,7 @@ _ORDER: Final = ("lat", "lon", "time")
 
 
 def _titles_in(row: Sequence[str]) -> _Titles | str:
-    """Return which column holds what, or the first of _ORDER that none does."""
+    """Return the column indexes of a header row, or the name of the first missing column."""
     told = [folded(title) for title in row]
 
     def place(known: frozenset[str], but: Callable[[int], bool] = lambda _: False) -> int | None:
