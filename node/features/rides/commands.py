@@ -26,7 +26,7 @@ from passby.protocol.errors import Exit, LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 VEHICLES: Final = ("foot", "bicycle", "car")
-_POSITION: Final = "latitude,longitude,heading,speed or latitude,longitude,time"
+_POSITION_FORMATS: Final = "latitude,longitude,heading,speed or latitude,longitude,time"
 
 
 @command(
@@ -61,7 +61,7 @@ _POSITION: Final = "latitude,longitude,heading,speed or latitude,longitude,time"
     "--speed", type=float, metavar="KMH", help="How fast you go; without it, as usual for --by."
 )
 @click.option(
-    "--follow", is_flag=True, help=f"You are on the move: read your positions, {_POSITION}."
+    "--follow", is_flag=True, help=f"You are on the move: read your positions, {_POSITION_FORMATS}."
 )
 @click.option(
     "--track",
@@ -130,26 +130,26 @@ def ride_command(session: Session, **given: Any) -> None:
         session.out(dropped, lambda: [_dropped_line(dropped)])
         return
     if given["ask"] is not None:
-        _ask_where(session, given)
+        _ask_exact_location(session, given)
         return
     query = {} if given["likely"] is None else {"likely": given["likely"]}
     if given["follow"]:
         _follow_positions(session, given, query)
         return
     if not any(given[key] for key in ("start", "goal", "track")) and given["heading"] is None:
-        answer = session.call(RidesFeature.every, given["limit"], **query)
-        session.out(answer, lambda: _all_lines(session, answer["rides"]))
+        response = session.call(RidesFeature.every, given["limit"], **query)
+        session.out(response, lambda: _ride_list_lines(session, response["rides"]))
         return
-    added = _add(session, {**ride_body(session, given), **way_body(session, given)}, query)
+    added = _add_ride(session, {**ride_body(session, given), **way_body(session, given)}, query)
     session.out(added, lambda: ride_lines(session, added))
 
 
-def _add(session: Session, body: dict[str, Any], query: dict[str, int]) -> dict[str, Any]:
-    answer: dict[str, Any] = session.client.call("POST", "/v1/rides", query=query, body=body)
-    return answer
+def _add_ride(session: Session, body: dict[str, Any], query: dict[str, int]) -> dict[str, Any]:
+    response: dict[str, Any] = session.client.call("POST", "/v1/rides", query=query, body=body)
+    return response
 
 
-def _all_lines(session: Session, rides: list[dict[str, Any]]) -> list[str]:
+def _ride_list_lines(session: Session, rides: list[dict[str, Any]]) -> list[str]:
     if not rides:
         line = session.line("ride --from home --to 52.31,4.94 --at 17:40")
         return [_("You have planned no rides. Plan one: {line}", line=line)]
@@ -160,22 +160,24 @@ def _dropped_line(dropped: dict[str, Any]) -> str:
     line = _("Ride {id} is deleted.", id=dropped["id"])
     if not dropped["published"]:
         return line
-    left = dropped["published"] - dropped["taken_back"]
+    reserved = dropped["published"] - dropped["taken_back"]
     line += _(
         " {taken_back} of its offers are no longer on offer", taken_back=dropped["taken_back"]
     )
-    return line + (_("; {left} are set aside for somebody, and stay.", left=left) if left else ".")
+    return line + (
+        _("; {left} are set aside for somebody, and stay.", left=reserved) if reserved else "."
+    )
 
 
-def _ask_where(session: Session, given: dict[str, Any]) -> None:
+def _ask_exact_location(session: Session, options: dict[str, Any]) -> None:
     """Ask the seller of a listing for its exact location, in a private bid at full price.
 
     The seller can respond with a quote that includes the location.
     """
     question = _("I pass by: where exactly is it, and when can I have it?")
-    body: dict[str, Any] = {"lot": which(session, "take", given["ask"]), "text": question}
-    if given["amount"]:
-        body["amount"] = amount_option(session, given["amount"], None).value
+    body: dict[str, Any] = {"lot": which(session, "take", options["ask"]), "text": question}
+    if options["amount"]:
+        body["amount"] = amount_option(session, options["amount"], None).value
     bid = session.post("/v1/bids", body)
     line = _("Asked in private. If they answer with a price, `passby ride` uses the exact place.")
     session.out(bid, lambda: [line])
@@ -184,31 +186,35 @@ def _ask_where(session: Session, given: dict[str, Any]) -> None:
 # --- live positions ------------------------------------------------------------------------
 
 
-def _follow_positions(session: Session, given: dict[str, Any], query: dict[str, int]) -> None:
+def _follow_positions(session: Session, options: dict[str, Any], query: dict[str, int]) -> None:
     """Read positions from stdin until EOF, and print each offer once when it comes in reach.
 
     A line is either latitude,longitude,heading,speed (in degrees and km/h) or
     latitude,longitude,time. In the second form, heading and speed are computed from two lines.
     Unparsable lines and positions at which the user is standing still are skipped.
     """
-    if given["publish"] or given["seats"] or given["boot"]:
+    if options["publish"] or options["seats"] or options["boot"]:
         raise UsageError(
             "You cannot publish a way that changes as you go.", "Leave out --follow, or the rest."
         )
-    body, shown = ride_body(session, given), set[str]()
+    body, shown_ids = ride_body(session, options), set[str]()
     last: TrackPoint | None = None
     for number, line in enumerate(sys.stdin, 1):
         try:
-            place, course, last = _read_position(line, last)
+            place, course, last = _parse_position(line, last)
         except (ValueError, IndexError, OverflowError):
             session.note(
-                _("line {number} is no position: {position}", number=number, position=_POSITION)
+                _(
+                    "line {number} is no position: {position}",
+                    number=number,
+                    position=_POSITION_FORMATS,
+                )
             )
             continue
         if course is None or course[1] < RIDE_SPEED_MIN_KM_H:
             continue
         try:
-            ride = _add(session, {**body, **moving_body(place, *course)}, query)
+            ride = _add_ride(session, {**body, **moving_body(place, *course)}, query)
         except LocalError as error:
             if error.exit_code is not Exit.USAGE:
                 raise
@@ -221,14 +227,14 @@ def _follow_positions(session: Session, given: dict[str, Any], query: dict[str, 
                 ).rstrip()
             )
             continue
-        fresh = [stop for stop in ride["stops"] if stop["lot"]["id"] not in shown]
-        shown.update(stop["lot"]["id"] for stop in fresh)
-        if fresh:
-            news = {**ride, "stops": fresh}
-            session.out(news, partial(ride_lines, session, news))
+        new_stops = [stop for stop in ride["stops"] if stop["lot"]["id"] not in shown_ids]
+        shown_ids.update(stop["lot"]["id"] for stop in new_stops)
+        if new_stops:
+            update = {**ride, "stops": new_stops}
+            session.out(update, partial(ride_lines, session, update))
 
 
-def _read_position(
+def _parse_position(
     line: str, last: TrackPoint | None
 ) -> tuple[list[float], tuple[float, float] | None, TrackPoint | None]:
     """Parse one line of `--follow` input into (position, course, reference point).
@@ -240,11 +246,11 @@ def _read_position(
         ValueError, IndexError, OverflowError: `line` is not a valid position.
     """
     parts = line.split(",")
-    latitude, longitude, more = float(parts[0]), float(parts[1]), parts[2:]
-    if len(more) == 2:
-        heading, speed = (float(part) for part in more)
+    latitude, longitude, rest = float(parts[0]), float(parts[1]), parts[2:]
+    if len(rest) == 2:
+        heading, speed = (float(part) for part in rest)
         return [latitude, longitude], (heading, speed), last
-    at_ms = int(datetime.fromisoformat(",".join(more).strip()).timestamp() * 1000)
+    at_ms = int(datetime.fromisoformat(",".join(rest).strip()).timestamp() * 1000)
     point = (latitude, longitude, at_ms)
     if last is None:
         return [latitude, longitude], None, point
@@ -286,21 +292,24 @@ def ride_lines(session: Session, ride: dict[str, Any]) -> list[str]:
         ]
         for stop in ride["stops"]
     ]
-    head = ["id", "what", ">amount", "price", "by", ">detour", _("you pass at"), ">likely"]
-    lines += formatting.table(head, rows, squeeze=1)
+    headers = ["id", "what", ">amount", "price", "by", ">detour", _("you pass at"), ">likely"]
+    lines += formatting.table(headers, rows, squeeze=1)
     first = ride["stops"][0]
     amount = formatting.amount(first["amount"], first["lot"]["unit"])
-    part = f' --amount "{amount}"' if first["amount"] < first["lot"]["remaining"] else ""
+    amount_flag = f' --amount "{amount}"' if first["amount"] < first["lot"]["remaining"] else ""
     return [
         *lines,
-        _("  take one: {taking}", taking=taking(session, first["lot"], part, first["amount"])),
+        _(
+            "  take one: {taking}",
+            taking=taking(session, first["lot"], amount_flag, first["amount"]),
+        ),
     ]
 
 
 def _published_lines(ride: dict[str, Any]) -> list[str]:
     """Format the lines that say what is public about a route, and which key signed it."""
     requests = [lot for lot in ride["published"] if lot["side"] == "request"]
-    rooms = [lot for lot in ride["published"] if lot["side"] == "offer"]
+    offers = [lot for lot in ride["published"] if lot["side"] == "offer"]
     key = _("this trip device's key") if ride["as_trip"] else _("your device's key")
     lines = []
     if requests:
@@ -321,11 +330,11 @@ def _published_lines(ride: dict[str, Any]) -> list[str]:
             "  everybody can read, under {key}: {name}, {id}, "
             "from an area of 0.7 km² in or near {place}",
             key=key,
-            name=clean(room["name"]),
-            id=formatting.short(room["id"]),
-            place=room["near"] or room["cell"],
+            name=clean(offer["name"]),
+            id=formatting.short(offer["id"]),
+            place=offer["near"] or offer["cell"],
         )
-        for room in rooms
+        for offer in offers
     ]
     return lines
 
@@ -334,18 +343,18 @@ def _published_lines(ride: dict[str, Any]) -> list[str]:
 
 POINTS_MAX: Final = 60_000
 """Maximum total number of track points sent to the node, so that they fit in one request."""
-_TRACKS: Final = click.Path(path_type=Path, exists=True)
+_TRACK_PATH: Final = click.Path(path_type=Path, exists=True)
 _DAYS: Final = ("mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
 
 @command(
     "commute", "passby commute --learn tracks.csv", "passby commute --learn *.gpx", "passby commute"
 )
-@click.argument("further", nargs=-1, type=_TRACKS, metavar="[FILE]...")
+@click.argument("further", nargs=-1, type=_TRACK_PATH, metavar="[FILE]...")
 @click.option(
     "--learn",
     "track",
-    type=_TRACKS,
+    type=_TRACK_PATH,
     multiple=True,
     metavar="FILE",
     help="Read your recorded trips: GPX, GeoJSON, OwnTracks, Google Timeline or CSV, also gzipped.",
@@ -360,9 +369,9 @@ def commute_command(
     of them. --learn takes several files, or a folder, and adds to what your node knows.
     """
     if track or further or forget:
-        trips = ways(_recorded(session, (*track, *further)), POINTS_MAX)[-TRIPS_MAX:]
-        answer = session.call(RidesFeature.learn, trips, more=not forget)
-        if trips and not answer["commutes"]:
+        trips = ways(_read_trip_files(session, (*track, *further)), POINTS_MAX)[-TRIPS_MAX:]
+        response = session.call(RidesFeature.learn, trips, more=not forget)
+        if trips and not response["commutes"]:
             session.note(
                 _(
                     "{count} read; you made none of them 3 times.",
@@ -370,11 +379,11 @@ def commute_command(
                 )
             )
     else:
-        answer = session.call(RidesFeature.commutes)
-    session.out(answer, lambda: _commute_lines(session, answer["commutes"]))
+        response = session.call(RidesFeature.commutes)
+    session.out(response, lambda: _commute_lines(session, response["commutes"]))
 
 
-def _recorded(session: Session, named: Sequence[Path]) -> Iterator[list[TrackPoint]]:
+def _read_trip_files(session: Session, paths: Sequence[Path]) -> Iterator[list[TrackPoint]]:
     """Yield the trips recorded in the given files and folders.
 
     An unreadable file is skipped with a warning. If all files are unreadable, the first
@@ -382,28 +391,28 @@ def _recorded(session: Session, named: Sequence[Path]) -> Iterator[list[TrackPoi
     """
     files = [
         file
-        for path in named
+        for path in paths
         for file in (sorted(path.glob("[!.]*.*")) if path.is_dir() else [path])
     ]
-    if named and not files:
-        raise UsageError(_("{path} is empty.", path=named[0]))
-    failed: list[UsageError] = []
+    if paths and not files:
+        raise UsageError(_("{path} is empty.", path=paths[0]))
+    errors: list[UsageError] = []
     for file in files:
         try:
             yield from read_trips(file).values()
         except UsageError as error:
-            failed.append(error)
-    if failed and len(failed) == len(files):
-        raise failed[0]
-    for one in failed:
-        session.note(clean(one.message))
+            errors.append(error)
+    if errors and len(errors) == len(files):
+        raise errors[0]
+    for failure in errors:
+        session.note(clean(failure.message))
 
 
-def _town(at: list[float]) -> str:
+def _town_name(point: list[float]) -> str:
     from passby.geo.places.reverse_geocode import nearest_place
 
-    town = nearest_place((at[0], at[1]))
-    return town.name if town else f"{at[0]:.3f},{at[1]:.3f}"
+    town = nearest_place((point[0], point[1]))
+    return town.name if town else f"{point[0]:.3f},{point[1]:.3f}"
 
 
 def _commute_lines(session: Session, commutes: list[dict[str, Any]]) -> list[str]:
@@ -420,8 +429,8 @@ def _commute_lines(session: Session, commutes: list[dict[str, Any]]) -> list[str
             f"{commute['minute'] // 60:02}:{commute['minute'] % 60:02}",
             " ".join(_DAYS[day] for day in commute["weekdays"]),
             str(commute["trips"]),
-            _town(commute["from"]),
-            _town(commute["to"]),
+            _town_name(commute["from"]),
+            _town_name(commute["to"]),
         ]
         for commute in commutes
     ]

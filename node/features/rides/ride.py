@@ -147,10 +147,10 @@ class Ride(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
         The result respects the listing's minimum and step. It is 0 if the minimum does not fit.
         """
-        most = min(lot.remaining, self.capacity.get(lot.unit, lot.remaining))
-        if most < lot.minimum:
+        max_amount = min(lot.remaining, self.capacity.get(lot.unit, lot.remaining))
+        if max_amount < lot.minimum:
             return 0
-        return most - (most - lot.minimum) % lot.step
+        return max_amount - (max_amount - lot.minimum) % lot.step
 
 
 class RidePlan(Ride, frozen=True, kw_only=True):
@@ -168,6 +168,6 @@ class RidePlan(Ride, frozen=True, kw_only=True):
         """Convert the request to a plain `Ride` with a parsed category and no listings yet."""
         from passby.geo.categories import parse_category
 
-        plain = {field: getattr(self, field) for field in Ride.__struct_fields__}
+        fields = {field: getattr(self, field) for field in Ride.__struct_fields__}
         category = parse_category(self.category) if self.category else None
-        return Ride(**{**plain, "listed": (), "category": category})
+        return Ride(**{**fields, "listed": (), "category": category})

@@ -49,17 +49,17 @@ def spoken_ride(session: Session, words: Sequence[str], given: dict[str, Any]) -
     """
     text = until_clear(session, words, lambda typed, _: typed)
     text = _ROOM_FOR.sub(r"\1 seats", _BY_CAR.sub("", text))
-    seats = _SEATS.search(text)
-    said = read_words(session, ["ride", *_SEATS.sub("", text).split()])
-    found = {**given, "goal": given["goal"] or said.to}
-    found["start"] = given["start"] or said.start or "home"
-    found["seats"] = given["seats"] or (int(seats[1]) if seats else 1)
-    if said.window is not None and not (given["when"] or given["window"]):
-        begins = from_ms(said.window.from_ms, local_zone())
-        found["when"] = begins.isoformat(timespec="seconds")
-    if said.price is not None and said.price.minor and not given["seat_price"]:
-        found["seat_price"] = show_money(said.price.minor, said.price.currency)
-    return found
+    seats_match = _SEATS.search(text)
+    parsed = read_words(session, ["ride", *_SEATS.sub("", text).split()])
+    options = {**given, "goal": given["goal"] or parsed.to}
+    options["start"] = given["start"] or parsed.start or "home"
+    options["seats"] = given["seats"] or (int(seats_match[1]) if seats_match else 1)
+    if parsed.window is not None and not (given["when"] or given["window"]):
+        departure = from_ms(parsed.window.from_ms, local_zone())
+        options["when"] = departure.isoformat(timespec="seconds")
+    if parsed.price is not None and parsed.price.minor and not given["seat_price"]:
+        options["seat_price"] = show_money(parsed.price.minor, parsed.price.currency)
+    return options
 
 
 def ride_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
@@ -85,57 +85,57 @@ def ride_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
         raise UsageError(
             "--amount and --price work only with --publish.", "Say what you want: --publish Eggs"
         )
-    rooms = _offered_rooms(session, given)
-    return {**body, "rooms": rooms} if rooms else body
+    offers = _space_offers(session, given)
+    return {**body, "rooms": offers} if offers else body
 
 
-def _published_request(session: Session, given: dict[str, Any]) -> dict[str, Any]:
-    return _lot(
+def _published_request(session: Session, options: dict[str, Any]) -> dict[str, Any]:
+    return _build_listing(
         session,
         "request",
-        given["price"],
-        name=given["publish"],
-        amount=given["amount"] or "1",
-        category=given["category"],
+        options["price"],
+        name=options["publish"],
+        amount=options["amount"] or "1",
+        category=options["category"],
     )
 
 
-def _offered_rooms(session: Session, given: dict[str, Any]) -> list[dict[str, Any]]:
+def _space_offers(session: Session, options: dict[str, Any]) -> list[dict[str, Any]]:
     """Build the offers of seats and boot space that the `passby ride` options describe."""
-    rooms = []
-    if given["seats"]:
-        rooms.append(
-            _lot(
+    offers = []
+    if options["seats"]:
+        offers.append(
+            _build_listing(
                 session,
                 "offer",
-                given["seat_price"],
-                name=_seat(session, given["vehicle"], given["goal"]),
-                amount=_("{seats} seats", seats=given["seats"]),
+                options["seat_price"],
+                name=_seat_title(session, options["vehicle"], options["goal"]),
+                amount=_("{seats} seats", seats=options["seats"]),
                 category="carriage/seats",
             )
         )
-    elif given["seat_price"]:
+    elif options["seat_price"]:
         raise UsageError("There are no seats to pay for.", "Say how many: --offer-seats 2")
-    if given["boot"]:
-        size = given["boot"].strip()
+    if options["boot"]:
+        size = options["boot"].strip()
         size = f"{size} l" if size.isdecimal() else size
-        rooms.append(
-            _lot(
+        offers.append(
+            _build_listing(
                 session,
                 "offer",
-                given["boot_price"],
+                options["boot_price"],
                 name=_("Room in the boot"),
                 amount=size,
                 step="1 l" if size.endswith("l") else None,
                 category="carriage/boot",
             )
         )
-    elif given["boot_price"]:
+    elif options["boot_price"]:
         raise UsageError("There is no boot to pay for.", "Say how large it is: --boot 200l")
-    return rooms
+    return offers
 
 
-def _seat(session: Session, vehicle: str, goal: str | None) -> str:
+def _seat_title(session: Session, vehicle: str, destination: str | None) -> str:
     """Return the title for a seat offer, naming the destination only if it is not on the map.
 
     Other users can derive towns and districts from the offer's cells, and the user's private place
@@ -144,18 +144,20 @@ def _seat(session: Session, vehicle: str, goal: str | None) -> str:
     from passby.node.home.named_places import OwnPlaces, UnnamedPlaceError
 
     try:
-        if goal is not None:
-            OwnPlaces.of(session.home).find(goal)
+        if destination is not None:
+            OwnPlaces.of(session.home).find(destination)
     except UnnamedPlaceError:
         pass
     except UsageError:
-        return _("Seat in a {vehicle} to {place}", vehicle=_(vehicle), place=goal)
+        return _("Seat in a {vehicle} to {place}", vehicle=_(vehicle), place=destination)
     return _("Seat in a {vehicle}", vehicle=_(vehicle))
 
 
-def _lot(session: Session, side: str, price: str | None, **typed: str | None) -> dict[str, Any]:
+def _build_listing(
+    session: Session, side: str, price: str | None, **options: str | None
+) -> dict[str, Any]:
     """Build a listing from the given options, treating all other options as unset."""
-    return lot_of(session, side, price or "free", defaultdict(lambda: None, typed))
+    return lot_of(session, side, price or "free", defaultdict(lambda: None, options))
 
 
 # --- the route -----------------------------------------------------------------------------
@@ -170,9 +172,9 @@ def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
     if given["track"] is not None:
         way = next_way(read_trips(given["track"]).values(), formatting.now_ms())
         return {"track": thinned(way, WAY_FIXES_MAX)}
-    start, goal, when = given["start"], given["goal"], given["when"]
+    start, destination, when = given["start"], given["goal"], given["when"]
     if given["heading"] is not None:
-        if goal is not None or given["via"]:
+        if destination is not None or given["via"]:
             raise UsageError(
                 "With --heading you go straight on.", "Give --to or --heading, not both."
             )
@@ -180,10 +182,12 @@ def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
             raise UsageError("Where are you?", "Add --from latitude,longitude to --heading.")
         if given["speed"] is None:
             raise UsageError("--heading needs a speed.", "Add --speed in km/h.")
-        return moving_body(_place(session, start or when), given["heading"], given["speed"])
-    if start is None or goal is None:
+        return moving_body(_resolve_place(session, start or when), given["heading"], given["speed"])
+    if start is None or destination is None:
         raise UsageError("A ride has two ends.", "Give both --from and --to.")
-    body: dict[str, Any] = {"places": [_place(session, at) for at in (start, *given["via"], goal)]}
+    body: dict[str, Any] = {
+        "places": [_resolve_place(session, place) for place in (start, *given["via"], destination)]
+    }
     if given["window"] is None:
         return {**body, "depart_ms": _depart_ms(when)}
     if when is not None:
@@ -191,8 +195,8 @@ def way_body(session: Session, given: dict[str, Any]) -> dict[str, Any]:
             "A ride begins at one time, or some time in a span.", "Give --at or --window, not both."
         )
     window = span_option(given["window"])
-    begins_ms = max(window["from_ms"], formatting.now_ms())
-    return {**body, "depart_ms": begins_ms, "until_ms": window["until_ms"]}
+    depart_ms = max(window["from_ms"], formatting.now_ms())
+    return {**body, "depart_ms": depart_ms, "until_ms": window["until_ms"]}
 
 
 def moving_body(place: list[float], heading_deg: float, speed_km_h: float) -> dict[str, Any]:
@@ -210,6 +214,6 @@ def _depart_ms(when: str | None) -> int:
     return now_ms if when is None else parse_moment(when, now_ms, local_zone())
 
 
-def _place(session: Session, text: str) -> list[float]:
+def _resolve_place(session: Session, text: str) -> list[float]:
     """Resolve a place to [latitude, longitude], unrounded since it never leaves this machine."""
     return list(place_option(session, text).at)

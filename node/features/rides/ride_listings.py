@@ -51,9 +51,9 @@ class RideListings:
         told: Callable[[int], int] = lambda cell: cell,
     ) -> None:
         self._chains = chains
-        self._home = home
+        self._home_cell = home
         self._clock = clock
-        self._told = told
+        self._published_cell = told
 
     def drafts(self, ride: Ride, wish: Listing | None, rooms: Sequence[Listing]) -> list[Draft]:
         """Build the entry drafts for the request `wish` along a route and the offers `rooms`.
@@ -65,33 +65,35 @@ class RideListings:
             UsageError: `wish` is not a request, one of `rooms` is not an offer, or space is offered
                 on a route without a destination.
         """
-        found: list[Listing] = []
+        listings: list[Listing] = []
         way = ride.way()
         slack_ms = ride.slack_ms(way)
         if wish is not None:
             if wish.side != "request":
                 raise UsageError("What is published along a way is a request.")
-            for passed in wishes(way):
-                window = ListingWindow(passed.from_ms, passed.until_ms + slack_ms)
-                cell = cell_text(passed.cell)
+            for crossing in wishes(way):
+                window = ListingWindow(crossing.from_ms, crossing.until_ms + slack_ms)
+                cell = cell_text(crossing.cell)
                 text = wish.text or "Somebody passes by: wanted once, wherever it is on the way."
-                found.append(replace(wish, cell=cell, window=window, text=text))
+                listings.append(replace(wish, cell=cell, window=window, text=text))
         if rooms:
-            ends = ride.track or ride.places
-            if ride.is_moving or len(ends) < 2:
+            points = ride.track or ride.places
+            if ride.is_moving or len(points) < 2:
                 raise UsageError("Room is offered to a place.", "Name it with --to.")
-            begins_ms = int(way.at_ms[0])
-            cells = cell_at(*ends[0][:2]), cell_at(*ends[-1][:2])
+            depart_ms = int(way.at_ms[0])
+            cells = cell_at(*points[0][:2]), cell_at(*points[-1][:2])
             # Passengers may join along the route, so the offer lasts until the arrival.
-            last_ms = begins_ms + max(slack_ms, RIDE_BOARDING_S * 1000) + drive_ms(*cells)
-            start, goal = map(cell_text, cells)
-            for room in rooms:
-                if room.side != "offer":
+            until_ms = depart_ms + max(slack_ms, RIDE_BOARDING_S * 1000) + drive_ms(*cells)
+            start, destination = map(cell_text, cells)
+            for offer in rooms:
+                if offer.side != "offer":
                     raise UsageError("Room on a way is an offer.")
-                window = ListingWindow(begins_ms, last_ms)
-                found.append(replace(room, cell=start, carry_to=goal, window=window))
+                window = ListingWindow(depart_ms, until_ms)
+                listings.append(replace(offer, cell=start, carry_to=destination, window=window))
         now_ms = self._clock()
-        return [draft_of(one, self._home, now_ms, self._told) for one in found]
+        return [
+            draft_of(listing, self._home_cell, now_ms, self._published_cell) for listing in listings
+        ]
 
     # A crash after this call and before the route records the IDs leaves orphaned listings, which
     # expire with their time window.
@@ -112,9 +114,9 @@ class RideListings:
         The count includes listings that had already ended. An offer stays open if part of it is
         reserved for a trade, because that trade is agreed.
         """
-        gone = 0
-        for text in ride.listed:
-            record = self._chains.reader.record(bytes.fromhex(text))
+        closed = 0
+        for entry_id in ride.listed:
+            record = self._chains.reader.record(bytes.fromhex(entry_id))
             if record is None:
                 continue
             try:
@@ -122,10 +124,10 @@ class RideListings:
             except RefusedError as error:
                 stock = self._chains.reader.lot(record.entry.id)
                 if stock is not None and stock.reserved:
-                    log.info("ride %s: %s stays: %s", ride.id, text[:12], error)
+                    log.info("ride %s: %s stays: %s", ride.id, entry_id[:12], error)
                     continue
-            gone += 1
-        return gone
+            closed += 1
+        return closed
 
     async def forget(self, ride: Ride) -> None:
         """Close the listings of a finished route, logging a failure instead of raising it."""

@@ -52,9 +52,9 @@ COMMUTES_MAX: Final = 16
 """Maximum number of commutes learnt from the user's tracks. The most travelled are kept."""
 RIDE_LOTS_MAX: Final = 4096
 """Maximum number of offers checked along one route. Each check takes a millisecond."""
-_LOOK_RESOLUTION: Final = 7
+_SEARCH_RESOLUTION: Final = 7
 """H3 resolution of the cells in which a route is searched for offers (about 2.4 km wide)."""
-_LOOK_SPREAD_M: Final = 1_500
+_SEARCH_MARGIN_M: Final = 1_500
 """Maximum distance in metres between a route and the centre of a search cell on it."""
 
 _MINUTE_MS: Final = 60_000
@@ -114,7 +114,7 @@ class Rides:
         )
         self._zone = zone
         self._market = market
-        self._me = me
+        self._own_author = me
         self._clock = clock
         self._ways: dict[str, Way] = {}
         """Cache of each route's points by route ID, because they are slow to compute."""
@@ -123,18 +123,18 @@ class Rides:
         self.on_stop = Callbacks[Callable[[Stop], None]]()
         """Callbacks that receive a `Stop` whenever a new offer lies along a route."""
         self._topics: frozenset[int] = frozenset()
-        self._ahead: Sequence[Ride] | None = None
+        self._upcoming: Sequence[Ride] | None = None
         """Cached list of upcoming routes, with which every new offer is compared."""
-        self._places: Callable[[], Mapping[bytes, MeetingPlace]] = dict
+        self._exact_places: Callable[[], Mapping[bytes, MeetingPlace]] = dict
         self.on_forgotten = Callbacks[Callable[[], None]]()
         """Callbacks that are called when the user deletes all learnt commutes."""
         self.on_over = Callbacks[Callable[[Ride], Awaitable[None]]]()
         """Async callbacks for each finished route that has listings, awaited before its removal."""
-        market.on_lot(self._hear_lot)
+        market.on_lot(self._on_new_listing)
 
     def know_places(self, places: Callable[[], Mapping[bytes, MeetingPlace]]) -> None:
         """Set the function that returns the exact locations shared by sellers, by listing ID."""
-        self._places = places
+        self._exact_places = places
 
     async def run(self) -> None:
         """Periodically remove finished routes, until cancelled."""
@@ -147,8 +147,8 @@ class Rides:
         now_ms = self._clock()
         for ride in self._file.read().rides:
             if self.times_ms(ride)[1] < now_ms:
-                for tell in self.on_over if ride.listed else ():
-                    await tell(ride)
+                for callback in self.on_over if ride.listed else ():
+                    await callback(ride)
         if self._current() != self._file.read():
             self._file.write(self._current())
         self._update_topics()
@@ -158,34 +158,36 @@ class Rides:
     def planned(self) -> Sequence[Ride]:
         """Return the unfinished routes, soonest first, with today's and tomorrow's commutes."""
         now_ms = self._clock()
-        kept = self._file.read()
-        rides = (*kept.rides, *self._habitual(self.commutes(), now_ms))
-        held = [ride for ride in rides if self.times_ms(ride)[1] >= now_ms]
-        return sorted(held, key=lambda ride: (self.times_ms(ride), ride.id))
+        stored = self._file.read()
+        rides = (*stored.rides, *self._commute_rides(self.commutes(), now_ms))
+        unfinished = [ride for ride in rides if self.times_ms(ride)[1] >= now_ms]
+        return sorted(unfinished, key=lambda ride: (self.times_ms(ride), ride.id))
 
     def add(self, ride: Ride) -> Ride:
-        named = msgspec.structs.replace(ride, id=secrets.token_hex(4))
-        began_ms, ends_ms = (int(at_ms) for at_ms in named.way().at_ms[[0, -1]])
-        if ends_ms < self._clock():
+        new_ride = msgspec.structs.replace(ride, id=secrets.token_hex(4))
+        start_ms, end_ms = (int(at_ms) for at_ms in new_ride.way().at_ms[[0, -1]])
+        if end_ms < self._clock():
             raise UsageError("This ride is over already.", "Give a time to come: --at 17:40.")
-        if named.until_ms and named.until_ms < ends_ms:
-            minutes = -(-(ends_ms - began_ms) // _MINUTE_MS)
+        if new_ride.until_ms and new_ride.until_ms < end_ms:
+            minutes = -(-(end_ms - start_ms) // _MINUTE_MS)
             raise UsageError(
                 _("This way takes {minutes} minutes, more than its window.", minutes=minutes),
                 "Give a longer --window, or another --by or --speed.",
             )
-        if named.is_moving:
+        if new_ride.is_moving:
             # A new live position replaces the previous one.
-            self._keep(tuple(one for one in self._current().rides if not one.is_moving))
-        self._kept.keep(named)
+            self._keep(tuple(other for other in self._current().rides if not other.is_moving))
+        self._kept.keep(new_ride)
         self._update_topics()
-        return named
+        return new_ride
 
     def note(self, ride: Ride, listed: Sequence[str]) -> Ride:
         """Record the IDs of the listings published for a route, and return the updated route."""
-        noted = msgspec.structs.replace(ride, listed=tuple(listed))
-        self._keep(tuple(noted if one.id == ride.id else one for one in self._current().rides))
-        return noted
+        updated = msgspec.structs.replace(ride, listed=tuple(listed))
+        self._keep(
+            tuple(updated if other.id == ride.id else other for other in self._current().rides)
+        )
+        return updated
 
     def find(self, ride_id: str) -> Ride:
         """Return the saved route whose ID starts with `ride_id`."""
@@ -193,9 +195,9 @@ class Rides:
 
     def stop(self, ride_id: str) -> Ride:
         """Delete and return the saved route whose ID starts with `ride_id`."""
-        gone = self._kept.drop(ride_id)
+        removed = self._kept.drop(ride_id)
         self._update_topics()
-        return gone
+        return removed
 
     def learn(self, trips: Sequence[Sequence[Fix]], *, more: bool = False) -> Sequence[Commute]:
         """Learn commutes from recorded trips, and return all known commutes.
@@ -204,33 +206,46 @@ class Rides:
         are combined with the earlier trips and commutes, and no trip counts twice. Without `more`,
         an empty `trips` also deletes the commutes that `learn_more` has learnt.
         """
-        kept = self._current()
-        before = [*kept.ends, *(one.track for one in kept.commutes)] if more else []
-        every = {trip[0][2]: trip for trip in (*before, *trips) if trip}
+        stored = self._current()
+        earlier_trips = (
+            [*stored.ends, *(commute.track for commute in stored.commutes)] if more else []
+        )
+        trips_by_start = {trip[0][2]: trip for trip in (*earlier_trips, *trips) if trip}
         # more than just the two end points
-        whole = [trip for trip in every.values() if len(trip) > 2]
-        found = [
-            self._with_way(one, whole)
-            for one in learn([*every.values()], self._local)[:COMMUTES_MAX]
+        full_trips = [trip for trip in trips_by_start.values() if len(trip) > 2]
+        commutes = [
+            self._with_full_track(commute, full_trips)
+            for commute in learn([*trips_by_start.values()], self._weekday_and_minute)[
+                :COMMUTES_MAX
+            ]
         ]
-        for old in kept.commutes if more else ():
-            if not any(is_same_way(old, one, self._local) for one in found):
-                found.append(old)
-        ends = tuple((every[at][0], every[at][-1]) for at in sorted(every)[-TRIPS_KEPT_MAX:])
-        kept = msgspec.structs.replace(kept, commutes=tuple(found[:COMMUTES_MAX]), ends=ends)
+        for old_commute in stored.commutes if more else ():
+            if not any(
+                is_same_way(old_commute, commute, self._weekday_and_minute) for commute in commutes
+            ):
+                commutes.append(old_commute)
+        ends = tuple(
+            (trips_by_start[start_ms][0], trips_by_start[start_ms][-1])
+            for start_ms in sorted(trips_by_start)[-TRIPS_KEPT_MAX:]
+        )
+        stored = msgspec.structs.replace(stored, commutes=tuple(commutes[:COMMUTES_MAX]), ends=ends)
         if not trips and not more:
-            kept = msgspec.structs.replace(kept, seen=())
-            for tell in self.on_forgotten:
-                tell()
-        self._learnt(kept)
+            stored = msgspec.structs.replace(stored, seen=())
+            for callback in self.on_forgotten:
+                callback()
+        self._save_commutes(stored)
         return self.commutes()
 
-    def _with_way(self, habit: Commute, whole: Sequence[Sequence[Fix]]) -> Commute:
+    def _with_full_track(self, commute: Commute, full_trips: Sequence[Sequence[Fix]]) -> Commute:
         """Give a commute the full track of a matching trip if it has only its two end points."""
-        others = (msgspec.structs.replace(habit, track=tuple(trip)) for trip in whole)
-        same = (one for one in others if is_same_way(habit, one, self._local))
+        candidates = (msgspec.structs.replace(commute, track=tuple(trip)) for trip in full_trips)
+        matches = (
+            candidate
+            for candidate in candidates
+            if is_same_way(commute, candidate, self._weekday_and_minute)
+        )
         # more than just the two end points
-        return habit if len(habit.track) > 2 else next(same, habit)
+        return commute if len(commute.track) > 2 else next(matches, commute)
 
     def learn_more(self, trips: Sequence[Sequence[Fix]], kept_ms: int) -> None:
         """Learn commutes from automatically received trips, in addition to the known commutes.
@@ -242,34 +257,46 @@ class Rides:
             trips: the GPS fixes of each trip, in chronological order.
             kept_ms: the age of its track at which a commute that is no longer travelled is dropped.
         """
-        kept, now_ms = self._current(), self._clock()
-        young = [one for one in kept.seen if one.track[0][2] > now_ms - kept_ms // 2]
-        found: list[Commute] = []
-        for new in learn(trips, self._local):
-            old = next((one for one in young if is_same_way(one, new, self._local)), new)
-            found.append(msgspec.structs.replace(new, track=old.track, minute=old.minute))
-        for old in kept.seen:
-            is_known = any(is_same_way(old, one, self._local) for one in found)
-            if not is_known and old.track[0][2] > now_ms - kept_ms:
-                found.append(old)
-        seen = tuple(found[:COMMUTES_MAX])
-        if seen != kept.seen:
-            self._learnt(msgspec.structs.replace(kept, seen=seen))
+        stored, now_ms = self._current(), self._clock()
+        recent = [commute for commute in stored.seen if commute.track[0][2] > now_ms - kept_ms // 2]
+        commutes: list[Commute] = []
+        for learnt in learn(trips, self._weekday_and_minute):
+            known = next(
+                (
+                    commute
+                    for commute in recent
+                    if is_same_way(commute, learnt, self._weekday_and_minute)
+                ),
+                learnt,
+            )
+            commutes.append(msgspec.structs.replace(learnt, track=known.track, minute=known.minute))
+        for known in stored.seen:
+            is_known = any(
+                is_same_way(known, commute, self._weekday_and_minute) for commute in commutes
+            )
+            if not is_known and known.track[0][2] > now_ms - kept_ms:
+                commutes.append(known)
+        seen = tuple(commutes[:COMMUTES_MAX])
+        if seen != stored.seen:
+            self._save_commutes(msgspec.structs.replace(stored, seen=seen))
 
-    def _learnt(self, kept: OwnWays) -> None:
-        self._file.write(kept)
+    def _save_commutes(self, contents: OwnWays) -> None:
+        self._file.write(contents)
         self._ways.clear()  # a different commute may now have a cached ID
         self._update_topics()
 
     def commutes(self) -> Sequence[Commute]:
         """Return the commutes learnt from imported and automatic trips, without duplicates."""
-        kept = self._file.read()
-        new = (
-            one
-            for one in kept.seen
-            if not any(is_same_way(one, other, self._local) for other in kept.commutes)
+        stored = self._file.read()
+        automatic = (
+            commute
+            for commute in stored.seen
+            if not any(
+                is_same_way(commute, imported, self._weekday_and_minute)
+                for imported in stored.commutes
+            )
         )
-        return (*kept.commutes, *new)
+        return (*stored.commutes, *automatic)
 
     def stops(self, ride: Ride, limit: int, least: float = LIKELY) -> list[Stop]:
         """Return the offers that can be collected along a route, shortest detour first.
@@ -283,23 +310,25 @@ class Rides:
             least: the minimum probability, from 0 to 1, that an offer's exact location is within
                 the detour limit.
         """
-        around_m = self._farthest_m(ride) + _LOOK_SPREAD_M
+        radius_m = self._farthest_m(ride) + _SEARCH_MARGIN_M
         offers = self._market.offers
-        asked = None if ride.category is None else self._market.meanings.asked(ride.category)
+        category_filter = (
+            None if ride.category is None else self._market.meanings.asked(ride.category)
+        )
         slots: dict[int, None] = {}
-        for stretch in stretches(self._way(ride), _LOOK_RESOLUTION):
-            near = offers.near([EVERYTHING], stretch.cell, around_m)
-            if asked is not None:
+        for stretch in stretches(self._way(ride), _SEARCH_RESOLUTION):
+            near = offers.near([EVERYTHING], stretch.cell, radius_m)
+            if category_filter is not None:
                 rows = offers.other_rows(near)
-                near = near[in_category(rows, asked, offers.categories, offers.kinds)]
+                near = near[in_category(rows, category_filter, offers.categories, offers.kinds)]
             slots.update(dict.fromkeys(near.tolist()))
             if len(slots) >= RIDE_LOTS_MAX:
                 break
         lots = (offers.lot_at(slot) for slot in list(slots)[:RIDE_LOTS_MAX])
-        places = self._places()
-        found = [stop for lot in lots if (stop := self._stop_at(ride, lot, places, least))]
-        found.sort(key=lambda stop: (stop.meeting.detour_s, stop.meeting.passing_ms, stop.lot.id))
-        return found[:limit]
+        places = self._exact_places()
+        stops = [stop for lot in lots if (stop := self._stop_at(ride, lot, places, least))]
+        stops.sort(key=lambda stop: (stop.meeting.detour_s, stop.meeting.passing_ms, stop.lot.id))
+        return stops[:limit]
 
     def listened(self, ride: Ride) -> list[int]:
         """Return the topic cells to which the node subscribes for a route, outside its home area.
@@ -318,71 +347,77 @@ class Rides:
 
     def _current(self) -> OwnWays:
         """Return the contents of the routes file without the finished routes."""
-        kept, now_ms = self._file.read(), self._clock()
-        rides = tuple(ride for ride in kept.rides if self.times_ms(ride)[1] >= now_ms)
-        return msgspec.structs.replace(kept, rides=rides)
+        stored, now_ms = self._file.read(), self._clock()
+        rides = tuple(ride for ride in stored.rides if self.times_ms(ride)[1] >= now_ms)
+        return msgspec.structs.replace(stored, rides=rides)
 
     def _keep(self, rides: tuple[Ride, ...]) -> None:
         self._file.write(msgspec.structs.replace(self._current(), rides=rides))
 
-    def _local(self, at_ms: int) -> tuple[int, int]:
-        at = datetime.fromtimestamp(at_ms / 1000, UTC).astimezone(self._zone)
-        return at.weekday(), at.hour * 60 + at.minute
+    def _weekday_and_minute(self, at_ms: int) -> tuple[int, int]:
+        local_time = datetime.fromtimestamp(at_ms / 1000, UTC).astimezone(self._zone)
+        return local_time.weekday(), local_time.hour * 60 + local_time.minute
 
-    def _habitual(self, commutes: Sequence[Commute], now_ms: int) -> Iterator[Ride]:
+    def _commute_rides(self, commutes: Sequence[Commute], now_ms: int) -> Iterator[Ride]:
         """Yield a route for each commute that the user usually travels today or tomorrow."""
         for day in (0, 1):
-            weekday, minute = self._local(now_ms + day * _DAY_MS)
+            weekday, minute = self._weekday_and_minute(now_ms + day * _DAY_MS)
             midnight_ms = now_ms + day * _DAY_MS - minute * _MINUTE_MS - now_ms % _MINUTE_MS
             for number, commute in enumerate(commutes):
                 if weekday not in commute.weekdays:
                     continue
                 depart_ms = midnight_ms + commute.minute * _MINUTE_MS
-                later_ms = depart_ms - commute.track[0][2]
-                track = tuple((lat, lon, at_ms + later_ms) for lat, lon, at_ms in commute.track)
+                shift_ms = depart_ms - commute.track[0][2]
+                track = tuple((lat, lon, at_ms + shift_ms) for lat, lon, at_ms in commute.track)
                 # The ID includes the day, because computed points are cached by ID.
                 yield Ride(track=track, id=f"c{number}-{depart_ms // _DAY_MS % 100_000}")
 
-    def _hear_lot(self, lot: BookLot) -> None:
+    def _on_new_listing(self, lot: BookLot) -> None:
         if lot.id not in self._market.offers or not self.on_stop:
             return
-        if self._ahead is None:
-            self._ahead = self.planned()
+        if self._upcoming is None:
+            self._upcoming = self.planned()
         now_ms = self._clock()
-        for ride in [ride for ride in self._ahead if self.times_ms(ride)[1] >= now_ms]:
+        for ride in [ride for ride in self._upcoming if self.times_ms(ride)[1] >= now_ms]:
             # The seller of a new offer cannot have shared its exact location yet.
             if (stop := self._stop_at(ride, lot, {})) is not None:
-                for tell in self.on_stop:
-                    tell(stop)
+                for callback in self.on_stop:
+                    callback(stop)
 
     def _stop_at(
-        self, ride: Ride, lot: BookLot, places: Mapping[bytes, MeetingPlace], least: float = LIKELY
+        self,
+        ride: Ride,
+        lot: BookLot,
+        places: Mapping[bytes, MeetingPlace],
+        min_likelihood: float = LIKELY,
     ) -> Stop | None:
         amount = ride.room_for(lot)
-        if lot.author == self._me or lot.remaining <= 0 or not amount:
+        if lot.author == self._own_author or lot.remaining <= 0 or not amount:
             return None
         if ride.category is not None:
-            asked = self._market.meanings.asked(ride.category)
-            if not asked.takes(lot.category, lot.kind):
+            category_filter = self._market.meanings.asked(ride.category)
+            if not category_filter.takes(lot.category, lot.kind):
                 return None
         way, place = self._way(ride), places.get(lot.id)
         window = (place.window if place else None) or lot.window or Window(0, lot.until_ms)
         # A flexible departure also reaches later windows, so extend the window's start by the
         # slack.
         slack_ms = ride.slack_ms(way)
-        open_ = Window(max(0, window.from_ms - slack_ms), window.until_ms)
+        reachable_window = Window(max(0, window.from_ms - slack_ms), window.until_ms)
         if place is not None:
-            found = meeting_at(way, place.at, open_, ride.speed())
-            if found is None or found.detour_s > ride.limit_s:
+            encounter = meeting_at(way, place.at, reachable_window, ride.speed())
+            if encounter is None or encounter.detour_s > ride.limit_s:
                 return None
         else:
-            found = meeting(way, lot.cell, open_, ride.limit_s, ride.speed())
-            if found is None or found.likelihood < least:
+            encounter = meeting(way, lot.cell, reachable_window, ride.limit_s, ride.speed())
+            if encounter is None or encounter.likelihood < min_likelihood:
                 return None
         if slack_ms:
-            later_ms = max(found.passing_ms, min(window.from_ms, found.passing_ms + slack_ms))
-            found = msgspec.structs.replace(found, passing_ms=later_ms)
-        return Stop(ride, lot, found, amount, place is not None)
+            passing_ms = max(
+                encounter.passing_ms, min(window.from_ms, encounter.passing_ms + slack_ms)
+            )
+            encounter = msgspec.structs.replace(encounter, passing_ms=passing_ms)
+        return Stop(ride, lot, encounter, amount, place is not None)
 
     def _way(self, ride: Ride) -> Way:
         way = self._ways.get(ride.id)
@@ -398,7 +433,7 @@ class Rides:
     def _update_topics(self) -> None:
         """Refresh the cached upcoming routes, and call `on_topics` if their topic cells changed."""
         rides = self.planned()
-        self._ahead, self._ways = rides, {ride.id: self._way(ride) for ride in rides}
+        self._upcoming, self._ways = rides, {ride.id: self._way(ride) for ride in rides}
         topics = frozenset(
             topic
             for ride in rides
@@ -406,5 +441,5 @@ class Rides:
         )
         if topics != self._topics:
             self._topics = topics
-            for tell in self.on_topics:
-                tell(topics)
+            for callback in self.on_topics:
+                callback(topics)

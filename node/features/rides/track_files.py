@@ -37,7 +37,7 @@ TRACK_FILE_MAX: Final = 128 * 2**20
 This fits ten years of a phone's timeline. Parsing JSON takes several times as much memory.
 """
 _GZIP: Final = b"\x1f\x8b"
-_BAD: Final = (ValueError, TypeError, OverflowError)
+_PARSE_ERRORS: Final = (ValueError, TypeError, OverflowError)
 
 
 def trips_in(path: Path) -> Trips:
@@ -46,8 +46,8 @@ def trips_in(path: Path) -> Trips:
     Raises:
         UsageError: the file is unreadable or too large, or contains no trip in a supported format.
     """
-    data = _in_utf_8(_unpacked(path))
-    start = data[:_HEAD].lstrip()
+    data = _to_utf_8(_read_decompressed(path))
+    start = data[:_SNIFF_BYTES].lstrip()
     trips: Trips | None = None
     if start.startswith(b"<"):
         trips = _xml_trips(path, data)
@@ -55,17 +55,17 @@ def trips_in(path: Path) -> Trips:
         trips = json_trips(data)
         if trips is None and b'"coordinates"' in data:
             raise no_track(path, "its lines tell no times")
-    found = _table(path, data) if trips is None else trips
-    if not found:
+    parsed = _csv_trips(path, data) if trips is None else trips
+    if not parsed:
         raise no_track(path, "it holds no trip")
     # Sort by time only, so that points with the same time keep their order from the file.
-    return {name: sorted(fixes, key=lambda fix: fix[2]) for name, fixes in found.items()}
+    return {name: sorted(fixes, key=lambda fix: fix[2]) for name, fixes in parsed.items()}
 
 
-_HEAD: Final = 4096
+_SNIFF_BYTES: Final = 4096
 
 
-def _table(path: Path, data: bytes) -> Trips:
+def _csv_trips(path: Path, data: bytes) -> Trips:
     try:
         return table_trips(data.decode())
     except UnicodeDecodeError:
@@ -83,14 +83,14 @@ def no_track(path: Path, reason: str) -> UsageError:
     )
 
 
-def _unpacked(path: Path) -> bytes:
+def _read_decompressed(path: Path) -> bytes:
     try:
         with path.open("rb") as file:
             data = file.read(TRACK_FILE_MAX + 1)
         if data.startswith(_GZIP):
-            unpacking = zlib.decompressobj(zlib.MAX_WBITS | 16)
-            data = unpacking.decompress(data, TRACK_FILE_MAX + 1)
-            if not unpacking.eof and len(data) <= TRACK_FILE_MAX:
+            decompressor = zlib.decompressobj(zlib.MAX_WBITS | 16)
+            data = decompressor.decompress(data, TRACK_FILE_MAX + 1)
+            if not decompressor.eof and len(data) <= TRACK_FILE_MAX:
                 raise zlib.error
         elif path.suffix == ".gz":
             raise zlib.error
@@ -103,10 +103,10 @@ def _unpacked(path: Path) -> bytes:
     return data
 
 
-def _in_utf_8(data: bytes) -> bytes:
+def _to_utf_8(data: bytes) -> bytes:
     """Re-encode text as UTF-8 if it was saved as UTF-16 or in a legacy code page."""
     data = in_utf_8(data)
-    if _CONTROLS.search(data[:_HEAD]) is None:
+    if _CONTROLS.search(data[:_SNIFF_BYTES]) is None:
         try:
             data.decode()
         except UnicodeDecodeError:
@@ -123,66 +123,72 @@ def _xml_trips(path: Path, data: bytes) -> Trips:
     """Parse GPX or TCX into the points of each track, or of each route if there is no track."""
     tracks: Trips = {}
     routes: Trips = {}
-    timeless, line = 0, 1
+    untimed_points, line = 0, 1
     view = memoryview(data)
-    chunks = (bytes(view[at : at + _CHUNK]) for at in range(0, len(data), _CHUNK))
+    chunks = (
+        bytes(view[offset : offset + _CHUNK_BYTES]) for offset in range(0, len(data), _CHUNK_BYTES)
+    )
     try:
-        for point in read_records(chunks, _POINTS, _WAYS, encoding="utf-8"):
+        for point in read_records(chunks, _POINT_ELEMENTS, _TRACK_ELEMENTS, encoding="utf-8"):
             line = point.line
-            told = point.fields
-            time = told.get("time") or told.get("Time")
+            fields = point.fields
+            time = fields.get("time") or fields.get("Time")
             if time is None:
-                timeless += 1
+                untimed_points += 1
                 continue
-            north = point.attributes.get("lat") or told.get("Position/LatitudeDegrees")
-            east = point.attributes.get("lon") or told.get("Position/LongitudeDegrees")
-            if point.name == "Trackpoint" and north is None:
+            latitude = point.attributes.get("lat") or fields.get("Position/LatitudeDegrees")
+            longitude = point.attributes.get("lon") or fields.get("Position/LongitudeDegrees")
+            if point.name == "Trackpoint" and latitude is None:
                 continue  # a watch keeps logging heart rate without a GPS signal
-            fix = fix_of(north, east, ms_of(time))
-            into = routes if point.name == "rtept" else tracks
-            into.setdefault(str(point.within), []).append(fix)
+            fix = fix_of(latitude, longitude, ms_of(time))
+            target = routes if point.name == "rtept" else tracks
+            target.setdefault(str(point.within), []).append(fix)
     except BadXml as error:
         raise no_track(path, f"line {error.line} is no XML: {error.reason}") from None
-    except _BAD:
+    except _PARSE_ERRORS:
         raise no_track(path, f"line {line} tells no place and time") from None
-    if timeless and not (tracks or routes):
+    if untimed_points and not (tracks or routes):
         raise no_track(path, "its points tell no time")
     return tracks or routes
 
 
-_CHUNK: Final = 1 << 16
-_POINTS: Final = frozenset({"trkpt", "rtept", "Trackpoint"})
-_WAYS: Final = frozenset({"trk", "rte", "Activity", "Course"})
+_CHUNK_BYTES: Final = 1 << 16
+_POINT_ELEMENTS: Final = frozenset({"trkpt", "rtept", "Trackpoint"})
+_TRACK_ELEMENTS: Final = frozenset({"trk", "rte", "Activity", "Course"})
 
 
 # --- tables ---
 
-_NORTH: Final = words("lat latitude latitud latitudine breite breitengrad breedte breedtegraad")
-_EAST: Final = words("""
+_LATITUDE_HEADERS: Final = words(
+    "lat latitude latitud latitudine breite breitengrad breedte breedtegraad"
+)
+_LONGITUDE_HEADERS: Final = words("""
     lon lng long longitude longitud longitudine lange langengrad lengte lengtegraad
 """)
-_PLACE: Final = words("""
+_POSITION_HEADERS: Final = words("""
     position place point location coordinates coordinate coords latlng latlon gps koordinaten
     standort positie coordinaten coordonnees coordenadas
 """)
-_TIME: Final = words("""
+_TIME_HEADERS: Final = words("""
     time timestamp datetime utctime gpstime localtime recordedat zeit zeitstempel uhrzeit zeitpunkt
     tijd tijdstip heure horodatage hora when wann
 """)
-_DATE: Final = words("date datum fecha")
-_DAY: Final = words("day tag dag jour dia")
-_TRIP: Final = words("trip tripid track trackid")
-_UTC: Final = words("utc gmt utctime gpstime")
+_DATE_HEADERS: Final = words("date datum fecha")
+_DAY_HEADERS: Final = words("day tag dag jour dia")
+_TRIP_HEADERS: Final = words("trip tripid track trackid")
+_UTC_HEADERS: Final = words("utc gmt utctime gpstime")
 _SEPARATORS: Final = ",;\t|"
 _HEAD_ROWS: Final = 50
 """Number of leading rows searched for the header, which may follow a title and notes."""
 _DEGREES: Final = re.compile(r"([-+]?)([0-9]+(?:[.,][0-9]+)?)\s*°?\s*([NSEW]?)", re.IGNORECASE)
-_BOTH: Final = re.compile(r"[(\[]?\s*(-?[0-9]+\.[0-9]+)\s*[,; ]\s*(-?[0-9]+\.[0-9]+)\s*[)\]]?")
-_HOUR: Final = re.compile(r"[0-9]{1,2}:.*|[0-9]{4,6}")
+_COORDINATE_PAIR: Final = re.compile(
+    r"[(\[]?\s*(-?[0-9]+\.[0-9]+)\s*[,; ]\s*(-?[0-9]+\.[0-9]+)\s*[)\]]?"
+)
+_TIME_OF_DAY: Final = re.compile(r"[0-9]{1,2}:.*|[0-9]{4,6}")
 """Matches a time of day without a date, such as 7:10 or 071000."""
 
 
-class _Titles(NamedTuple):
+class _Columns(NamedTuple):
     """The column indexes of a track table. `north` equals `east` if one column holds both."""
 
     north: int
@@ -208,60 +214,62 @@ def table_trips(text: str) -> dict[str, list[TrackPoint]]:
         WaylessTableError: the text is not CSV, a column is missing, or a row has no valid position
             and time.
     """
-    titles, parting, start = _titled(text)
-    rows = csv.reader(io.StringIO(text, newline=""), delimiter=parting)
-    found: dict[str, list[TrackPoint]] = {}
+    columns, delimiter, start = _find_header(text)
+    rows = csv.reader(io.StringIO(text, newline=""), delimiter=delimiter)
+    trips: dict[str, list[TrackPoint]] = {}
     line = 0
     try:
-        read = []
+        raw_points = []
         for row in islice(rows, start, None):
             line = rows.line_num
             if not any(map(str.strip, row)) or not (
-                row[titles.north].strip(" -") or row[titles.east].strip(" -")
+                row[columns.north].strip(" -") or row[columns.east].strip(" -")
             ):
                 continue  # a receiver without a signal writes only the time
-            if not any(map(str.isdigit, row[titles.north] + row[titles.east] + row[titles.time])):
+            if not any(
+                map(str.isdigit, row[columns.north] + row[columns.east] + row[columns.time])
+            ):
                 continue  # the header is repeated where the app restarted
-            when = row[titles.time].strip()
-            if titles.day is not None and _HOUR.fullmatch(when):
-                when = f"{row[titles.day].strip()} {when}"
-            name = "" if titles.trip is None else row[titles.trip]
-            read.append((line, row[titles.north], row[titles.east], when, name))
-        month_first = has_month_first([when for *_, when, _ in read])
-        for number, north, east, when, name in read:
+            time_text = row[columns.time].strip()
+            if columns.day is not None and _TIME_OF_DAY.fullmatch(time_text):
+                time_text = f"{row[columns.day].strip()} {time_text}"
+            name = "" if columns.trip is None else row[columns.trip]
+            raw_points.append((line, row[columns.north], row[columns.east], time_text, name))
+        month_first = has_month_first([time_text for *_, time_text, _ in raw_points])
+        for number, north, east, time_text, name in raw_points:
             line = number
-            at_ms = ms_of(when, month_first=month_first, tz=UTC if titles.is_utc else None)
-            found.setdefault(name, []).append(fix_of(*_place(titles, north, east), at_ms))
+            at_ms = ms_of(time_text, month_first=month_first, tz=UTC if columns.is_utc else None)
+            trips.setdefault(name, []).append(fix_of(*_parse_position(columns, north, east), at_ms))
     except csv.Error:
         raise WaylessTableError("it is no CSV") from None
     except (ValueError, TypeError, OverflowError, IndexError):
         raise WaylessTableError(f"line {line} tells no place and time") from None
-    return found
+    return trips
 
 
-def _place(titles: _Titles, north: str, east: str) -> tuple[float, float]:
+def _parse_position(columns: _Columns, north: str, east: str) -> tuple[float, float]:
     """Parse (latitude, longitude) in degrees from two cells, or from one cell with both.
 
     Raises:
         ValueError: the cells do not contain coordinates.
     """
-    if titles.north == titles.east:
-        both = _BOTH.fullmatch(north.strip())
+    if columns.north == columns.east:
+        both = _COORDINATE_PAIR.fullmatch(north.strip())
         if both is None:
             raise ValueError
         return float(both[1]), float(both[2])
-    return _degrees(north), _degrees(east)
+    return _parse_degrees(north), _parse_degrees(east)
 
 
-def _degrees(text: str) -> float:
-    found = _DEGREES.fullmatch(text.strip())
-    if found is None:
+def _parse_degrees(text: str) -> float:
+    match = _DEGREES.fullmatch(text.strip())
+    if match is None:
         raise ValueError
-    is_minus = (found[1] == "-") != (found[3].upper() in {"S", "W"})
-    return float(found[2].replace(",", ".")) * (-1 if is_minus else 1)
+    is_negative = (match[1] == "-") != (match[3].upper() in {"S", "W"})
+    return float(match[2].replace(",", ".")) * (-1 if is_negative else 1)
 
 
-def _titled(text: str) -> tuple[_Titles, str, int]:
+def _find_header(text: str) -> tuple[_Columns, str, int]:
     """Find the header row of a CSV track.
 
     Returns the column indexes, the delimiter, and the number of rows before the first data row.
@@ -269,49 +277,60 @@ def _titled(text: str) -> tuple[_Titles, str, int]:
     Raises:
         WaylessTableError: a required column is missing.
     """
-    head = text[:_HEAD_LETTERS]
+    head = text[:_HEAD_CHARS]
     missing: list[str] = []
-    for parting in sorted(_SEPARATORS, key=head.count, reverse=True):
-        rows = csv.reader(io.StringIO(head, newline=""), delimiter=parting)
+    for delimiter in sorted(_SEPARATORS, key=head.count, reverse=True):
+        rows = csv.reader(io.StringIO(head, newline=""), delimiter=delimiter)
         try:
             for number, row in enumerate(islice(rows, _HEAD_ROWS), start=1):
-                titles = _titles_in(row)
-                if isinstance(titles, _Titles):
-                    return titles, parting, number
-                missing.append(titles)
+                columns = _parse_header(row)
+                if isinstance(columns, _Columns):
+                    return columns, delimiter, number
+                missing.append(columns)
         except csv.Error:
             continue
     # Report the missing column of the row that came closest to being a header.
-    told = max(missing, key=_ORDER.index, default="lat")
-    raise WaylessTableError(f"the column {told!r} is missing")
+    missing_column = max(missing, key=_ORDER.index, default="lat")
+    raise WaylessTableError(f"the column {missing_column!r} is missing")
 
 
-_HEAD_LETTERS: Final = 1 << 16
+_HEAD_CHARS: Final = 1 << 16
 _ORDER: Final = ("lat", "lon", "time")
 
 
-def _titles_in(row: Sequence[str]) -> _Titles | str:
+def _parse_header(row: Sequence[str]) -> _Columns | str:
     """Return the column indexes of a header row, or the name of the first missing column."""
-    told = [folded(title) for title in row]
+    header_words = [folded(title) for title in row]
 
-    def place(known: frozenset[str], but: Callable[[int], bool] = lambda _: False) -> int | None:
-        fits = (at for at, said in enumerate(told) if known & set(said) and not but(at))
-        return next(fits, None)
+    def find_column(
+        keywords: frozenset[str], exclude: Callable[[int], bool] = lambda _: False
+    ) -> int | None:
+        matches = (
+            index
+            for index, title_words in enumerate(header_words)
+            if keywords & set(title_words) and not exclude(index)
+        )
+        return next(matches, None)
 
-    north, east = place(_NORTH), place(_EAST)
+    north, east = find_column(_LATITUDE_HEADERS), find_column(_LONGITUDE_HEADERS)
     if north is None and east is None:
-        north = east = place(_PLACE)
-    day = place(_DATE)
-    day = place(_DAY) if day is None else day
-    time = place(_TIME, lambda at: at == day and len(told[at]) == 1)
+        north = east = find_column(_POSITION_HEADERS)
+    day = find_column(_DATE_HEADERS)
+    day = find_column(_DAY_HEADERS) if day is None else day
+    time = find_column(_TIME_HEADERS, lambda index: index == day and len(header_words[index]) == 1)
     if time is None:
-        time, day = place(_UTC) if place(_UTC) is not None else day, None
+        time, day = (
+            find_column(_UTC_HEADERS) if find_column(_UTC_HEADERS) is not None else day,
+            None,
+        )
     if north is None:
         return "lat"
     if east is None:
         return "lon"
     if time is None:
         return "time"
-    is_utc = any(_UTC & set(told[at]) for at in (time, day) if at is not None)
-    trip = place(_TRIP)
-    return _Titles(north, east, time, None if day == time else day, trip, is_utc)
+    is_utc = any(
+        _UTC_HEADERS & set(header_words[index]) for index in (time, day) if index is not None
+    )
+    trip = find_column(_TRIP_HEADERS)
+    return _Columns(north, east, time, None if day == time else day, trip, is_utc)
