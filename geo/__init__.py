@@ -1,1 +1,1 @@
-"""Where things are, and who is near enough to trade."""
+"""Locations and matching: H3 cells, the order book, product names, scoring and routes."""

@@ -1,9 +1,11 @@
-"""Several at once: one lot for several takers, several lots for one wish.
+"""Allocation of one offer among several buyers, or of one request across several offers.
 
-Everything is whole numbers and goes in the order of ids, so that two nodes with the same view
-arrive at the same answer. `share` and `takes` are exact for amounts that are taken whole or
-not at all, as bids are; `suggest` is the best of a whole set of offers and requests whose
-amounts may be divided.
+All arithmetic is on integers and ties are broken by ID, so two nodes that know the same listings
+compute the same allocation.
+
+`share` and `takes` solve knapsack problems exactly, for amounts that are taken whole or not at all,
+as bids are. `suggest` allocates divisible amounts across a whole set of offers and requests by
+solving a minimum-cost flow problem.
 """
 
 from __future__ import annotations
@@ -20,22 +22,40 @@ from passby.geo.order_book import Book
 from passby.geo.score import ScorePart, points_of
 
 SUGGEST_ROUNDS_MAX: Final = 24
-"""Shares below a minimum that are given up one at a time; each costs sharing out anew."""
+"""Maximum number of rounds in which `suggest` drops a single below-minimum share.
+
+Each round solves the whole flow problem again, so later rounds drop all such shares at once.
+"""
 
 SUGGEST_EACH_MAX: Final = 16
-"""Matches of each of them that count."""
+"""Maximum number of matches per listing that are considered for a suggested allocation."""
 
 SUGGEST_LOTS_MAX: Final = 24
-"""Lots that are shared out together: a street's worth of rivals, in well under a second."""
+"""Maximum number of listings whose matches are collected for one suggested allocation.
+
+This covers the competing listings of a street and takes well under a second.
+"""
 
 Needs = tuple[int, ...]
-"""How much of each thing that a lot counts: pieces alone, or the seats and the boot of a car."""
+"""A quantity for each dimension of an offer's capacity.
+
+Most offers have one dimension, such as pieces. A ride can have two: seats and boot space.
+"""
 _COMMON: Final = (ScorePart.SURPLUS, ScorePart.DISTANCE, ScorePart.EXPIRY)
-"""What giver and taker see alike; trust and freshness depend on who looks."""
+"""The score components that buyer and seller compute identically.
+
+Trust and freshness are excluded because they depend on the point of view.
+"""
 
 
 class Bidder(NamedTuple):
-    """Somebody that would take `needs` of a lot, all or none, and what that is worth."""
+    """An all-or-nothing bid for part of an offer.
+
+    Attributes:
+        who: the key that identifies the bidder.
+        needs: the quantities that the bid is for.
+        worth: the value of the bid.
+    """
 
     who: bytes
     needs: Needs
@@ -43,9 +63,9 @@ class Bidder(NamedTuple):
 
 
 def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
-    """Return the bids that fit into `capacity` together and are worth the most, by `who`.
+    """Return the most valuable subset of `bids` that fits into `capacity`, sorted by bidder.
 
-    Of two choices that are worth the same, the one that needs less of the first thing stands.
+    If two subsets have the same total value, the one that uses less of the first dimension wins.
     """
     best = _best(capacity, bids)
     used = min(best, key=lambda used: (-best[used][0], used))
@@ -53,7 +73,7 @@ def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
 
 
 def _best(capacity: Needs, bids: Iterable[Bidder]) -> dict[Needs, tuple[int, tuple[Bidder, ...]]]:
-    """Return for what bids may use of `capacity` the most that they are worth, and which."""
+    """Map each reachable capacity usage to its highest total value and the bids that achieve it."""
     best: dict[Needs, tuple[int, tuple[Bidder, ...]]] = {tuple(0 for _ in capacity): (0, ())}
     for bid in sorted(bids):
         if bid.worth <= 0:
@@ -68,11 +88,13 @@ def _best(capacity: Needs, bids: Iterable[Bidder]) -> dict[Needs, tuple[int, tup
 
 
 def floors(capacity: Needs, bids: Sequence[Bidder], asked: Iterable[Needs]) -> list[int | None]:
-    """Return for each of `asked` what has to be beaten to get it: the worth that would give way.
+    """Return the price to beat for each quantity in `asked`, given the existing `bids`.
 
-    None where it is more than the lot holds at all.
+    The price to beat is the total bid value that would be displaced if a new bidder took that
+    quantity. It is None for a quantity that exceeds `capacity`.
     """
-    # The worth most first: what fits of them stays, once somebody else takes `needs`.
+    # Most valuable first: the first allocation that still fits after a new bidder has taken `needs`
+    # is the one that would remain.
     ways = sorted(
         ((worth, used) for used, (worth, _) in _best(capacity, bids).items()), reverse=True
     )
@@ -88,18 +110,22 @@ def floors(capacity: Needs, bids: Sequence[Bidder], asked: Iterable[Needs]) -> l
 
 
 class TakenAmount(NamedTuple):
-    """So much of a lot."""
+    """A quantity, in base units, to take from the offer with the ID `lot`."""
 
     lot: bytes
     amount: int
 
 
 def takes(wanted: int, gains: Mapping[bytes, Mapping[int, int]]) -> tuple[int, list[TakenAmount]]:
-    """Return the most to gain from lots for one wish, and how much to take of each.
+    """Choose how much to take from each offer so that the buyer's total gain is highest.
 
     Args:
-        wanted: the most to take together.
-        gains: for each lot what each amount of it gains; losses are passed over.
+        wanted: the maximum total quantity to take.
+        gains: for each offer ID, the buyer's gain from each possible quantity. Quantities without a
+            positive gain are ignored.
+
+    Returns:
+        The total gain, and the quantity to take from each chosen offer.
     """
     best: dict[int, tuple[int, tuple[TakenAmount, ...]]] = {0: (0, ())}
     for lot in sorted(gains):
@@ -117,30 +143,34 @@ def takes(wanted: int, gains: Mapping[bytes, Mapping[int, int]]) -> tuple[int, l
     return gained, list(chosen)
 
 
-# --- a whole set -----------------------------------------------------------------------
+# --- Allocation across many offers and requests ----------------------------------------
 
 
 class Suggestion(NamedTuple):
-    """So much of an offer for a request."""
+    """A suggested quantity of a match's offer to allocate to its request."""
 
     match: Match
     amount: int
 
 
 def common_points(match: Match) -> int:
-    """Return the points that both sides give a match, whoever looks; at least 1."""
+    """Return the part of a match's score that both parties agree on, plus 1 to keep it positive."""
     return 1 + sum(points_of(part, match.features) for part in _COMMON)
 
 
 def suggest(matches: Iterable[Match]) -> list[Suggestion]:
-    """Return who should take how much of what, so that the points of all base units are most.
+    """Allocate offers to requests so that the score, summed over all base units, is highest.
 
-    No offer gives more than remains and no request gets more than it wants. That is the best
-    there is where amounts may be divided (a flow of least cost, by shortest paths). A share that
-    is below an offer's minimum is given up, the least worth first, and everything shared out again
-    (after SUGGEST_ROUNDS_MAX times all such at once); what steps cut off goes to whoever can
-    take it in steps. Where one side counts pieces and the other measures, a match is given as it is
-    or not at all, after the others.
+    No offer gives more than its remaining quantity, and no request gets more than it wants. For
+    divisible amounts the result is optimal: it is a minimum-cost flow, found by successive shortest
+    paths. Three adjustments follow:
+
+    - A share below the minimum of the offer or the request is dropped, lowest score first, and the
+      flow is solved again. After `SUGGEST_ROUNDS_MAX` rounds, all such shares are dropped at once.
+    - Shares are rounded down to the offer's step, and the remainder goes to matches that can take
+      it in whole steps.
+    - A match in which one side counts pieces and the other measures (by weight, for example) is
+      allocated last, either in full or not at all.
     """
     pairs = {(match.offer.id, match.request.id): match for match in matches}
     ordered = [pairs[key] for key in sorted(pairs)]
@@ -166,7 +196,7 @@ def suggest(matches: Iterable[Match]) -> list[Suggestion]:
 
 
 def _portions(matches: Iterable[Match], given: Iterable[Suggestion]) -> list[Suggestion]:
-    """Return who of those that still have nothing should take what they match, as a whole."""
+    """Allocate all-or-nothing matches, best first, to the requests that have no share yet."""
     served = {match.request.id for match, _ in given}
     taken: dict[bytes, int] = {}
     for match, amount in given:
@@ -189,7 +219,7 @@ def _shared_out(matches: Sequence[Match]) -> list[int]:
 
 
 def _topped_up(matches: Sequence[Match], amounts: list[int]) -> list[int]:
-    """Share out what minimum and steps have left over, to the match with most points first."""
+    """Distribute the stock left over after rounding to minimums and steps, best match first."""
     left = {match.offer.id: match.offer.remaining for match in matches}
     lacks = {match.request.id: match.request.remaining for match in matches}
     for match, amount in zip(matches, amounts, strict=True):
@@ -207,17 +237,21 @@ def _topped_up(matches: Sequence[Match], amounts: list[int]) -> list[int]:
 
 
 def around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> list[Match]:
-    """Return the matches of a lot, those of its rivals, and so on, as far as they hang together.
+    """Return the matches of a listing and of all listings connected to it through matches.
 
-    From whichever of them one starts, the same are found, unless there are more than
-    SUGGEST_LOTS_MAX lots or one of them has more than SUGGEST_EACH_MAX matches.
+    This is a breadth-first search of the match graph, so the result includes competing listings. It
+    is the same from every starting point, unless the component has more than `SUGGEST_LOTS_MAX`
+    listings or a listing has more than `SUGGEST_EACH_MAX` matches.
     """
     found = (match for step in steps_around(offers, requests, lot, now_ms) for match in step)
     return sorted(found, key=lambda match: (match.offer.id, match.request.id))
 
 
 def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Iterator[list[Match]]:
-    """Yield what `around` finds, after each question to a book; those may change in between."""
+    """Yield the matches of `around` incrementally, in one list per order book query.
+
+    A list may be empty. The order books may change between steps.
+    """
     found: set[tuple[bytes, bytes]] = set()
     seen = {lot.id: lot}
     waiting = deque([lot])
@@ -235,7 +269,8 @@ def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Ite
             if other.id not in seen:
                 seen[other.id] = other
                 waiting.append(other)
-            # As they were first seen, and as who asks would judge them.
+            # Evaluate the pair from the requester's point of view, using each listing as it was
+            # first seen.
             if isinstance(again := fit(seen[pair[0]], seen[pair[1]], now_ms), Match):
                 found.add(pair)
                 step.append(again)
@@ -252,7 +287,7 @@ def _allowed(match: Match, given: int) -> int:
 
 
 class _Flow:
-    """From offers through matches to requests, as cheap as may be; points count as negative."""
+    """A minimum-cost flow from offers through matches to requests, with scores as negative costs."""
 
     def __init__(self, matches: Sequence[Match]) -> None:
         self._matches = matches
@@ -267,7 +302,7 @@ class _Flow:
             self._of_request.setdefault(match.request.id, []).append(number)
 
     def augment(self) -> bool:
-        """Send what fits along the way that gains the most; tell whether there was one."""
+        """Push flow along the highest-scoring augmenting path, and return whether one existed."""
         gained, through = self._gains()
         ends = [(points, end) for end, points in gained.items() if self._wanted.get(end)]
         if not ends:
@@ -289,7 +324,7 @@ class _Flow:
         return True
 
     def _gains(self) -> tuple[dict[bytes, int], dict[bytes, tuple[int, bool]]]:
-        """Return the most points on a way to each node, and its last step (Bellman and Ford)."""
+        """Return the highest path score to each listing and that path's last edge (Bellman-Ford)."""
         gained = {offer: 0 for offer, left in sorted(self._left.items()) if left}
         through: dict[bytes, tuple[int, bool]] = {}
         queue = deque(gained)

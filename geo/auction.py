@@ -1,19 +1,24 @@
-"""A lot's queue, and how a taker finds its places: bids that rise until nobody wants to go on.
+"""An ascending auction for the stock of an offer: the seller's side and the bidder's strategy.
 
-A lister takes bids for a while instead of whoever comes first. A bid is for a whole amount, and
-says what that is worth to its taker beyond the price that is asked. The queue holds those that fit
-into the lot and are worth the most together; it tells whoever is beaten what each amount would take
-now. A taker plans over every lot that it knows of, with those floors as prices, and bids a STEP
-more where that gains it the most; what it holds it gives up again for something plainly better.
+Instead of selling to the first buyer, a seller can collect bids for a while. A bid is for an
+indivisible quantity, and its value (`worth`) is the premium that the buyer will pay above the
+listed price. The seller's `Queue` retains the most valuable set of bids that fits into the stock.
+An outbid buyer is sent the *floors*: the value to beat for each quantity.
 
-Nobody is bound by any of this: what is agreed is said by propose, reserve, confirm and commit.
-With true bids the outcome is close to the best that somebody who sees everything could arrange,
-since rising prices for places are what an auction of many things at once finds (Bertsekas, 1988).
-Pure: values in, verdicts out.
+A buyer (`Seeker`) plans across all offers that it knows, treating the floors as prices, and bids
+`STEP` above the floor wherever that gains the most. It withdraws a standing bid only for a clearly
+better plan. Bids are not binding: a trade is still agreed by the propose, reserve, confirm and
+commit entries.
 
-A place costs its taker what it bid. If a bid were a mere word, liars would bid any sum and take
-what others need. Bids rise by steps and do not jump: early bidders know few lots, and would bid too
-much. They stay out of the ledger, since each wish makes dozens of them.
+With truthful bids, the outcome is close to the optimum that a central planner could find, as in the
+auction algorithm for assignment problems (Bertsekas, 1988). The module does no I/O.
+
+Design choices:
+
+- Winners pay their own bid. If bids cost nothing, a liar could bid any sum and take stock that
+  others need.
+- Bids rise in small steps, because early bidders know few offers and would overbid if they jumped.
+- Bids stay out of the ledger, because each saved search makes dozens of them.
 """
 
 from __future__ import annotations
@@ -24,28 +29,35 @@ from typing import Final, NamedTuple, TypeAlias
 from passby.geo.allocation import Bidder, TakenAmount, floors, share, takes
 
 STEP: Final = 20
-"""A bid beats a floor by as much at least, or two would outbid each other by ones for hours."""
+"""Minimum increment by which a bid exceeds the current price to beat.
+
+With an increment of 1, two buyers could outbid each other for hours.
+"""
 
 LEAVES_FOR: Final = 5 * STEP
-"""What giving up a standing bid has to gain, or two takers would swap places for ever."""
+"""Gain that a new plan must exceed before a buyer withdraws a standing bid for it.
+
+Without this margin, two buyers could swap places for ever.
+"""
 
 LowestTotals = Mapping[int, int]
-"""For each amount, what has to be beaten."""
+"""The bid value to beat (the floor) for each quantity of an offer."""
 
 
 class Moves(NamedTuple):
-    """What a taker does next: lots whose queue it leaves, and bids for others."""
+    """A buyer's next actions: the offers to withdraw bids from, and new bids by offer ID."""
 
     leave: list[bytes]
     bids: dict[bytes, Bidder]
 
 
 class Queue:
-    """Bids for one lot.
+    """The currently winning bids in the auction of one offer.
 
     Args:
-        amount: what is to be had.
-        places_max: how many bids are held and remembered at most; the least worth go first.
+        amount: the quantity for sale, in base units.
+        places_max: the maximum number of winning bids. If more bids fit, those with the lowest
+            bidder keys are retained.
     """
 
     def __init__(self, amount: int, places_max: int) -> None:
@@ -55,14 +67,15 @@ class Queue:
 
     @property
     def held(self) -> list[Bidder]:
-        """The bids that would be taken now, by taker."""
+        """The currently winning bids, sorted by bidder."""
         return [self._held[who] for who in sorted(self._held)]
 
     def bid(self, who: bytes, amount: int, worth: int) -> list[bytes]:
-        """Take a bid in, instead of an earlier one of the same taker; return who is beaten by it.
+        """Place a bid, replacing the bidder's previous one, and return the outbid bidders.
 
-        That may be the bidder. An amount or a worth that no bid has beats nobody, and leaves the
-        bidder with nothing: or a high bid would hold the place that a low one is then promised.
+        The result includes `who` if the new bid does not win. A bid with an invalid amount or value
+        displaces nobody and also cancels the bidder's previous bid. Otherwise an earlier high bid
+        would hold a place that is then promised to the invalid low one.
         """
         if not 1 <= amount <= self.amount or worth <= 0:
             self.leave(who)
@@ -73,24 +86,27 @@ class Queue:
         return sorted(bids.keys() - self._held.keys())
 
     def leave(self, who: bytes) -> None:
-        """Forget a taker's bid."""
+        """Remove the bid of the bidder `who`, if there is one."""
         self._held.pop(who, None)
 
     def floors(self, most: int) -> dict[int, int]:
-        """Return what each amount up to `most` takes now, where the lot holds so much."""
+        """Return the bid value to beat for each quantity from 1 to `most`, up to the stock."""
         return self.floors_of(range(1, min(most, self.amount) + 1))
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
-        """Return what each of `amounts` takes now, where the lot holds so much."""
+        """Return the bid value to beat for each of `amounts` that does not exceed the stock."""
         found = floors((self.amount,), self.held, [(amount,) for amount in amounts])
         return {at: floor for at, floor in zip(amounts, found, strict=True) if floor is not None}
 
 
 class FirstCome(Queue):
-    """The queue of a lister that does not wait: whoever comes first, whatever the bid."""
+    """A bid queue that allocates stock first come, first served, regardless of bid value."""
 
     def bid(self, who: bytes, amount: int, worth: int) -> list[bytes]:
-        """Take a bid in where there is room; return the bidder where there is none."""
+        """Accept a valid bid if enough stock is free, and return `[who]` if it is rejected.
+
+        A bidder who already has a place keeps it unchanged. Nobody is ever outbid.
+        """
         free = self.amount - sum(bid.needs[0] for bid in self.held)
         if who in self._held or not 1 <= amount <= free or worth <= 0:
             return [] if who in self._held else [who]
@@ -98,62 +114,68 @@ class FirstCome(Queue):
         return []
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
-        """Return which amounts there is room for; none of them has to be beaten."""
+        """Return a floor of 0 for each of `amounts` that fits into the free stock."""
         free = self.amount - sum(bid.needs[0] for bid in self.held)
         return {amount: 0 for amount in amounts if amount <= free}
 
 
 class Seeker:
-    """One wish's taker, among the queues of the lots that could serve it.
+    """A buyer's bidding strategy for one saved search, across all offers that could satisfy it.
 
     Args:
-        wanted: base units, from however many lots.
+        wanted: the total quantity to buy, in base units, from any number of offers.
     """
 
     def __init__(self, wanted: int) -> None:
         self.wanted = wanted
         self.gains: dict[bytes, dict[int, int]] = {}
-        """For each lot, what each amount of it would gain at the price asked, the way paid."""
+        """For each offer, the buyer's gain from each quantity, net of listed price and travel."""
         self.held: dict[bytes, Bidder] = {}
-        """The bids that stand, or are under way, by lot."""
+        """The buyer's standing and in-flight bids, by offer ID."""
         self._floors: dict[bytes, dict[int, int]] = {}
         self._bound: set[bytes] = set()
 
     @property
     def lacking(self) -> int:
-        """What no standing bid is for."""
+        """The part of the wanted quantity that no standing bid covers."""
         return self.wanted - sum(bid.needs[0] for bid in self.held.values())
 
     def knows(self, lot: bytes, gains: Mapping[int, int]) -> None:
-        """Take a lot into account; an empty `gains` forgets it."""
+        """Record the buyer's gain from each quantity of an offer.
+
+        With empty `gains`, the offer receives no new bids.
+        """
         self.gains[lot] = dict(gains)
 
     def forget(self, lot: bytes) -> None:
-        """Take a lot into account no longer, as if it had never been heard of."""
+        """Remove all state about an offer, including any standing bid for it."""
         for known in (self.gains, self.held, self._floors):
             known.pop(lot, None)
         self._bound.discard(lot)
 
     def told(self, lot: bytes, told: LowestTotals) -> None:
-        """Take in what a lot's queue asks now, for every amount it names; others are not had."""
+        """Record the current floors of an offer: the bid value to beat for each quantity.
+
+        Quantities that are missing from `told` are treated as unavailable.
+        """
         known = {amount: told[amount] for amount in self.gains.get(lot, {}) if amount in told}
         self._floors[lot] = known
 
     def beaten(self, lot: bytes, told: LowestTotals) -> None:
-        """Take in that the bid on a lot does not stand, and what its queue asks now."""
+        """Record that our bid for an offer was outbid, and store the offer's new floors `told`."""
         self.held.pop(lot, None)
         self._bound.discard(lot)
         self.told(lot, told)
 
     def bind(self, lot: bytes) -> None:
-        """Take in that a lot is agreed on: its bid stays, whatever else turns up."""
+        """Mark an offer as agreed, so that its bid is never withdrawn for a better offer."""
         self._bound.add(lot)
 
     def moves(self, me: bytes) -> Moves:
-        """Return which standing bids to give up and which to make next, as if that were done.
+        """Return the bids to withdraw and to place next, and record these moves as made.
 
-        Standing bids count with what they bid, others with what they would take now. Nothing is
-        given up unless that gains more than LEAVES_FOR.
+        Standing bids are costed at their own value, and new bids at the current floor plus `STEP`.
+        Bids are withdrawn only if the new plan gains more than `LEAVES_FOR` over the current one.
         """
         nets = {lot: self._nets(lot) for lot in self.gains}
         kept = sum(nets[lot].get(bid.needs[0], 0) for lot, bid in self.held.items())
@@ -192,29 +214,31 @@ class Seeker:
         return found
 
     def _floor(self, lot: bytes, amount: int) -> int | None:
-        """Return what the amount takes, 0 while nothing is known, None where it is not had."""
+        """Return a quantity's floor: 0 if no floors are known yet, None if it is unavailable."""
         if lot not in self._floors:
             return 0
         return self._floors[lot].get(amount)
 
 
-# A lister's side of bids for places: it collects, invites those who hold a place, and hands on.
+# The seller's side of an auction: collect bids, invite the winners to propose a trade, and reopen
+# the auction for stock that is not claimed.
 #
-# Times and what the lot holds come in, what is to be said comes out; who says it, and how, is the
-# node's. The queue itself and its prices are `geo.queue`.
+# The caller passes in the time and the available stock, and sends the returned messages. `Queue`
+# determines the winners and the floors.
 #
-#     collecting --closes--> invites: each held place is promised for a while
-#     promised   --taken---> the ledger's: a propose has come, or
-#                --lapsed--> free again: whoever was beaten hears of it, and it collects anew
+#     collecting --closes--> promised: each winner's quantity is set aside for a while
+#     promised   --taken---> a proposal has arrived, and the ledger tracks the quantity
+#                --lapsed--> the quantity is free: losers are notified, and collecting resumes
 
 AMOUNTS_ALL: Final = 16
 
 
 def amounts_of(minimum: int, step: int, most: int) -> list[int]:
-    """Return the amounts of a lot that are worth asking about: all, or by halves, ascending.
+    """Return the quantities of an offer that can be bid for, in ascending order.
 
-    Both sides use it, so that what a queue says of amounts is what its takers weigh. Where there
-    are over AMOUNTS_ALL of them, halves down to the minimum do.
+    These are all valid quantities from `minimum` to `most`. If there are more than `AMOUNTS_ALL`,
+    `most` is instead halved repeatedly down to the minimum. Seller and buyers both use this
+    function, so the seller quotes floors for the quantities that buyers evaluate.
     """
     if most < minimum:
         return []
@@ -228,7 +252,7 @@ def amounts_of(minimum: int, step: int, most: int) -> list[int]:
 
 
 class Told(NamedTuple):
-    """`who` is to hear whether its bid holds a place, and what each amount would take now."""
+    """A status message for the bidder `who`: whether their bid is winning, and the current floors."""
 
     who: bytes
     held: bool
@@ -236,7 +260,7 @@ class Told(NamedTuple):
 
 
 class Invited(NamedTuple):
-    """`who` is to propose what it has bid for, until then."""
+    """An invitation to the auction winner `who` to propose a trade for their bid by `until_ms`."""
 
     who: bytes
     bid: Bidder
@@ -244,7 +268,7 @@ class Invited(NamedTuple):
 
 
 class Lapsed(NamedTuple):
-    """`who` was invited and has not proposed."""
+    """A notice that the auction winner `who` did not propose a trade before the deadline."""
 
     who: bytes
 
@@ -253,18 +277,20 @@ QueueAnswer: TypeAlias = Told | Invited | Lapsed
 
 
 class QueueKeeper:
-    """Bids for one lot, from the first to the last.
+    """The seller's state machine for the auction of one offer.
+
+    Methods return the messages to send to bidders and do no I/O.
 
     Args:
-        amount: what is to be had.
-        closes_ms: until when it collects at first.
-        until_ms: when the lot's offer ends.
-        reopens_ms: how long it collects for what has come free.
-        answer_ms: how long an invited taker has.
-        places_max: bids held at most.
-        takers_max: takers remembered at most, more than `places_max`.
-        amounts: which amounts up to one are asked about.
-        first_come: whether places go to whoever comes first.
+        amount: the quantity for sale, in base units.
+        closes_ms: the time at which the first round of bidding closes.
+        until_ms: the time at which the offer expires.
+        reopens_ms: the duration of each later round, for stock that has become free.
+        answer_ms: how long an invited winner has to propose a trade.
+        places_max: the maximum number of winning bids.
+        takers_max: the maximum number of bidders to remember. Must exceed `places_max`.
+        amounts: given a maximum quantity, returns the quantities to quote floors for.
+        first_come: whether to allocate first come, first served instead of by bid value.
     """
 
     def __init__(
@@ -289,11 +315,11 @@ class QueueKeeper:
         self._takers_max = takers_max
         self._amounts = amounts
         self._asked: dict[bytes, int] = {}
-        """The most that each taker has bid for; who asked longest ago is forgotten first."""
+        """The quantity of each bidder's latest bid, least recent first for eviction."""
 
     @property
     def due_ms(self) -> int | None:
-        """When `work` has something to do next; None until somebody bids."""
+        """The time at which `work` should next be called, or None if no deadline is pending."""
         ends = [invited.until_ms for invited in self.promised.values()]
         if self._closes_ms is not None:
             ends.append(self._closes_ms)
@@ -301,11 +327,15 @@ class QueueKeeper:
 
     @property
     def closes_ms(self) -> int | None:
-        """Until when it collects; None while it does not."""
+        """The time at which the current round of bidding closes, or None if none is open."""
         return self._closes_ms
 
     def bid(self, who: bytes, amount: int, worth: int, now_ms: int) -> list[QueueAnswer]:
-        """Take a bid in; who is invited already is told so again."""
+        """Process a bid, and return status messages for the bidder and any outbid bidders.
+
+        Opens a new round if none is open. A bidder who is already invited just gets the invitation
+        again.
+        """
         if who in self.promised:
             return [self.promised[who]]
         if self._closes_ms is None:
@@ -319,7 +349,7 @@ class QueueKeeper:
         return self._told([who, *(loser for loser in beaten if loser != who)])
 
     def left(self, who: bytes, now_ms: int) -> list[QueueAnswer]:
-        """Take in that a taker has found something better."""
+        """Withdraw a bidder's bid or invitation, and return status messages for the losers."""
         promised = self.promised.pop(who, None)
         if promised is not None:
             return self.free(promised.bid.needs[0], now_ms)
@@ -331,11 +361,17 @@ class QueueKeeper:
         return self._told(sorted(self._asked.keys() - held - {who}))
 
     def taken(self, who: bytes) -> Invited | None:
-        """Take in that an invited taker has proposed: what it takes is the ledger's to count."""
+        """Remove and return the invitation of a winner who has now proposed a trade.
+
+        From here on, the ledger tracks the quantity. Returns None if `who` was not invited.
+        """
         return self.promised.pop(who, None)
 
     def work(self, now_ms: int) -> list[QueueAnswer]:
-        """Invite when the time to collect is over; give up on who was invited and is silent."""
+        """Handle due deadlines, and return the messages to send.
+
+        Invites the winners if the round has closed, and frees the stock of expired invitations.
+        """
         said: list[QueueAnswer] = []
         if self._closes_ms is not None and self._closes_ms <= now_ms:
             self._closes_ms = None
@@ -352,7 +388,11 @@ class QueueKeeper:
         return said
 
     def free(self, amount: int, now_ms: int) -> list[QueueAnswer]:
-        """Have `amount` again: whoever was beaten may bid anew."""
+        """Put `amount` back up for auction, and return status messages for uninvited bidders.
+
+        Opens a new round if none is open. If the offer has expired, no round opens and nobody is
+        notified.
+        """
         self.queue.amount += amount
         if now_ms >= self._until_ms:
             return []
@@ -361,7 +401,11 @@ class QueueKeeper:
         return self._told(sorted(self._asked.keys() - self.promised.keys()), amount)
 
     def holds(self, remaining: int, now_ms: int) -> list[QueueAnswer]:
-        """Take in what the ledger says is left of the lot."""
+        """Adjust the auction to the offer's `remaining` stock according to the ledger.
+
+        Extra stock is put up for auction. If the stock has shrunk, winning bids that no longer fit
+        are dropped. Returns the status messages to send.
+        """
         more = remaining - sum(i.bid.needs[0] for i in self.promised.values()) - self.queue.amount
         if more > 0:
             return self.free(more, now_ms)
@@ -377,11 +421,15 @@ class QueueKeeper:
         return self._told([bid.who for bid in held if bid.who not in stays])
 
     def _told(self, takers: Sequence[bytes], least: int = 0) -> list[QueueAnswer]:
-        """Return what each of `takers` is to hear of amounts up to what it asked, or to `least`."""
+        """Build a status message for each of `takers`.
+
+        Each message has the floors up to the quantity of that taker's bid, or up to `least` if that
+        is larger.
+        """
         held = {bid.who for bid in self.queue.held}
         most = [max(self._asked.get(who, 0), least) for who in takers]
         asked = [self._amounts(min(each, self.queue.amount)) for each in most]
-        # Of all at once: what an amount takes is the same for everybody.
+        # Floors are the same for every bidder, so compute them all in one pass.
         floors = self.queue.floors_of(sorted(set().union(*asked)))
         return [
             Told(who, who in held, {at: floors[at] for at in amounts if at in floors})

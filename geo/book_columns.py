@@ -1,7 +1,11 @@
-"""What the book's columns stand on: numbers for words, slots for ids, slots by key.
+"""Compact storage for the order book, and the quantity rules that operate on its rows.
 
-Each of the three costs as little per lot as Python allows, since a million lots are to fit
-in 400 MiB, and each gives back what it no longer needs.
+The module defines the NumPy row layouts and three containers: `Numbers` interns values as small
+integers, `SlotById` maps listing IDs to slots (row indices), and `SlotsByKey` groups slots into
+buckets. Each container uses as little memory per listing as Python allows, because a million
+listings must fit in 400 MiB, and each reclaims the space of removed entries.
+
+The last section computes how much of an offer a request takes when their units may differ.
 """
 
 from __future__ import annotations
@@ -18,15 +22,19 @@ from passby.geo.book_lots import BookLot, Side
 from passby.protocol.payloads import Condition
 from passby.protocol.units import Unit
 
-# What the book keeps of each lot, in rows of numbers: what every match reads, and the rest.
+# Each listing is stored as two numeric rows: `MATCHED` has the fields that every match reads, and
+# `REST` has the others.
 
 UNITS: Final = tuple(Unit)
 UNIT_NUMBER: Final = {unit: number for number, unit in enumerate(UNITS)}
 CONDITIONS: Final = (None, Condition.DAMAGED, Condition.USED, Condition.REFURBISHED, Condition.NEW)
-"""From the worst to the best, after none. A request that names none takes any."""
+"""Item conditions in ascending rank: unspecified (None), then from worst to best.
+
+A request without a condition accepts any condition.
+"""
 CONDITION_RANK: Final = {condition: rank for rank, condition in enumerate(CONDITIONS)}
 WORST: Final = CONDITION_RANK[Condition.DAMAGED]
-"""What is to be expected of an offer that names none."""
+"""Rank of the worst condition, which is assumed for an offer that specifies none."""
 NEVER_MS: Final = 2**62
 
 Rows = NDArray[np.void]
@@ -41,11 +49,15 @@ MATCHED: Final = np.dtype(
         "formats": [*["f8"] * 13, *["i4"] * 6],
     }
 )  # fmt: skip
-"""Whole numbers below 2**53 are exact in floating point, and divided eight times as fast.
+"""Row layout of the listing fields that every match reads. A row fills two cache lines.
 
-`last_ms`: until when it can be handed over, -1 for never; not after `day_ms`: best before, or of a
-request, needed until. NEVER_MS stands for no such day. `minor`: NaN where the price changes over
-time. Two cache lines."""
+Integers are stored as floats, which are exact below 2**53 and divide eight times as fast.
+
+- `day_ms`: an offer's best-before time or a request's needed-until time, or `NEVER_MS` if there is
+  none.
+- `last_ms`: the latest possible handover time, at most `day_ms`, or -1 if no handover is possible.
+- `minor`: the price in minor units, or NaN if the price changes over time.
+"""
 REST: Final = np.dtype(
     [
         ("cell", np.uint64),
@@ -53,18 +65,21 @@ REST: Final = np.dtype(
         ("gtin", np.int64),
         ("category", np.uint32),
         ("brand", np.uint32),
-        ("radius_m", np.int32),  # -1: none is named
+        ("radius_m", np.int32),  # 1 if unspecified
         ("unit", np.uint32),
-        ("kind", np.uint32),  # 0: nobody has looked at the name
-        ("letters", np.uint64, (2,)),  # see `kinds.letters_of`
+        ("kind", np.uint32),  # 0 if the name has not been classified yet
+        ("letters", np.uint64, (2,)),  # trigram signature, see `product_kinds.letters_of`
     ]
 )
 _PAIR: Final = 128
-"""Two cache lines, which are fetched together."""
+"""Row alignment in bytes: two cache lines, which the processor fetches together."""
 
 
 def aligned(size: int, kind: np.dtype[np.void]) -> Rows:
-    """Return empty rows that begin with a pair of cache lines, so that each of 128 bytes is one."""
+    """Return `size` zeroed rows of the dtype `kind`, aligned to 128 bytes.
+
+    Each 128-byte row then occupies exactly one pair of cache lines.
+    """
     room = np.zeros(size * kind.itemsize + _PAIR, np.uint8)
     skip = -room.ctypes.data % _PAIR
     return room[skip : skip + size * kind.itemsize].view(kind)
@@ -76,7 +91,11 @@ W = TypeVar("W", bound=Hashable)
 
 
 class Numbers(Generic[W]):
-    """Words as small numbers from 1, each kept while something holds it; 0 means no word."""
+    """A reference-counted interning table that maps values ("words") to small integers.
+
+    Numbers start at 1, and 0 stands for None. A number is reused once its last reference is
+    released.
+    """
 
     def __init__(self) -> None:
         self._number: dict[W, int] = {}
@@ -88,19 +107,22 @@ class Numbers(Generic[W]):
         return len(self._number)
 
     def items(self) -> Iterable[tuple[W, int]]:
-        """Return the words held and their numbers."""
+        """Return the (value, number) pairs of all interned values."""
         return self._number.items()
 
     def find(self, word: W | None) -> int:
-        """Return the number of `word`, 0 where nothing holds it."""
+        """Return the number of the value `word`, or 0 if it is None or not interned."""
         return 0 if word is None else self._number.get(word, 0)
 
     def word(self, number: int) -> W | None:
-        """Return the word of `number`."""
+        """Return the value interned as `number`, or None if that number is unused."""
         return self._word[number]
 
     def hold(self, word: W | None, times: int = 1) -> int:
-        """Return the number of `word` and hold it so many times more."""
+        """Intern the value `word`, add `times` references to it and return its number.
+
+        Returns 0 for None.
+        """
         if word is None:
             return 0
         number = self._number.get(word)
@@ -117,18 +139,24 @@ class Numbers(Generic[W]):
         return number
 
     def words(self) -> list[W | None]:
-        """Return the words by number, None where a number stands for none."""
+        """Return a list of the interned values indexed by number, with None for unused numbers."""
         return self._word.copy()
 
     def restore(self, words: list[W | None], held: Sequence[int]) -> None:
-        """Become what holds each of `words`, which were once here, as often as `held` says."""
+        """Replace the table with a list saved by `words` and the reference counts in `held`.
+
+        Values with a reference count of 0 are dropped.
+        """
         self._word = [word if count else None for word, count in zip(words, held, strict=True)]
         self._held = list(held)
         self._free = [number for number, word in enumerate(self._word) if number and word is None]
         self._number = {word: at for at, word in enumerate(self._word) if word is not None}
 
     def let_go(self, number: int) -> None:
-        """Hold the word of `number` once less; the last one frees the number."""
+        """Release one reference to the value interned as `number`.
+
+        Releasing the last reference frees the number for reuse. Does nothing for 0.
+        """
         if number == 0:
             return
         self._held[number] -= 1
@@ -141,10 +169,11 @@ class Numbers(Generic[W]):
 
 
 class SlotById:
-    """Slots by id, open addressing with linear probing: 40 bytes a lot where a dict takes 160.
+    """A compact hash table from listing ID to slot, using open addressing with linear probing.
 
-    Ids can be ground until they share leading bits, so what is looked up is Python's keyed
-    hash of them, which differs from process to process.
+    It needs 40 bytes per listing, where a dict needs 160. An attacker can grind IDs until they
+    share leading bits, so the table indexes by Python's keyed `hash`, which differs between
+    processes.
     """
 
     _EMPTY: Final = -1
@@ -160,33 +189,34 @@ class SlotById:
         return self._live
 
     def id_of(self, slot: int) -> bytes:
-        """Return the id that was put at `slot`."""
+        """Return the listing ID stored at `slot`."""
         return bytes(self._ids[slot * ID_BYTES : (slot + 1) * ID_BYTES])
 
     def ids_of(self, slots: Slots) -> list[bytes]:
-        """Return the ids that were put at `slots`."""
+        """Return the listing IDs stored at `slots`, in the same order."""
         ids: list[bytes] = np.frombuffer(self._ids, f"V{ID_BYTES}").take(slots).tolist()
         return ids
 
     def find(self, lot_id: bytes) -> int:
-        """Return the slot of `lot_id`, -1 where there is none."""
+        """Return the slot of `lot_id`, or -1 if the ID is not in the table."""
         at = self._seek(lot_id)
         return -1 if at < 0 else self._table[at]
 
     @property
     def ids(self) -> bytearray:
-        """The ids by slot, one behind the other; where nothing is, what was there last."""
+        """The concatenated listing IDs in slot order. A free slot still has its previous ID."""
         return self._ids
 
     def restore(self, ids: bytes, slots: Slots) -> None:
-        """Become what holds `ids` at `slots` and nothing else."""
+        """Replace the contents with the concatenated `ids`, of which only `slots` are in use."""
         self._ids, self._live = bytearray(ids), len(slots)
         self._rehash(slots)
 
     def put(self, lot_id: bytes, slot: int) -> None:
-        """Remember that `lot_id`, which is not here yet, is at `slot`."""
+        """Map `lot_id` to `slot`. The ID must not be in the table yet."""
         assert len(lot_id) == ID_BYTES
-        # At most two thirds full, the graves counted, or probing grows long.
+        # Keep the table at most two thirds full, including tombstones, so that probe sequences stay
+        # short.
         if 3 * (self._used + 1) > 2 * len(self._table):
             table = np.frombuffer(self._table, np.int32)
             self._rehash(table[table >= 0].astype(np.uint32))
@@ -198,7 +228,7 @@ class SlotById:
         self._live += 1
 
     def drop(self, lot_id: bytes) -> None:
-        """Forget `lot_id`, which is here."""
+        """Remove `lot_id`, which must be in the table."""
         at = self._seek(lot_id)
         assert at >= 0
         self._table[at] = self._GONE
@@ -229,7 +259,8 @@ class SlotById:
         self._table, self._used = array("i", [self._EMPTY]) * size, len(slots)
         table = np.frombuffer(self._table, np.int32)
         at = np.fromiter(map(hash, self.ids_of(slots)), np.int64, len(slots)) & (size - 1)
-        # All at once: of several that want a place one gets it, the others go on to the next.
+        # Vectorised linear probing: if several IDs compete for a position, one gets it and the
+        # others try the next position.
         while len(slots):
             free = table[at] == self._EMPTY
             table[at[free]] = slots[free]
@@ -238,9 +269,11 @@ class SlotById:
 
 
 class SlotsByKey:
-    """Slots in buckets by an integer key, each with whatever mark it was put in with.
+    """A multimap from integer keys to buckets of slots.
 
-    A bucket of one is eight bare bytes, half the size.
+    Values are 64-bit integers, so a slot may carry a mark in its upper bits (see
+    `book_index.marked`). A bucket with one value is stored as a plain `bytes` object, which takes
+    half the memory of an array.
     """
 
     def __init__(self) -> None:
@@ -253,7 +286,7 @@ class SlotsByKey:
         return key in self._buckets
 
     def add(self, key: int, slot: int) -> None:
-        """Put `slot` into the bucket of `key`."""
+        """Add `slot` to the bucket of `key`."""
         bucket = self._buckets.get(key)
         if bucket is None:
             self._buckets[key] = slot.to_bytes(8, sys.byteorder)
@@ -263,13 +296,13 @@ class SlotsByKey:
             bucket.append(slot)
 
     def remove(self, key: int, slot: int) -> None:
-        """Take `slot`, which is there, out of the bucket of `key`; the order is not kept."""
+        """Remove `slot`, which must be present, from the bucket of `key`. May reorder the bucket."""
         bucket = self._buckets[key]
         if isinstance(bucket, bytes):
             assert int.from_bytes(bucket, sys.byteorder) == slot
             del self._buckets[key]
             return
-        # A view, not a copy; it must be gone before the array may shrink.
+        # `frombuffer` makes a view, which must be released before the array can shrink.
         at = int(np.flatnonzero(np.frombuffer(bucket, np.uint64) == slot)[0])
         last = bucket.pop()
         if at < len(bucket):
@@ -278,7 +311,7 @@ class SlotsByKey:
             self._buckets[key] = bucket.tobytes()
 
     def fill(self, keys: NDArray[np.int64], slots: NDArray[np.uint64]) -> None:
-        """Put each of `slots` into the bucket of the key beside it; there is nothing yet."""
+        """Bulk-load the map with each `slots[i]` under `keys[i]`, replacing any previous contents."""
         order = np.argsort(keys, kind="stable")
         keys, slots = keys[order], slots[order]
         starts = np.flatnonzero(np.diff(keys, prepend=keys[:1] - 1))
@@ -291,25 +324,25 @@ class SlotsByKey:
             self._buckets[key] = held if size == 1 else array("Q", held)
 
     def keys(self) -> list[int]:
-        """Return the keys whose buckets hold something."""
+        """Return the keys of all non-empty buckets."""
         return list(self._buckets)
 
     def gather(self, keys: Iterable[int]) -> NDArray[np.uint64]:
-        """Return the slots in the buckets of `keys`, in one new array."""
+        """Return the contents of the buckets of `keys`, concatenated into one new array."""
         found: Iterable[bytes | array[int] | None] = map(self._buckets.get, keys)
         return np.frombuffer(b"".join(filter(None, found)), np.uint64)
 
 
-# How much of an offer a request takes, in whatever units the two count.
+# How much of an offer a request takes, when the two may use different units.
 #
-# 1. In one unit, number stands against number. A gram counts as a millilitre, as of water, and a
-#    seat as a piece.
-# 2. Where one side counts pieces and the other measures, a piece is a portion: the least that the
-#    offer hands out, or all that is left of it if it names no least. Who asks for a measure of what
-#    goes by the piece is shown the least number of pieces.
-# 3. Other units, such as minutes and grams, have nothing to do with each other.
+# 1. In the same unit, quantities are compared directly. A gram counts as a millilitre, as for
+#    water, and a seat counts as a piece.
+# 2. If one side counts pieces and the other measures, a piece is one portion: the offer's minimum
+#    quantity, or its whole stock if it has no minimum. A request for a measured quantity of goods
+#    that are sold by the piece gets the minimum number of pieces.
+# 3. Other pairs of units, such as minutes and grams, are incompatible.
 #
-# Only lots whose names mean the same are held against each other across units.
+# Listings with different units are compared only if their names refer to the same product.
 
 _SCALE: Final[dict[Unit, int]] = {
     Unit.PIECE: 0,
@@ -319,12 +352,20 @@ _SCALE: Final[dict[Unit, int]] = {
     Unit.MINUTE: 2,
     Unit.METRE: 3,
 }
-"""Amounts of one scale stand against each other; 0 are those that are counted."""
+"""The dimension of each unit. Dimension 0 is a count, and the others are measurements.
+
+Quantities in the same dimension can be compared directly.
+"""
 _SCALES: Final = np.array([_SCALE[unit] for unit in UNITS])
 
 
 class Taken(NamedTuple):
-    """How much of an offer, in its unit, and as how much of the request that counts, in that's."""
+    """The quantity that a request takes from an offer, in the units of both sides.
+
+    Attributes:
+        amount: the quantity taken, in the offer's unit.
+        served: how much of the request this satisfies, in the request's unit.
+    """
 
     amount: int
     served: int
@@ -335,7 +376,11 @@ Amounts = NDArray[np.float64]
 
 
 def can_compare(offer: BookLot, request: BookLot) -> bool:
-    """Tell whether amounts of the two can stand against each other."""
+    """Return whether the units of an offer and a request are compatible.
+
+    Different units are compatible only if both names have been classified, and the units either
+    have the same dimension or one of them is a count.
+    """
     if offer.unit == request.unit:
         return True
     scales = _SCALE[offer.unit], _SCALE[request.unit]
@@ -347,14 +392,18 @@ def _are_named(offer: BookLot, request: BookLot) -> bool:
 
 
 def is_by_number(offer: BookLot, request: BookLot) -> bool:
-    """Tell whether the number of one stands against that of the other, and not in portions."""
+    """Return whether the two listings' quantities are compared directly rather than in portions.
+
+    Portions apply when both names are classified and the units have different dimensions, such as
+    pieces and grams.
+    """
     return _SCALE[offer.unit] == _SCALE[request.unit] or not _are_named(offer, request)
 
 
 def taken(offer: BookLot, request: BookLot) -> Taken:
-    """Return the most that suits both, `NOTHING` where nothing does.
+    """Return the largest quantity that suits both listings, or `NOTHING` if there is none.
 
-    Amounts are the offer's minimum and whole steps above it, up to what remains.
+    A valid quantity is the offer's minimum plus a whole number of steps, up to its remaining stock.
     """
     least, served = offer.minimum, 0
     by_number = is_by_number(offer, request)
@@ -377,23 +426,33 @@ def taken(offer: BookLot, request: BookLot) -> Taken:
 
 
 def comparable(lot: BookLot) -> NDArray[np.bool_]:
-    """Return by the number of a unit whether a named lot's amounts can stand against it."""
+    """Return a mask, indexed by unit number, of the units that are compatible with that of `lot`.
+
+    Assumes that the names of the listings have been classified.
+    """
     scale = _SCALE[lot.unit]
     found: NDArray[np.bool_] = (scale == _SCALES) | (_SCALES == 0) | (scale == 0)
     return found
 
 
 def in_portions(units: NDArray[np.uint8], lot: BookLot) -> NDArray[np.intp]:
-    """Return the indices of `units` where one side counts pieces and the other measures."""
+    """Return the indices of the unit numbers in `units` whose dimension differs from that of `lot`.
+
+    For compatible units, this means that one side counts pieces and the other measures.
+    """
     return np.flatnonzero(_SCALES[units] != _SCALE[lot.unit])
 
 
 def taken_in_portions(rows: Rows, lot: BookLot) -> tuple[Amounts, Amounts]:
-    """Return as `taken` does amounts and what they serve, 0 where nothing suits.
+    """Compute `taken` for many listings at once, where one side counts and the other measures.
 
     Args:
-        rows: lots of the other side of which one counts pieces where the other measures.
-        lot: the one that they are held against.
+        rows: the `MATCHED` rows of listings on the opposite side from `lot`.
+        lot: the listing to compare the rows with.
+
+    Returns:
+        Arrays of the quantities taken and the quantities served, with 0 where no quantity suits
+        both sides.
     """
     is_asking = lot.side == Side.REQUEST
     own = {

@@ -1,11 +1,17 @@
-"""The buckets of the book that a lot stands in: one for each of its labels, at its cell.
+"""The order book's index: buckets of listings, keyed by label and grid cell.
 
-A label is a category, a GTIN or a kind. An offer has its category's and those of all above, so that
-a request for fluids finds brake fluid without asking for every fluid. A request has its own
-category's alone: an offer asks for that, and for those above. All names that the list of names does
-not know share one label, since no label tells which of them are alike.
+A listing is in one bucket for each of its labels. A label is a category, a GTIN (barcode number) or
+a kind (product type, see `product_kinds`).
 
-`keys_of` tells the buckets of one lot, `all_keys` those of a whole book at once; they must agree.
+- An offer has a label for its category and for every ancestor category, so a request for "fluids"
+  finds brake fluid with one lookup.
+- A request has a label for its own category only. A search on behalf of an offer looks up the
+  offer's category and all its ancestors.
+- All names that are not in the lexicon share one label, because a label cannot express similar
+  spelling.
+
+`keys_of` computes the bucket keys of one listing, and `all_keys` those of a whole book. The two
+must agree.
 """
 
 from __future__ import annotations
@@ -34,24 +40,32 @@ from passby.geo.limits import DEFAULT_RADIUS_M
 from passby.geo.product_kinds import UNKNOWN, is_unknown
 
 COVERS_REMEMBERED: Final = 4096
-"""Surroundings kept, some 80 cells each: what a node's own topics ask for, in 16 MiB."""
+"""Maximum number of cached neighbourhoods, each a set of about 80 grid cells.
 
-# The grids that lots stand in, by how far their authors would go, and the cells around a place.
+This covers the queries within a node's own topic cells and takes 16 MiB.
+"""
+
+# The spatial grids of the index.
 #
-# The farther an author would go, the coarser the grid. So a question looks no further around than
-# the lots in a grid can matter: three kilometres for most of them, sixty for a few.
+# The farther a listing's author is willing to travel, the coarser the grid in which the listing is
+# indexed. A query searches each grid only as far as its listings can reach: 3 km for most listings,
+# and 60 km for a few.
 #
-# A cell of a grid is told by the bits in which the grid's cells differ: 31 at most, which leaves
-# room for more in the keys of buckets.
+# A grid cell is represented by only those bits of its H3 index that vary within the grid. These are
+# at most 31 bits, which leaves room for the label and the grid number in a bucket key.
 
 Cells: TypeAlias = NDArray[np.int64]
-"""Cells of one grid, each by the bits in which they differ."""
+"""An array of cells of one grid, each reduced to the H3 index bits that vary within that grid."""
 
 
 class Grid(NamedTuple):
-    """A grid for lots whose cell spreads over `spread_m` and whose authors, with it, go `reach_m`.
+    """One level of the spatial index, with the limits for the listings that it accepts.
 
-    `reach_m` is None where authors go any way: all such lots stand in one cell.
+    Attributes:
+        resolution: the H3 resolution of the grid's cells.
+        spread_m: the maximum location uncertainty of a listing (see `cells.spread_m`).
+        reach_m: the maximum of a listing's travel radius plus its location uncertainty. None means
+            unlimited, and all listings in such a grid share a single cell.
     """
 
     resolution: int
@@ -65,12 +79,12 @@ GRIDS: Final = (
     Grid(5, 10_000, 60_000),
     Grid(0, 10_000, None),
 )
-"""From the finest; a lot stands in the first that takes it."""
+"""The grids of the spatial index, finest first. A listing goes into the first that accepts it."""
 _THE_ONE_CELL: Final = np.zeros(1, np.int64)
 
 
 def grid_of(lot: BookLot) -> int:
-    """Return the number of the grid that `lot` stands in."""
+    """Return the index in `GRIDS` of the grid in which a listing is indexed."""
     reach_m = DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m
     spread = spread_m(lot.cell)
     for number, grid in enumerate(GRIDS):
@@ -80,14 +94,17 @@ def grid_of(lot: BookLot) -> int:
 
 
 def cell_in(grid: Grid, cell: int) -> int:
-    """Return the cell of `grid` that holds the centre of `cell`."""
+    """Return the compact ID of the cell of `grid` that contains the centre of the H3 cell `cell`."""
     if grid.reach_m is None:
         return 0
     return _differing(index_cell(cell, grid.resolution), grid.resolution)
 
 
 def grids_and_cells(rows: Rows, rest: Rows) -> tuple[NDArray[np.int64], Cells]:
-    """Return what `grid_of` and `cell_in` do for all lots that `rows` and `rest` tell of."""
+    """Return the grid number and grid cell of many listings, like `grid_of` and `cell_in`.
+
+    `rows` and `rest` are the listings' `MATCHED` and `REST` rows.
+    """
     spread, reach = rows["spread_m"], rows["radius_m"].astype(np.int64) + rows["spread_m"]
     grids = np.full(len(rows), len(GRIDS) - 1, np.int64)
     for number, grid in reversed(list(enumerate(GRIDS))):
@@ -103,11 +120,13 @@ def grids_and_cells(rows: Rows, rest: Rows) -> tuple[NDArray[np.int64], Cells]:
 
 
 def cells_in_reach(grid: Grid, cell: int, radius_m: int) -> Cells | None:
-    """Return the cells of `grid` with lots that may be in reach of `cell`; None where too many.
+    """Return the cells of `grid` that may contain listings within reach of `cell`.
 
-    In reach is what lies within `radius_m`, or whose author would come. What is remembered are the
-    surroundings of the grid's own cells, wide enough for every place in them; of those a place
-    needs two thirds.
+    A listing is within reach if it is within `radius_m` or within its author's own travel radius.
+    Returns None if there are too many cells to enumerate.
+
+    Neighbourhoods are cached per grid cell and are wide enough for any location inside that cell. A
+    particular location needs about two thirds of the cached cells.
     """
     if grid.reach_m is None:
         return _THE_ONE_CELL
@@ -121,13 +140,13 @@ def cells_in_reach(grid: Grid, cell: int, radius_m: int) -> Cells | None:
     if wide is None:
         return None
     cosines = np.array(unit_vector(cell)).dot(wide.centres)
-    # A metre more: rounding must not lose a cell.
+    # Add a metre so that rounding cannot exclude a cell.
     near: Cells = wide.cells[cosines >= math.cos((around_m + reach_m + 1) / EARTH_RADIUS_M)]
     return near
 
 
 class _Surroundings(NamedTuple):
-    """Cells of a grid and their centres on the unit sphere: all x, all y, all z."""
+    """The cells of a neighbourhood, and their centres as unit vectors in an array of shape (3, n)."""
 
     cells: Cells
     centres: NDArray[np.float64]
@@ -143,14 +162,15 @@ def _surroundings(at: int, around_m: int, resolution: int) -> _Surroundings | No
 
 
 def _differing(cell: int, resolution: int) -> int:
-    """Return what differs between cells of `resolution`: base cell and digits."""
+    """Return the bits of an H3 index that vary at `resolution`: the base cell and the digits."""
     return (cell >> (3 * (15 - resolution))) & ((1 << (7 + 3 * resolution)) - 1)
 
 
 def are_within(cells: NDArray[np.uint64], wide: int) -> NDArray[np.bool_]:
-    """Tell of each of `cells` whether it is `wide` or a finer cell in it."""
+    """Return a mask of the H3 `cells` that are the cell `wide` or one of its descendants."""
     resolution = resolution_of(wide)
-    # An index is the resolution in bits 52 to 55, then base cell and three bits a digit.
+    # An H3 index has the resolution in bits 52 to 55, followed by the base cell and three bits per
+    # digit.
     below = np.uint64(3 * (15 - resolution))
     prefix = np.uint64((1 << (7 + 3 * resolution)) - 1)
     within: NDArray[np.bool_] = (cells >> below) & prefix == (np.uint64(wide) >> below) & prefix
@@ -159,36 +179,42 @@ def are_within(cells: NDArray[np.uint64], wide: int) -> NDArray[np.bool_]:
 
 
 EVERYTHING: Final = ""
-"""The label that every lot has."""
+"""The index label that every listing has, used to query all listings in an area."""
 _GTIN: Final = "gtin:"
 _KIND: Final = "is:"
 _GRID_BITS: Final = 2
 _CELL_BITS: Final = 31
-"""Base cell and eight digits of three bits: all that differs between cells of a grid."""
+"""Number of bits for the grid cell in a bucket key: a 7-bit base cell and eight 3-bit digits."""
 
 
 def subtree_label(category: str) -> str:
-    """Return the label of the offers in `category` and below."""
+    """Return the index label of the offers in `category` and its subcategories."""
     return category + "/"
 
 
 def gtin_label(gtin: str) -> str:
-    """Return the label of the lots that name a product."""
+    """Return the index label of the listings with this GTIN (barcode number)."""
     return _GTIN + gtin
 
 
 def gtin_of(label: str) -> int | None:
-    """Return the GTIN that `label` is of, as a number; None of another label."""
+    """Return the GTIN in an index label as an integer, or None if it is not a GTIN label."""
     return int(label.removeprefix(_GTIN)) if label.startswith(_GTIN) else None
 
 
 def kind_label(kind: str) -> str:
-    """Return the label of the lots of a kind; of an unknown one, that of all unknown."""
+    """Return the index label of the listings of a product type (`kind`).
+
+    All names that are not in the lexicon share one label.
+    """
     return _KIND + (UNKNOWN if is_unknown(kind) else kind)
 
 
 def kind_of_label(label: str) -> str | None:
-    """Return the kind that `label` is of, `UNKNOWN` for all unknown; None of another label."""
+    """Return the product type in an index label, or None if it is another type of label.
+
+    Returns `UNKNOWN` for the label shared by all names that are not in the lexicon.
+    """
     return label.removeprefix(_KIND) if label.startswith(_KIND) else None
 
 
@@ -199,7 +225,7 @@ def _category_labels(side: Side, category: str) -> list[str]:
 
 
 def labels_of(lot: BookLot) -> list[str]:
-    """Return all labels of `lot`."""
+    """Return all labels under which a listing is indexed."""
     labels = _category_labels(lot.side, lot.category)
     if lot.gtin is not None:
         labels.append(gtin_label(lot.gtin))
@@ -209,12 +235,15 @@ def labels_of(lot: BookLot) -> list[str]:
 
 
 def bucket_key(label: int, grid: int, cell: int) -> int:
-    """Return the key of the bucket for a label's number, a grid's, and a cell of that grid."""
+    """Pack a label number, a grid number and a compact grid cell into a bucket key."""
     return (label << _GRID_BITS | grid) << _CELL_BITS | cell
 
 
 def keys_of(lot: BookLot, number: Callable[[str], int]) -> list[int]:
-    """Return the keys of the buckets that `lot` stands in, with `number` for its labels."""
+    """Return the keys of all index buckets that a listing belongs in.
+
+    The callback `number` maps a label to its interned number.
+    """
     grid = grid_of(lot)
     cell = cell_in(GRIDS[grid], lot.cell)
     return [bucket_key(number(label), grid, cell) for label in labels_of(lot)]
@@ -228,15 +257,19 @@ def all_keys(
     kinds: Numbers[str],
     labels: Numbers[str],
 ) -> tuple[NDArray[np.int64], NDArray[np.intp]]:
-    """Return the key of each bucket that a lot stands in, and beside it the index of the lot.
+    """Compute the bucket keys of many listings at once, like `keys_of`.
 
     Args:
-        side: of the lots.
-        rest: their rows.
-        places: the grid that each stands in, and its cell there.
-        categories: what the numbers of their categories stand for.
-        kinds: likewise, of their kinds.
-        labels: comes to hold each label as often as a lot has it.
+        side: whether the listings are offers or requests.
+        rest: the listings' `REST` rows.
+        places: each listing's grid number and grid cell, from `grids_and_cells`.
+        categories: the interning table for the category numbers in `rest`.
+        kinds: the interning table for the kind numbers in `rest`.
+        labels: the interning table for labels. Each label gains one reference per listing that has
+            it.
+
+    Returns:
+        Two parallel arrays: the bucket keys, and for each key the index of its listing in `rest`.
     """
     grids, cells = places
     place = grids << _CELL_BITS | cells
@@ -266,24 +299,31 @@ def all_keys(
     return np.concatenate(keys), np.concatenate(lots)
 
 
-# What a bucket says of a lot beside its slot: the unit, and about what one of it costs.
+# Marks: a bucket stores each listing's unit and approximate unit price in the bits above its slot.
 #
-# Most lots around a question are of another unit or too dear. Their marks say so while they are
-# gathered; the rows of such lots are never looked at, which would mostly be waiting for memory.
+# Most listings near a query have the wrong unit or price. The marks filter them out without reading
+# their rows, which would mostly be time spent on cache misses.
 
 _SLOT_BITS: Final = 32
 _PRICE_BITS: Final = 29
-"""With the unit's three and the slot 64 bits."""
+"""Number of bits for the price in a marked slot. With the unit (3) and slot (32), the total is 64.
+"""
 _STEPS: Final = 1024
-"""Of a minor unit for one base unit, rounded down; what costs over 5,200 of the major is alike."""
+"""Fixed-point scale of the price in a mark: steps per minor currency unit, rounded down.
+
+The price is per base unit of the goods. It saturates at about 5,200 major currency units.
+"""
 _DEAREST: Final = 2**_PRICE_BITS - 1
 
 Marked = NDArray[np.uint64]
-"""Slots with their marks above."""
+"""An array of order book slots, each with its listing's unit and price in the upper 32 bits."""
 
 
 def marked(slot: int, lot: BookLot) -> int:
-    """Return `slot` with the mark of `lot`; a price that changes over time may suit anyone."""
+    """Return `slot` with the listing's unit and approximate unit price packed into the upper bits.
+
+    A price that changes over time is encoded so that it passes every price filter.
+    """
     price = lot.price
     if price.knots:
         cost = _kindest(lot.side)
@@ -293,7 +333,10 @@ def marked(slot: int, lot: BookLot) -> int:
 
 
 def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -> Marked:
-    """Return as `marked` does each of `slots`, whose lots are told by `rows` and `rest`."""
+    """Pack unit and price into many slots at once, like `marked`.
+
+    `rows` and `rest` are the `MATCHED` and `REST` rows of `slots`.
+    """
     changes = np.isnan(rows["minor"])
     minor = np.where(changes, 0, rows["minor"]).astype(np.int64)
     cost = np.minimum(minor * _STEPS // rows["per_amount"].astype(np.int64), _DEAREST)
@@ -304,37 +347,39 @@ def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -
 
 
 def suiting(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
-    """Return those of `lots`, of the other side, that are of the unit of `lot` and not too dear.
+    """Filter the marked slots `lots` down to those whose unit and price may suit the listing `lot`.
 
-    Where the name of `lot` says what it is, also those of other units that it can be compared with.
+    `lots` must be from the opposite side of the market. If the name of `lot` has been classified,
+    listings in other compatible units also pass, regardless of price.
     """
     price = lot.price
     minor, per_amount = price.minor_at(now_ms), price.per_amount
-    # Totals are rounded up: for a unit of each the dearer costs less than one more.
+    # Totals are rounded up, so allow a margin of one minor unit on the unit price.
     least, most = 0, _DEAREST
     if lot.side == Side.REQUEST:
         most = min((minor + per_amount) * _STEPS // per_amount, _DEAREST)
     else:
         least = min(max(minor - per_amount, 0) * _STEPS // per_amount, _DEAREST)
     unit = UNIT_NUMBER[lot.unit] << _PRICE_BITS
-    # What is below the first wraps round and is above the last.
+    # Range check by unsigned subtraction: values below the lower bound wrap around and exceed the
+    # upper bound.
     above = lots - np.uint64((unit | least) << _SLOT_BITS)
     within = above < np.uint64((most - least + 1) << _SLOT_BITS)
     if lot.kind is not None:
         others = comparable(lot)
         others[UNIT_NUMBER[lot.unit]] = False
         within |= others[units_of(lots)]
-    # Half as long as indexing by the mask, which guesses wrong at every third lot.
+    # Twice as fast as boolean indexing, which mispredicts a branch for every third listing.
     return lots.take(within.nonzero()[0])
 
 
 def slots_of(lots: Marked) -> NDArray[np.uint32]:
-    """Return the slots without their marks."""
+    """Return the plain slots from an array of marked slots, dropping the unit and price bits."""
     return lots.astype(np.uint32)
 
 
 def units_of(lots: Marked) -> NDArray[np.uint8]:
-    """Return the numbers of their units."""
+    """Return the unit number stored in each marked slot."""
     return (lots >> np.uint64(_SLOT_BITS + _PRICE_BITS)).astype(np.uint8)
 
 

@@ -1,7 +1,7 @@
-"""A lot as the book knows it: what matching asks of an offer or a request, and no more.
+"""The order book's representation of a listing, with only the fields that matching needs.
 
-Names, texts and ways of paying stay with whoever stores the entries; they are fetched by id
-for the few lots that are shown.
+Names, descriptions and payment methods stay in the ledger. They are fetched by ID for the few
+listings that are displayed.
 """
 
 from __future__ import annotations
@@ -24,27 +24,31 @@ GTIN_DIGITS: Final = 14
 
 
 class Side(IntEnum):
-    """Which of the two a lot is."""
+    """The side of the market that a listing is on: offer or request."""
 
     OFFER = 0
     REQUEST = 1
 
 
 class BookLot(msgspec.Struct, frozen=True, kw_only=True):
-    """An open offer or request.
+    """An open offer or request, reduced to the fields that matching needs.
 
     Attributes:
-        id: of the entry that opened it; author: the key of its chain; both 32 bytes.
-        at_ms: when the entry says it was written.
-        until_ms: the last moment it is open, as the entry's facts say.
-        remaining: base units left to give, or still wanted.
-        minimum, step: a trade takes `minimum` plus a whole number of `step`s.
-        price: asked for by an offer, the most paid by a request.
-        gtin: padded to 14 digits, so that one product's shorter forms are equal.
-        brand: as `folded` gives it.
-        best_before_ms: of an offer's goods; margin_s: how long a request wants to use them.
-        needed_until_ms: the last moment at which a hand-over serves a request.
-        kind: what its name means, see `kinds`; None where nobody has looked at the name.
+        id: the 32-byte ID of the entry that created the listing.
+        author: the 32-byte public key of the author's device.
+        at_ms: the entry's timestamp.
+        until_ms: the last moment at which the listing is open, from the entry's facts.
+        remaining: the quantity still available or still wanted, in base units.
+        minimum: the smallest quantity of one trade.
+        step: a trade takes `minimum` plus a whole number of steps.
+        price: the asking price of an offer, or the price limit of a request.
+        gtin: the barcode number, padded to 14 digits so that all its forms compare equal.
+        brand: the brand, normalised by `folded`.
+        best_before_ms: the best-before time of an offer's goods.
+        needed_until_ms: the latest handover time that a request accepts.
+        margin_s: the shelf life that a request needs after the handover.
+        kind: the product type inferred from the name (see `product_kinds`), or None if the name has
+            not been classified yet.
     """
 
     side: Side
@@ -71,7 +75,7 @@ class BookLot(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def gtin14(gtin: str) -> str:
-    """Return `gtin` (8, 12, 13 or 14 digits) padded to fourteen."""
+    """Return a GTIN (barcode number) of 8, 12, 13 or 14 digits, zero-padded to 14 digits."""
     return gtin.zfill(GTIN_DIGITS)
 
 
@@ -84,9 +88,13 @@ def in_book(
     said: Offer | Request,
     kind: str | None = None,
 ) -> BookLot:
-    """Return the lot of a peer; id, times and what remains come from its entries.
+    """Validate an offer or request payload (`said`) and convert it to a `BookLot`.
 
-    Its `kind` follows from its name, and is told by whoever knows what names mean.
+    The ID, the times and the remaining quantity come from the listing's ledger entries. `kind` is
+    the product type of the listing's name, if the caller has classified it.
+
+    Raises:
+        RemoteError: a time, quantity, cell or category is invalid.
     """
     _check(at_ms, until_ms, remaining)
     if said.carriage is not None:
@@ -119,7 +127,7 @@ def in_book(
 
 
 def _check(at_ms: int, until_ms: int, remaining: int) -> None:
-    """Facts are any number up to 64 bits; columns hold 63."""
+    """Reject values too large for the book: entry facts have up to 64 bits, but columns only 63."""
     if not (0 <= at_ms <= AMOUNT_MAX and 0 <= until_ms <= AMOUNT_MAX):
         raise RemoteError(Code.BAD_FIELD, "a time beyond all calendars")
     if not 0 <= remaining <= AMOUNT_MAX:

@@ -1,7 +1,8 @@
-"""Categories: lower-case paths such as "fluids/brake-fluid".
+"""Listing categories, which are lower-case paths such as "fluids/brake-fluid".
 
-"fluids" takes in all that lies below it, by whole segments: "fluids/coolant", not
-"fluidscales". The words are free; a common list can grow without any code knowing it.
+A category includes its subcategories, compared by whole segments: "fluids" includes
+"fluids/coolant" but not "fluidscales". There is no fixed vocabulary, so a common set of categories
+can grow without code changes.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import CATEGORY_DEPTH_MAX
 
 CATEGORIES_REMEMBERED: Final = 1024
-"""Texts whose form and ancestors, as categories, are kept at hand."""
+"""Maximum number of results cached by each of `is_category` and `ancestors`."""
 
 SEPARATOR: Final = "/"
 _LENGTH_MAX: Final = 64
@@ -23,9 +24,11 @@ _LENGTH_MAX: Final = 64
 
 @lru_cache(maxsize=CATEGORIES_REMEMBERED)
 def is_category(text: str) -> bool:
-    """Return whether `text` is a category: lower-case letters, digits and "-" between "/".
+    """Return whether `text` is a valid category path.
 
-    A letter may carry vowel and tone signs, and be joined to the next: ผลไม้ is one word.
+    A path has at most 64 characters and `CATEGORY_DEPTH_MAX` segments, separated by "/". A segment
+    consists of lower-case letters, digits and "-". Combining vowel and tone marks and joiners are
+    allowed after its first character, so ผลไม้ is a valid segment.
     """
     segments = text.split(SEPARATOR)
     return (
@@ -42,9 +45,10 @@ def is_category(text: str) -> bool:
 
 
 def is_joined(letter: str) -> bool:
-    """Tell whether a character belongs to the letter before it.
+    """Return whether a character attaches to the preceding letter.
 
-    Such are combining marks (Unicode's categories Mn and Mc), and the two joiners between letters.
+    This is true of combining marks (Unicode categories Mn and Mc) and of the zero-width joiner and
+    non-joiner.
     """
     return letter in _JOINERS or (
         not letter.isascii() and unicodedata.category(letter) in {"Mn", "Mc"}
@@ -52,20 +56,30 @@ def is_joined(letter: str) -> bool:
 
 
 _JOINERS: Final = "\u200c\u200d"
-"""Zero width non-joiner and joiner: https://www.unicode.org/versions/Unicode16.0.0/core-spec/
-chapter-23/ tells what Persian and Indic scripts need them for."""
+"""The zero-width non-joiner and joiner, which Persian and Indic scripts need within words.
+
+See https://www.unicode.org/versions/Unicode16.0.0/core-spec/chapter-23/.
+"""
 
 
 def peer_category(text: str) -> str:
-    """Return `text`, a category from a peer."""
-    # What is remembered is no longer than a category.
+    """Validate a category received from a peer, and return it unchanged.
+
+    Raises:
+        RemoteError: `text` is not a valid category path.
+    """
+    # Check the length first, so that oversized strings never enter the cache of `is_category`.
     if len(text) > _LENGTH_MAX or not is_category(text):
         raise RemoteError(Code.BAD_PAYLOAD, "a category that is no lower-case path")
     return text
 
 
 def parse_category(text: str) -> str:
-    """Return the category that a person meant: "Fluids / Brake fluid" is "fluids/brake-fluid"."""
+    """Normalise a category typed by the user: "Fluids / Brake fluid" becomes "fluids/brake-fluid".
+
+    Raises:
+        UsageError: the result is not a valid category path.
+    """
     segments = unicodedata.normalize("NFC", text).lower().split(SEPARATOR)
     path = SEPARATOR.join("-".join(segment.split()) for segment in segments)
     if not is_category(path):
@@ -83,11 +97,11 @@ def parse_category(text: str) -> str:
 
 @lru_cache(maxsize=CATEGORIES_REMEMBERED)
 def ancestors(category: str) -> tuple[str, ...]:
-    """Return `category` and all that take it in, the widest first."""
+    """Return all ancestors of `category`, starting at the top level and ending with itself."""
     segments = category.split(SEPARATOR)
     return tuple(SEPARATOR.join(segments[: size + 1]) for size in range(len(segments)))
 
 
 def takes_in(wide: str, narrow: str) -> bool:
-    """Return whether `wide` is `narrow` or lies above it."""
+    """Return whether the category `wide` is equal to `narrow` or is one of its ancestors."""
     return narrow == wide or narrow.startswith(wide + SEPARATOR)
