@@ -41,7 +41,7 @@ Needs = tuple[int, ...]
 
 Most offers have one dimension, such as pieces. A ride can have two: seats and boot space.
 """
-_COMMON: Final = (ScorePart.SURPLUS, ScorePart.DISTANCE, ScorePart.EXPIRY)
+_SYMMETRIC_PARTS: Final = (ScorePart.SURPLUS, ScorePart.DISTANCE, ScorePart.EXPIRY)
 """The score components that buyer and seller compute identically.
 
 Trust and freshness are excluded because they depend on the point of view.
@@ -67,24 +67,28 @@ def share(capacity: Needs, bids: Iterable[Bidder]) -> list[Bidder]:
 
     If two subsets have the same total value, the one that uses less of the first dimension wins.
     """
-    best = _best(capacity, bids)
+    best = _knapsack(capacity, bids)
     used = min(best, key=lambda used: (-best[used][0], used))
     return list(best[used][1])
 
 
-def _best(capacity: Needs, bids: Iterable[Bidder]) -> dict[Needs, tuple[int, tuple[Bidder, ...]]]:
+def _knapsack(
+    capacity: Needs, bids: Iterable[Bidder]
+) -> dict[Needs, tuple[int, tuple[Bidder, ...]]]:
     """Map each reachable capacity usage to its highest total value and the bids that achieve it."""
-    best: dict[Needs, tuple[int, tuple[Bidder, ...]]] = {tuple(0 for _ in capacity): (0, ())}
+    best_by_usage: dict[Needs, tuple[int, tuple[Bidder, ...]]] = {
+        tuple(0 for _ in capacity): (0, ())
+    }
     for bid in sorted(bids):
         if bid.worth <= 0:
             continue
-        for used, (worth, chosen) in sorted(best.items(), reverse=True):
-            after = tuple(a + b for a, b in zip(used, bid.needs, strict=True))
-            if any(a > most for a, most in zip(after, capacity, strict=True)):
+        for used, (worth, chosen) in sorted(best_by_usage.items(), reverse=True):
+            new_usage = tuple(a + b for a, b in zip(used, bid.needs, strict=True))
+            if any(a > limit for a, limit in zip(new_usage, capacity, strict=True)):
                 continue
-            if after not in best or best[after][0] < worth + bid.worth:
-                best[after] = (worth + bid.worth, (*chosen, bid))
-    return best
+            if new_usage not in best_by_usage or best_by_usage[new_usage][0] < worth + bid.worth:
+                best_by_usage[new_usage] = (worth + bid.worth, (*chosen, bid))
+    return best_by_usage
 
 
 def floors(capacity: Needs, bids: Sequence[Bidder], asked: Iterable[Needs]) -> list[int | None]:
@@ -95,18 +99,20 @@ def floors(capacity: Needs, bids: Sequence[Bidder], asked: Iterable[Needs]) -> l
     """
     # Most valuable first: the first allocation that still fits after a new bidder has taken `needs`
     # is the one that would remain.
-    ways = sorted(
-        ((worth, used) for used, (worth, _) in _best(capacity, bids).items()), reverse=True
+    allocations = sorted(
+        ((worth, used) for used, (worth, _) in _knapsack(capacity, bids).items()), reverse=True
     )
-    found: list[int | None] = []
+    prices: list[int | None] = []
     for needs in asked:
-        left = tuple(most - need for most, need in zip(capacity, needs, strict=True))
-        if min(left) < 0:
-            found.append(None)
+        spare = tuple(limit - need for limit, need in zip(capacity, needs, strict=True))
+        if min(spare) < 0:
+            prices.append(None)
         else:
-            stay = next(worth for worth, used in ways if all(map(le, used, left)))
-            found.append(ways[0][0] - stay)
-    return found
+            remaining_worth = next(
+                worth for worth, used in allocations if all(map(le, used, spare))
+            )
+            prices.append(allocations[0][0] - remaining_worth)
+    return prices
 
 
 class TakenAmount(NamedTuple):
@@ -129,15 +135,17 @@ def takes(wanted: int, gains: Mapping[bytes, Mapping[int, int]]) -> tuple[int, l
     """
     best: dict[int, tuple[int, tuple[TakenAmount, ...]]] = {0: (0, ())}
     for lot in sorted(gains):
-        after = dict(best)
+        next_best = dict(best)
         for amount, gain in sorted(gains[lot].items()):
             if gain <= 0 or amount <= 0:
                 continue
             for taken, (gained, chosen) in best.items():
                 total = taken + amount
-                if total <= wanted and (total not in after or after[total][0] < gained + gain):
-                    after[total] = (gained + gain, (*chosen, TakenAmount(lot, amount)))
-        best = after
+                if total <= wanted and (
+                    total not in next_best or next_best[total][0] < gained + gain
+                ):
+                    next_best[total] = (gained + gain, (*chosen, TakenAmount(lot, amount)))
+        best = next_best
     taken = min(best, key=lambda taken: (-best[taken][0], taken))
     gained, chosen = best[taken]
     return gained, list(chosen)
@@ -155,7 +163,7 @@ class Suggestion(NamedTuple):
 
 def common_points(match: Match) -> int:
     """Return the part of a match's score that both parties agree on, plus 1 to keep it positive."""
-    return 1 + sum(points_of(part, match.features) for part in _COMMON)
+    return 1 + sum(points_of(part, match.features) for part in _SYMMETRIC_PARTS)
 
 
 def suggest(matches: Iterable[Match]) -> list[Suggestion]:
@@ -176,63 +184,70 @@ def suggest(matches: Iterable[Match]) -> list[Suggestion]:
     ordered = [pairs[key] for key in sorted(pairs)]
     in_portions = [m for m in ordered if not is_by_number(m.offer, m.request)]
     ordered = [m for m in ordered if is_by_number(m.offer, m.request)]
-    given, rounds = _shared_out(ordered), 0
-    while too_little := [
-        at
-        for at, (m, much) in enumerate(zip(ordered, given, strict=True))
-        if much and not _allowed(m, much)
+    shares, rounds = _solve_flow(ordered), 0
+    while below_minimum := [
+        index
+        for index, (m, quantity) in enumerate(zip(ordered, shares, strict=True))
+        if quantity and not _round_down_to_allowed(m, quantity)
     ]:
-        worst = min(too_little, key=lambda at: (common_points(ordered[at]), given[at], -at))
-        gone = {worst} if rounds < SUGGEST_ROUNDS_MAX else {*too_little}
-        ordered = [match for at, match in enumerate(ordered) if at not in gone]
-        given, rounds = _shared_out(ordered), rounds + 1
-    amounts = _topped_up(
-        ordered, [_allowed(m, much) for m, much in zip(ordered, given, strict=True)]
+        worst = min(
+            below_minimum, key=lambda index: (common_points(ordered[index]), shares[index], -index)
+        )
+        dropped = {worst} if rounds < SUGGEST_ROUNDS_MAX else {*below_minimum}
+        ordered = [match for index, match in enumerate(ordered) if index not in dropped]
+        shares, rounds = _solve_flow(ordered), rounds + 1
+    amounts = _distribute_leftovers(
+        ordered,
+        [_round_down_to_allowed(m, quantity) for m, quantity in zip(ordered, shares, strict=True)],
     )
-    found = [
+    suggestions = [
         Suggestion(match, amount) for match, amount in zip(ordered, amounts, strict=True) if amount
     ]
-    return found + _portions(in_portions, found)
+    return suggestions + _allocate_portions(in_portions, suggestions)
 
 
-def _portions(matches: Iterable[Match], given: Iterable[Suggestion]) -> list[Suggestion]:
+def _allocate_portions(
+    matches: Iterable[Match], allocated: Iterable[Suggestion]
+) -> list[Suggestion]:
     """Allocate all-or-nothing matches, best first, to the requests that have no share yet."""
-    served = {match.request.id for match, _ in given}
+    served = {match.request.id for match, _ in allocated}
     taken: dict[bytes, int] = {}
-    for match, amount in given:
+    for match, amount in allocated:
         taken[match.offer.id] = taken.get(match.offer.id, 0) + amount
-    found = []
+    suggestions = []
     for match in sorted(matches, key=lambda m: (-common_points(m), m.offer.id, m.request.id)):
-        offer, sum_taken = match.offer, taken.get(match.offer.id, 0) + match.amount
-        if match.request.id not in served and sum_taken <= offer.remaining:
+        offer, total_taken = match.offer, taken.get(match.offer.id, 0) + match.amount
+        if match.request.id not in served and total_taken <= offer.remaining:
             served.add(match.request.id)
-            taken[offer.id] = sum_taken
-            found.append(Suggestion(match, match.amount))
-    return found
+            taken[offer.id] = total_taken
+            suggestions.append(Suggestion(match, match.amount))
+    return suggestions
 
 
-def _shared_out(matches: Sequence[Match]) -> list[int]:
+def _solve_flow(matches: Sequence[Match]) -> list[int]:
     flow = _Flow(matches)
     while flow.augment():
         pass
     return flow.given
 
 
-def _topped_up(matches: Sequence[Match], amounts: list[int]) -> list[int]:
+def _distribute_leftovers(matches: Sequence[Match], amounts: list[int]) -> list[int]:
     """Distribute the stock left over after rounding to minimums and steps, best match first."""
-    left = {match.offer.id: match.offer.remaining for match in matches}
-    lacks = {match.request.id: match.request.remaining for match in matches}
+    unallocated = {match.offer.id: match.offer.remaining for match in matches}
+    unmet = {match.request.id: match.request.remaining for match in matches}
     for match, amount in zip(matches, amounts, strict=True):
-        left[match.offer.id] -= amount
-        lacks[match.request.id] -= amount
-    for at in sorted(range(len(matches)), key=lambda at: (-common_points(matches[at]), at)):
-        match = matches[at]
-        most = amounts[at] + min(left[match.offer.id], lacks[match.request.id])
-        more = _allowed(match, most) - amounts[at]
-        if more > 0:
-            amounts[at] += more
-            left[match.offer.id] -= more
-            lacks[match.request.id] -= more
+        unallocated[match.offer.id] -= amount
+        unmet[match.request.id] -= amount
+    for index in sorted(
+        range(len(matches)), key=lambda index: (-common_points(matches[index]), index)
+    ):
+        match = matches[index]
+        upper_bound = amounts[index] + min(unallocated[match.offer.id], unmet[match.request.id])
+        extra = _round_down_to_allowed(match, upper_bound) - amounts[index]
+        if extra > 0:
+            amounts[index] += extra
+            unallocated[match.offer.id] -= extra
+            unmet[match.request.id] -= extra
     return amounts
 
 
@@ -243,8 +258,8 @@ def around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> list[Matc
     is the same from every starting point, unless the component has more than `SUGGEST_LOTS_MAX`
     listings or a listing has more than `SUGGEST_EACH_MAX` matches.
     """
-    found = (match for step in steps_around(offers, requests, lot, now_ms) for match in step)
-    return sorted(found, key=lambda match: (match.offer.id, match.request.id))
+    matches = (match for step in steps_around(offers, requests, lot, now_ms) for match in step)
+    return sorted(matches, key=lambda match: (match.offer.id, match.request.id))
 
 
 def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Iterator[list[Match]]:
@@ -252,38 +267,38 @@ def steps_around(offers: Book, requests: Book, lot: BookLot, now_ms: int) -> Ite
 
     A list may be empty. The order books may change between steps.
     """
-    found: set[tuple[bytes, bytes]] = set()
+    seen_pairs: set[tuple[bytes, bytes]] = set()
     seen = {lot.id: lot}
-    waiting = deque([lot])
+    queue = deque([lot])
     for _ in range(SUGGEST_LOTS_MAX):
-        if not waiting:
+        if not queue:
             break
-        at = waiting.popleft()
-        book = offers if at.side is Side.REQUEST else requests
+        current = queue.popleft()
+        book = offers if current.side is Side.REQUEST else requests
         step: list[Match] = []
-        for match in (yield from matches_in_steps(book, at, now_ms, SUGGEST_EACH_MAX)):
+        for match in (yield from matches_in_steps(book, current, now_ms, SUGGEST_EACH_MAX)):
             pair = match.offer.id, match.request.id
-            if pair in found:
+            if pair in seen_pairs:
                 continue
             other = match.offer if book is offers else match.request
             if other.id not in seen:
                 seen[other.id] = other
-                waiting.append(other)
+                queue.append(other)
             # Evaluate the pair from the requester's point of view, using each listing as it was
             # first seen.
-            if isinstance(again := fit(seen[pair[0]], seen[pair[1]], now_ms), Match):
-                found.add(pair)
-                step.append(again)
+            if isinstance(evaluated := fit(seen[pair[0]], seen[pair[1]], now_ms), Match):
+                seen_pairs.add(pair)
+                step.append(evaluated)
         yield step
 
 
-def _allowed(match: Match, given: int) -> int:
+def _round_down_to_allowed(match: Match, quantity: int) -> int:
     offer = match.offer
-    least = max(match.request.minimum, offer.minimum)
-    if given < offer.minimum:
+    minimum = max(match.request.minimum, offer.minimum)
+    if quantity < offer.minimum:
         return 0
-    amount = given - (given - offer.minimum) % offer.step
-    return amount if amount >= least else 0
+    amount = quantity - (quantity - offer.minimum) % offer.step
+    return amount if amount >= minimum else 0
 
 
 class _Flow:
@@ -294,52 +309,56 @@ class _Flow:
         self._points = [common_points(match) for match in matches]
         self.given = [0] * len(matches)
         self._left = {match.offer.id: match.offer.remaining for match in matches}
-        self._wanted = {match.request.id: match.request.remaining for match in matches}
-        self._of_offer: dict[bytes, list[int]] = {}
-        self._of_request: dict[bytes, list[int]] = {}
-        for number, match in enumerate(matches):
-            self._of_offer.setdefault(match.offer.id, []).append(number)
-            self._of_request.setdefault(match.request.id, []).append(number)
+        self._demand = {match.request.id: match.request.remaining for match in matches}
+        self._edges_by_offer: dict[bytes, list[int]] = {}
+        self._edges_by_request: dict[bytes, list[int]] = {}
+        for index, match in enumerate(matches):
+            self._edges_by_offer.setdefault(match.offer.id, []).append(index)
+            self._edges_by_request.setdefault(match.request.id, []).append(index)
 
     def augment(self) -> bool:
         """Push flow along the highest-scoring augmenting path, and return whether one existed."""
-        gained, through = self._gains()
-        ends = [(points, end) for end, points in gained.items() if self._wanted.get(end)]
+        path_scores, last_edges = self._best_paths()
+        ends = [(points, end) for end, points in path_scores.items() if self._demand.get(end)]
         if not ends:
             return False
-        _, end = min(ends, key=lambda each: (-each[0], each[1]))
-        way: list[tuple[int, bool]] = []
-        at = end
-        while at in through:
-            number, forward = through[at]
-            way.append((number, forward))
-            match = self._matches[number]
-            at = match.offer.id if forward else match.request.id
-        amount = min(self._wanted[end], self._left[at])
-        amount = min([amount, *(self.given[number] for number, forward in way if not forward)])
-        for number, forward in way:
-            self.given[number] += amount if forward else -amount
-        self._left[at] -= amount
-        self._wanted[end] -= amount
+        _, end = min(ends, key=lambda candidate: (-candidate[0], candidate[1]))
+        path: list[tuple[int, bool]] = []
+        lot_id = end
+        while lot_id in last_edges:
+            index, forward = last_edges[lot_id]
+            path.append((index, forward))
+            match = self._matches[index]
+            lot_id = match.offer.id if forward else match.request.id
+        amount = min(self._demand[end], self._left[lot_id])
+        amount = min([amount, *(self.given[index] for index, forward in path if not forward)])
+        for index, forward in path:
+            self.given[index] += amount if forward else -amount
+        self._left[lot_id] -= amount
+        self._demand[end] -= amount
         return True
 
-    def _gains(self) -> tuple[dict[bytes, int], dict[bytes, tuple[int, bool]]]:
+    def _best_paths(self) -> tuple[dict[bytes, int], dict[bytes, tuple[int, bool]]]:
         """Return the highest path score to each listing and that path's last edge (Bellman-Ford)."""
-        gained = {offer: 0 for offer, left in sorted(self._left.items()) if left}
-        through: dict[bytes, tuple[int, bool]] = {}
-        queue = deque(gained)
+        path_scores = {offer: 0 for offer, left in sorted(self._left.items()) if left}
+        last_edges: dict[bytes, tuple[int, bool]] = {}
+        queue = deque(path_scores)
         while queue:
-            at = queue.popleft()
-            forward = at in self._of_offer
-            for number in self._of_offer[at] if forward else self._of_request[at]:
-                if not forward and not self.given[number]:
+            lot_id = queue.popleft()
+            forward = lot_id in self._edges_by_offer
+            for index in (
+                self._edges_by_offer[lot_id] if forward else self._edges_by_request[lot_id]
+            ):
+                if not forward and not self.given[index]:
                     continue
-                match = self._matches[number]
-                there = match.request.id if forward else match.offer.id
-                points = gained[at] + (self._points[number] if forward else -self._points[number])
-                if there not in gained or points > gained[there]:
-                    gained[there] = points
-                    through[there] = (number, forward)
-                    if there not in queue:
-                        queue.append(there)
-        return gained, through
+                match = self._matches[index]
+                next_id = match.request.id if forward else match.offer.id
+                points = path_scores[lot_id] + (
+                    self._points[index] if forward else -self._points[index]
+                )
+                if next_id not in path_scores or points > path_scores[next_id]:
+                    path_scores[next_id] = points
+                    last_edges[next_id] = (index, forward)
+                    if next_id not in queue:
+                        queue.append(next_id)
+        return path_scores, last_edges

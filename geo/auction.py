@@ -63,12 +63,12 @@ class Queue:
     def __init__(self, amount: int, places_max: int) -> None:
         self.amount = amount
         self._places_max = places_max
-        self._held: dict[bytes, Bidder] = {}
+        self._winning_bids: dict[bytes, Bidder] = {}
 
     @property
     def held(self) -> list[Bidder]:
         """The currently winning bids, sorted by bidder."""
-        return [self._held[who] for who in sorted(self._held)]
+        return [self._winning_bids[bidder] for bidder in sorted(self._winning_bids)]
 
     def bid(self, who: bytes, amount: int, worth: int) -> list[bytes]:
         """Place a bid, replacing the bidder's previous one, and return the outbid bidders.
@@ -80,14 +80,14 @@ class Queue:
         if not 1 <= amount <= self.amount or worth <= 0:
             self.leave(who)
             return [who]
-        bids = {**self._held, who: Bidder(who, (amount,), worth)}
-        won = share((self.amount,), bids.values())[: self._places_max]
-        self._held = {bid.who: bid for bid in won}
-        return sorted(bids.keys() - self._held.keys())
+        bids = {**self._winning_bids, who: Bidder(who, (amount,), worth)}
+        winners = share((self.amount,), bids.values())[: self._places_max]
+        self._winning_bids = {bid.who: bid for bid in winners}
+        return sorted(bids.keys() - self._winning_bids.keys())
 
     def leave(self, who: bytes) -> None:
         """Remove the bid of the bidder `who`, if there is one."""
-        self._held.pop(who, None)
+        self._winning_bids.pop(who, None)
 
     def floors(self, most: int) -> dict[int, int]:
         """Return the bid value to beat for each quantity from 1 to `most`, up to the stock."""
@@ -95,8 +95,12 @@ class Queue:
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
         """Return the bid value to beat for each of `amounts` that does not exceed the stock."""
-        found = floors((self.amount,), self.held, [(amount,) for amount in amounts])
-        return {at: floor for at, floor in zip(amounts, found, strict=True) if floor is not None}
+        prices = floors((self.amount,), self.held, [(amount,) for amount in amounts])
+        return {
+            amount: floor
+            for amount, floor in zip(amounts, prices, strict=True)
+            if floor is not None
+        }
 
 
 class FirstCome(Queue):
@@ -108,9 +112,9 @@ class FirstCome(Queue):
         A bidder who already has a place keeps it unchanged. Nobody is ever outbid.
         """
         free = self.amount - sum(bid.needs[0] for bid in self.held)
-        if who in self._held or not 1 <= amount <= free or worth <= 0:
-            return [] if who in self._held else [who]
-        self._held[who] = Bidder(who, (amount,), worth)
+        if who in self._winning_bids or not 1 <= amount <= free or worth <= 0:
+            return [] if who in self._winning_bids else [who]
+        self._winning_bids[who] = Bidder(who, (amount,), worth)
         return []
 
     def floors_of(self, amounts: Sequence[int]) -> dict[int, int]:
@@ -133,7 +137,7 @@ class Seeker:
         self.held: dict[bytes, Bidder] = {}
         """The buyer's standing and in-flight bids, by offer ID."""
         self._floors: dict[bytes, dict[int, int]] = {}
-        self._bound: set[bytes] = set()
+        self._agreed_lots: set[bytes] = set()
 
     @property
     def lacking(self) -> int:
@@ -149,27 +153,27 @@ class Seeker:
 
     def forget(self, lot: bytes) -> None:
         """Remove all state about an offer, including any standing bid for it."""
-        for known in (self.gains, self.held, self._floors):
-            known.pop(lot, None)
-        self._bound.discard(lot)
+        for table in (self.gains, self.held, self._floors):
+            table.pop(lot, None)
+        self._agreed_lots.discard(lot)
 
     def told(self, lot: bytes, told: LowestTotals) -> None:
         """Record the current floors of an offer: the bid value to beat for each quantity.
 
         Quantities that are missing from `told` are treated as unavailable.
         """
-        known = {amount: told[amount] for amount in self.gains.get(lot, {}) if amount in told}
-        self._floors[lot] = known
+        new_floors = {amount: told[amount] for amount in self.gains.get(lot, {}) if amount in told}
+        self._floors[lot] = new_floors
 
     def beaten(self, lot: bytes, told: LowestTotals) -> None:
         """Record that our bid for an offer was outbid, and store the offer's new floors `told`."""
         self.held.pop(lot, None)
-        self._bound.discard(lot)
+        self._agreed_lots.discard(lot)
         self.told(lot, told)
 
     def bind(self, lot: bytes) -> None:
         """Mark an offer as agreed, so that its bid is never withdrawn for a better offer."""
-        self._bound.add(lot)
+        self._agreed_lots.add(lot)
 
     def moves(self, me: bytes) -> Moves:
         """Return the bids to withdraw and to place next, and record these moves as made.
@@ -177,41 +181,43 @@ class Seeker:
         Standing bids are costed at their own value, and new bids at the current floor plus `STEP`.
         Bids are withdrawn only if the new plan gains more than `LEAVES_FOR` over the current one.
         """
-        nets = {lot: self._nets(lot) for lot in self.gains}
-        kept = sum(nets[lot].get(bid.needs[0], 0) for lot, bid in self.held.items())
-        free = {lot: net for lot, net in nets.items() if lot not in self.held}
-        more, plan = takes(self.lacking, free)
+        net_gains = {lot: self._net_gains(lot) for lot in self.gains}
+        standing_gain = sum(net_gains[lot].get(bid.needs[0], 0) for lot, bid in self.held.items())
+        without_bid = {lot: net for lot, net in net_gains.items() if lot not in self.held}
+        extra_gain, plan = takes(self.lacking, without_bid)
         leave: list[bytes] = []
-        loose = {lot: net for lot, net in nets.items() if lot not in self._bound}
-        if len(loose) > len(free) and free:
-            wanted = self.wanted - sum(self.held[lot].needs[0] for lot in self._bound)
-            bound = sum(nets[lot].get(self.held[lot].needs[0], 0) for lot in self._bound)
-            anew, other = takes(wanted, loose)
-            if anew + bound > kept + more + LEAVES_FOR:
-                plan = [take for take in other if take.lot not in self.held]
-                stays = {take.lot for take in other} | self._bound
-                leave = sorted(self.held.keys() - stays)
+        negotiable = {lot: net for lot, net in net_gains.items() if lot not in self._agreed_lots}
+        if len(negotiable) > len(without_bid) and without_bid:
+            wanted = self.wanted - sum(self.held[lot].needs[0] for lot in self._agreed_lots)
+            agreed_gain = sum(
+                net_gains[lot].get(self.held[lot].needs[0], 0) for lot in self._agreed_lots
+            )
+            replanned_gain, new_plan = takes(wanted, negotiable)
+            if replanned_gain + agreed_gain > standing_gain + extra_gain + LEAVES_FOR:
+                plan = [take for take in new_plan if take.lot not in self.held]
+                retained = {take.lot for take in new_plan} | self._agreed_lots
+                leave = sorted(self.held.keys() - retained)
         for lot in leave:
             del self.held[lot]
-        made = {take.lot: self._bid(me, take) for take in plan}
-        self.held |= made
-        return Moves(leave, made)
+        new_bids = {take.lot: self._make_bid(me, take) for take in plan}
+        self.held |= new_bids
+        return Moves(leave, new_bids)
 
-    def _bid(self, me: bytes, take: TakenAmount) -> Bidder:
+    def _make_bid(self, me: bytes, take: TakenAmount) -> Bidder:
         floor = self._floor(take.lot, take.amount) or 0
         return Bidder(me, (take.amount,), floor + STEP)
 
-    def _nets(self, lot: bytes) -> dict[int, int]:
+    def _net_gains(self, lot: bytes) -> dict[int, int]:
         standing = self.held.get(lot)
         if standing is not None:
             amount = standing.needs[0]
             return {amount: self.gains[lot].get(amount, 0) - standing.worth}
-        found = {}
+        net_gains = {}
         for amount, gain in self.gains[lot].items():
             floor = self._floor(lot, amount)
             if floor is not None:
-                found[amount] = gain - floor - STEP
-        return found
+                net_gains[amount] = gain - floor - STEP
+        return net_gains
 
     def _floor(self, lot: bytes, amount: int) -> int | None:
         """Return a quantity's floor: 0 if no floors are known yet, None if it is unavailable."""
@@ -244,11 +250,11 @@ def amounts_of(minimum: int, step: int, most: int) -> list[int]:
         return []
     if (most - minimum) // step < AMOUNTS_ALL:
         return list(range(minimum, most + 1, step))
-    found = []
+    amounts = []
     while most >= minimum:
-        found.append(most - (most - minimum) % step)
+        amounts.append(most - (most - minimum) % step)
         most //= 2
-    return found[::-1]
+    return amounts[::-1]
 
 
 class Told(NamedTuple):
@@ -320,10 +326,10 @@ class QueueKeeper:
     @property
     def due_ms(self) -> int | None:
         """The time at which `work` should next be called, or None if no deadline is pending."""
-        ends = [invited.until_ms for invited in self.promised.values()]
+        deadlines = [invited.until_ms for invited in self.promised.values()]
         if self._closes_ms is not None:
-            ends.append(self._closes_ms)
-        return min(ends, default=None)
+            deadlines.append(self._closes_ms)
+        return min(deadlines, default=None)
 
     @property
     def closes_ms(self) -> int | None:
@@ -343,22 +349,22 @@ class QueueKeeper:
         self._asked.pop(who, None)
         self._asked[who] = amount
         beaten = self.queue.bid(who, amount, worth)
-        held = {bid.who for bid in self.queue.held}
+        winners = {bid.who for bid in self.queue.held}
         while len(self._asked) > self._takers_max:
-            del self._asked[next(asked for asked in self._asked if asked not in held)]
-        return self._told([who, *(loser for loser in beaten if loser != who)])
+            del self._asked[next(bidder for bidder in self._asked if bidder not in winners)]
+        return self._status_messages([who, *(loser for loser in beaten if loser != who)])
 
     def left(self, who: bytes, now_ms: int) -> list[QueueAnswer]:
         """Withdraw a bidder's bid or invitation, and return status messages for the losers."""
-        promised = self.promised.pop(who, None)
-        if promised is not None:
-            return self.free(promised.bid.needs[0], now_ms)
-        before = len(self.queue.held)
+        invitation = self.promised.pop(who, None)
+        if invitation is not None:
+            return self.free(invitation.bid.needs[0], now_ms)
+        winner_count = len(self.queue.held)
         self.queue.leave(who)
-        held = {bid.who for bid in self.queue.held}
-        if len(held) == before:
+        winners = {bid.who for bid in self.queue.held}
+        if len(winners) == winner_count:
             return []
-        return self._told(sorted(self._asked.keys() - held - {who}))
+        return self._status_messages(sorted(self._asked.keys() - winners - {who}))
 
     def taken(self, who: bytes) -> Invited | None:
         """Remove and return the invitation of a winner who has now proposed a trade.
@@ -372,7 +378,7 @@ class QueueKeeper:
 
         Invites the winners if the round has closed, and frees the stock of expired invitations.
         """
-        said: list[QueueAnswer] = []
+        messages: list[QueueAnswer] = []
         if self._closes_ms is not None and self._closes_ms <= now_ms:
             self._closes_ms = None
             for bid in self.queue.held:
@@ -380,12 +386,12 @@ class QueueKeeper:
                 self.queue.amount -= bid.needs[0]
                 invited = Invited(bid.who, bid, now_ms + self._answer_ms)
                 self.promised[bid.who] = invited
-                said.append(invited)
-        for who, invited in sorted(self.promised.items()):
+                messages.append(invited)
+        for bidder, invited in sorted(self.promised.items()):
             if invited.until_ms <= now_ms:
-                del self.promised[who]
-                said += [Lapsed(who), *self.free(invited.bid.needs[0], now_ms)]
-        return said
+                del self.promised[bidder]
+                messages += [Lapsed(bidder), *self.free(invited.bid.needs[0], now_ms)]
+        return messages
 
     def free(self, amount: int, now_ms: int) -> list[QueueAnswer]:
         """Put `amount` back up for auction, and return status messages for uninvited bidders.
@@ -398,7 +404,7 @@ class QueueKeeper:
             return []
         if self._closes_ms is None:
             self._closes_ms = now_ms + self._reopens_ms
-        return self._told(sorted(self._asked.keys() - self.promised.keys()), amount)
+        return self._status_messages(sorted(self._asked.keys() - self.promised.keys()), amount)
 
     def holds(self, remaining: int, now_ms: int) -> list[QueueAnswer]:
         """Adjust the auction to the offer's `remaining` stock according to the ledger.
@@ -406,32 +412,42 @@ class QueueKeeper:
         Extra stock is put up for auction. If the stock has shrunk, winning bids that no longer fit
         are dropped. Returns the status messages to send.
         """
-        more = remaining - sum(i.bid.needs[0] for i in self.promised.values()) - self.queue.amount
-        if more > 0:
-            return self.free(more, now_ms)
-        if more == 0:
+        surplus = (
+            remaining
+            - sum(invited.bid.needs[0] for invited in self.promised.values())
+            - self.queue.amount
+        )
+        if surplus > 0:
+            return self.free(surplus, now_ms)
+        if surplus == 0:
             return []
-        self.queue.amount = max(self.queue.amount + more, 0)
-        held = self.queue.held
-        for bid in held:
+        self.queue.amount = max(self.queue.amount + surplus, 0)
+        winning_bids = self.queue.held
+        for bid in winning_bids:
             self.queue.leave(bid.who)
-        for bid in held:
+        for bid in winning_bids:
             self.queue.bid(bid.who, bid.needs[0], bid.worth)
-        stays = {bid.who for bid in self.queue.held}
-        return self._told([bid.who for bid in held if bid.who not in stays])
+        winners = {bid.who for bid in self.queue.held}
+        return self._status_messages([bid.who for bid in winning_bids if bid.who not in winners])
 
-    def _told(self, takers: Sequence[bytes], least: int = 0) -> list[QueueAnswer]:
+    def _status_messages(self, takers: Sequence[bytes], least: int = 0) -> list[QueueAnswer]:
         """Build a status message for each of `takers`.
 
         Each message has the floors up to the quantity of that taker's bid, or up to `least` if that
         is larger.
         """
-        held = {bid.who for bid in self.queue.held}
-        most = [max(self._asked.get(who, 0), least) for who in takers]
-        asked = [self._amounts(min(each, self.queue.amount)) for each in most]
+        winners = {bid.who for bid in self.queue.held}
+        max_amounts = [max(self._asked.get(taker, 0), least) for taker in takers]
+        amounts_per_taker = [
+            self._amounts(min(max_amount, self.queue.amount)) for max_amount in max_amounts
+        ]
         # Floors are the same for every bidder, so compute them all in one pass.
-        floors = self.queue.floors_of(sorted(set().union(*asked)))
+        floors = self.queue.floors_of(sorted(set().union(*amounts_per_taker)))
         return [
-            Told(who, who in held, {at: floors[at] for at in amounts if at in floors})
-            for who, amounts in zip(takers, asked, strict=True)
+            Told(
+                taker,
+                taker in winners,
+                {amount: floors[amount] for amount in amounts if amount in floors},
+            )
+            for taker, amounts in zip(takers, amounts_per_taker, strict=True)
         ]

@@ -71,7 +71,7 @@ REST: Final = np.dtype(
         ("letters", np.uint64, (2,)),  # trigram signature, see `product_kinds.letters_of`
     ]
 )
-_PAIR: Final = 128
+_ALIGNMENT_BYTES: Final = 128
 """Row alignment in bytes: two cache lines, which the processor fetches together."""
 
 
@@ -80,9 +80,9 @@ def aligned(size: int, kind: np.dtype[np.void]) -> Rows:
 
     Each 128-byte row then occupies exactly one pair of cache lines.
     """
-    room = np.zeros(size * kind.itemsize + _PAIR, np.uint8)
-    skip = -room.ctypes.data % _PAIR
-    return room[skip : skip + size * kind.itemsize].view(kind)
+    buffer = np.zeros(size * kind.itemsize + _ALIGNMENT_BYTES, np.uint8)
+    offset = -buffer.ctypes.data % _ALIGNMENT_BYTES
+    return buffer[offset : offset + size * kind.itemsize].view(kind)
 
 
 ID_BYTES: Final = 32
@@ -100,7 +100,7 @@ class Numbers(Generic[W]):
     def __init__(self) -> None:
         self._number: dict[W, int] = {}
         self._word: list[W | None] = [None]
-        self._held: list[int] = [0]
+        self._refcounts: list[int] = [0]
         self._free: list[int] = []
 
     def __len__(self) -> int:
@@ -133,9 +133,9 @@ class Numbers(Generic[W]):
             else:
                 number = len(self._word)
                 self._word.append(word)
-                self._held.append(0)
+                self._refcounts.append(0)
             self._number[word] = number
-        self._held[number] += times
+        self._refcounts[number] += times
         return number
 
     def words(self) -> list[W | None]:
@@ -148,9 +148,9 @@ class Numbers(Generic[W]):
         Values with a reference count of 0 are dropped.
         """
         self._word = [word if count else None for word, count in zip(words, held, strict=True)]
-        self._held = list(held)
+        self._refcounts = list(held)
         self._free = [number for number, word in enumerate(self._word) if number and word is None]
-        self._number = {word: at for at, word in enumerate(self._word) if word is not None}
+        self._number = {word: number for number, word in enumerate(self._word) if word is not None}
 
     def let_go(self, number: int) -> None:
         """Release one reference to the value interned as `number`.
@@ -159,8 +159,8 @@ class Numbers(Generic[W]):
         """
         if number == 0:
             return
-        self._held[number] -= 1
-        if self._held[number] == 0:
+        self._refcounts[number] -= 1
+        if self._refcounts[number] == 0:
             word = self._word[number]
             assert word is not None
             del self._number[word]
@@ -177,7 +177,7 @@ class SlotById:
     """
 
     _EMPTY: Final = -1
-    _GONE: Final = -2
+    _TOMBSTONE: Final = -2
 
     def __init__(self) -> None:
         self._ids = bytearray()
@@ -199,8 +199,8 @@ class SlotById:
 
     def find(self, lot_id: bytes) -> int:
         """Return the slot of `lot_id`, or -1 if the ID is not in the table."""
-        at = self._seek(lot_id)
-        return -1 if at < 0 else self._table[at]
+        position = self._find_position(lot_id)
+        return -1 if position < 0 else self._table[position]
 
     @property
     def ids(self) -> bytearray:
@@ -220,37 +220,37 @@ class SlotById:
         if 3 * (self._used + 1) > 2 * len(self._table):
             table = np.frombuffer(self._table, np.int32)
             self._rehash(table[table >= 0].astype(np.uint32))
-        lack = (slot + 1) * ID_BYTES - len(self._ids)
-        if lack > 0:
-            self._ids.extend(bytes(lack))
+        missing_bytes = (slot + 1) * ID_BYTES - len(self._ids)
+        if missing_bytes > 0:
+            self._ids.extend(bytes(missing_bytes))
         self._ids[slot * ID_BYTES : (slot + 1) * ID_BYTES] = lot_id
-        self._place(lot_id, slot)
+        self._insert(lot_id, slot)
         self._live += 1
 
     def drop(self, lot_id: bytes) -> None:
         """Remove `lot_id`, which must be in the table."""
-        at = self._seek(lot_id)
-        assert at >= 0
-        self._table[at] = self._GONE
+        position = self._find_position(lot_id)
+        assert position >= 0
+        self._table[position] = self._TOMBSTONE
         self._live -= 1
 
-    def _seek(self, lot_id: bytes) -> int:
+    def _find_position(self, lot_id: bytes) -> int:
         table, mask = self._table, len(self._table) - 1
-        at = hash(lot_id) & mask
-        while (slot := table[at]) != self._EMPTY:
+        position = hash(lot_id) & mask
+        while (slot := table[position]) != self._EMPTY:
             if slot >= 0 and self._ids[slot * ID_BYTES : (slot + 1) * ID_BYTES] == lot_id:
-                return at
-            at = (at + 1) & mask
+                return position
+            position = (position + 1) & mask
         return -1
 
-    def _place(self, lot_id: bytes, slot: int) -> None:
+    def _insert(self, lot_id: bytes, slot: int) -> None:
         table, mask = self._table, len(self._table) - 1
-        at = hash(lot_id) & mask
-        while table[at] >= 0:
-            at = (at + 1) & mask
-        if table[at] == self._EMPTY:
+        position = hash(lot_id) & mask
+        while table[position] >= 0:
+            position = (position + 1) & mask
+        if table[position] == self._EMPTY:
             self._used += 1
-        table[at] = slot
+        table[position] = slot
 
     def _rehash(self, slots: Slots) -> None:
         size = len(self._table)
@@ -258,14 +258,14 @@ class SlotById:
             size *= 2
         self._table, self._used = array("i", [self._EMPTY]) * size, len(slots)
         table = np.frombuffer(self._table, np.int32)
-        at = np.fromiter(map(hash, self.ids_of(slots)), np.int64, len(slots)) & (size - 1)
+        positions = np.fromiter(map(hash, self.ids_of(slots)), np.int64, len(slots)) & (size - 1)
         # Vectorised linear probing: if several IDs compete for a position, one gets it and the
         # others try the next position.
         while len(slots):
-            free = table[at] == self._EMPTY
-            table[at[free]] = slots[free]
-            without = table[at] != slots
-            at, slots = (at[without] + 1) & (size - 1), slots[without]
+            free = table[positions] == self._EMPTY
+            table[positions[free]] = slots[free]
+            unplaced = table[positions] != slots
+            positions, slots = (positions[unplaced] + 1) & (size - 1), slots[unplaced]
 
 
 class SlotsByKey:
@@ -303,10 +303,10 @@ class SlotsByKey:
             del self._buckets[key]
             return
         # `frombuffer` makes a view, which must be released before the array can shrink.
-        at = int(np.flatnonzero(np.frombuffer(bucket, np.uint64) == slot)[0])
+        index = int(np.flatnonzero(np.frombuffer(bucket, np.uint64) == slot)[0])
         last = bucket.pop()
-        if at < len(bucket):
-            bucket[at] = last
+        if index < len(bucket):
+            bucket[index] = last
         if len(bucket) == 1:
             self._buckets[key] = bucket.tobytes()
 
@@ -316,12 +316,12 @@ class SlotsByKey:
         keys, slots = keys[order], slots[order]
         starts = np.flatnonzero(np.diff(keys, prepend=keys[:1] - 1))
         sizes = np.diff(starts, append=len(keys))
-        self._buckets, whole = {}, slots.tobytes()
+        self._buckets, slot_bytes = {}, slots.tobytes()
         for key, start, size in zip(
             keys[starts].tolist(), starts.tolist(), sizes.tolist(), strict=True
         ):
-            held = whole[8 * start : 8 * (start + size)]
-            self._buckets[key] = held if size == 1 else array("Q", held)
+            bucket_bytes = slot_bytes[8 * start : 8 * (start + size)]
+            self._buckets[key] = bucket_bytes if size == 1 else array("Q", bucket_bytes)
 
     def keys(self) -> list[int]:
         """Return the keys of all non-empty buckets."""
@@ -329,8 +329,8 @@ class SlotsByKey:
 
     def gather(self, keys: Iterable[int]) -> NDArray[np.uint64]:
         """Return the contents of the buckets of `keys`, concatenated into one new array."""
-        found: Iterable[bytes | array[int] | None] = map(self._buckets.get, keys)
-        return np.frombuffer(b"".join(filter(None, found)), np.uint64)
+        buckets: Iterable[bytes | array[int] | None] = map(self._buckets.get, keys)
+        return np.frombuffer(b"".join(filter(None, buckets)), np.uint64)
 
 
 # How much of an offer a request takes, when the two may use different units.
@@ -344,7 +344,7 @@ class SlotsByKey:
 #
 # Listings with different units are compared only if their names refer to the same product.
 
-_SCALE: Final[dict[Unit, int]] = {
+_DIMENSION: Final[dict[Unit, int]] = {
     Unit.PIECE: 0,
     Unit.SEAT: 0,
     Unit.GRAM: 1,
@@ -356,7 +356,7 @@ _SCALE: Final[dict[Unit, int]] = {
 
 Quantities in the same dimension can be compared directly.
 """
-_SCALES: Final = np.array([_SCALE[unit] for unit in UNITS])
+_DIMENSIONS: Final = np.array([_DIMENSION[unit] for unit in UNITS])
 
 
 class Taken(NamedTuple):
@@ -383,11 +383,11 @@ def can_compare(offer: BookLot, request: BookLot) -> bool:
     """
     if offer.unit == request.unit:
         return True
-    scales = _SCALE[offer.unit], _SCALE[request.unit]
-    return _are_named(offer, request) and (scales[0] == scales[1] or 0 in scales)
+    scales = _DIMENSION[offer.unit], _DIMENSION[request.unit]
+    return _both_classified(offer, request) and (scales[0] == scales[1] or 0 in scales)
 
 
-def _are_named(offer: BookLot, request: BookLot) -> bool:
+def _both_classified(offer: BookLot, request: BookLot) -> bool:
     return offer.kind is not None and request.kind is not None
 
 
@@ -397,7 +397,9 @@ def is_by_number(offer: BookLot, request: BookLot) -> bool:
     Portions apply when both names are classified and the units have different dimensions, such as
     pieces and grams.
     """
-    return _SCALE[offer.unit] == _SCALE[request.unit] or not _are_named(offer, request)
+    return _DIMENSION[offer.unit] == _DIMENSION[request.unit] or not _both_classified(
+        offer, request
+    )
 
 
 def taken(offer: BookLot, request: BookLot) -> Taken:
@@ -405,23 +407,23 @@ def taken(offer: BookLot, request: BookLot) -> Taken:
 
     A valid quantity is the offer's minimum plus a whole number of steps, up to its remaining stock.
     """
-    least, served = offer.minimum, 0
+    minimum, served = offer.minimum, 0
     by_number = is_by_number(offer, request)
     if by_number:
-        most = min(offer.remaining, request.remaining)
-    elif _SCALE[offer.unit] == 0:
-        most, served = min(least, offer.remaining), request.remaining
-    elif least == 1:
-        most, served = offer.remaining, request.remaining
+        upper_bound = min(offer.remaining, request.remaining)
+    elif _DIMENSION[offer.unit] == 0:
+        upper_bound, served = min(minimum, offer.remaining), request.remaining
+    elif minimum == 1:
+        upper_bound, served = offer.remaining, request.remaining
     else:
-        most = min(least * request.remaining, offer.remaining)
-    if most < least or request.remaining == 0:
+        upper_bound = min(minimum * request.remaining, offer.remaining)
+    if upper_bound < minimum or request.remaining == 0:
         return NOTHING
-    amount = most - (most - least) % offer.step
+    amount = upper_bound - (upper_bound - minimum) % offer.step
     if by_number:
         served = amount
     elif not served:
-        served = amount // least
+        served = amount // minimum
     return Taken(amount, served) if served >= request.minimum else NOTHING
 
 
@@ -430,9 +432,9 @@ def comparable(lot: BookLot) -> NDArray[np.bool_]:
 
     Assumes that the names of the listings have been classified.
     """
-    scale = _SCALE[lot.unit]
-    found: NDArray[np.bool_] = (scale == _SCALES) | (_SCALES == 0) | (scale == 0)
-    return found
+    scale = _DIMENSION[lot.unit]
+    compatible: NDArray[np.bool_] = (scale == _DIMENSIONS) | (_DIMENSIONS == 0) | (scale == 0)
+    return compatible
 
 
 def in_portions(units: NDArray[np.uint8], lot: BookLot) -> NDArray[np.intp]:
@@ -440,7 +442,7 @@ def in_portions(units: NDArray[np.uint8], lot: BookLot) -> NDArray[np.intp]:
 
     For compatible units, this means that one side counts pieces and the other measures.
     """
-    return np.flatnonzero(_SCALES[units] != _SCALE[lot.unit])
+    return np.flatnonzero(_DIMENSIONS[units] != _DIMENSION[lot.unit])
 
 
 def taken_in_portions(rows: Rows, lot: BookLot) -> tuple[Amounts, Amounts]:
@@ -454,21 +456,21 @@ def taken_in_portions(rows: Rows, lot: BookLot) -> tuple[Amounts, Amounts]:
         Arrays of the quantities taken and the quantities served, with 0 where no quantity suits
         both sides.
     """
-    is_asking = lot.side == Side.REQUEST
+    is_request = lot.side == Side.REQUEST
     own = {
         "remaining": np.float64(lot.remaining),
         "minimum": np.float64(lot.minimum),
         "step": np.float64(lot.step),
     }
-    offered, asked = (rows, own) if is_asking else (own, rows)
-    least, left, wanted = offered["minimum"], offered["remaining"], asked["remaining"]
-    if (_SCALE[lot.unit] == 0) == is_asking:
-        is_whole = least == 1
-        most = np.where(is_whole, left, np.minimum(least * wanted, left))
+    offered, requested = (rows, own) if is_request else (own, rows)
+    minimum, stock, wanted = offered["minimum"], offered["remaining"], requested["remaining"]
+    if (_DIMENSION[lot.unit] == 0) == is_request:
+        is_whole = minimum == 1
+        upper_bound = np.where(is_whole, stock, np.minimum(minimum * wanted, stock))
     else:
         is_whole = True
-        most = np.minimum(least, left)
-    amount = least + np.floor((most - least) / offered["step"]) * offered["step"]
-    served = np.where(is_whole, wanted, np.floor(amount / least))
-    nothing = (most < least) | (wanted == 0) | (served < asked["minimum"])
-    return np.where(nothing, 0, amount), np.where(nothing, 0, served)
+        upper_bound = np.minimum(minimum, stock)
+    amount = minimum + np.floor((upper_bound - minimum) / offered["step"]) * offered["step"]
+    served = np.where(is_whole, wanted, np.floor(amount / minimum))
+    unsuitable = (upper_bound < minimum) | (wanted == 0) | (served < requested["minimum"])
+    return np.where(unsuitable, 0, amount), np.where(unsuitable, 0, served)

@@ -80,7 +80,7 @@ GRIDS: Final = (
     Grid(0, 10_000, None),
 )
 """The grids of the spatial index, finest first. A listing goes into the first that accepts it."""
-_THE_ONE_CELL: Final = np.zeros(1, np.int64)
+_SINGLE_CELL: Final = np.zeros(1, np.int64)
 
 
 def grid_of(lot: BookLot) -> int:
@@ -97,7 +97,7 @@ def cell_in(grid: Grid, cell: int) -> int:
     """Return the compact ID of the cell of `grid` that contains the centre of the H3 cell `cell`."""
     if grid.reach_m is None:
         return 0
-    return _differing(index_cell(cell, grid.resolution), grid.resolution)
+    return _compact_cell(index_cell(cell, grid.resolution), grid.resolution)
 
 
 def grids_and_cells(rows: Rows, rest: Rows) -> tuple[NDArray[np.int64], Cells]:
@@ -110,13 +110,13 @@ def grids_and_cells(rows: Rows, rest: Rows) -> tuple[NDArray[np.int64], Cells]:
     for number, grid in reversed(list(enumerate(GRIDS))):
         if grid.reach_m is not None:
             grids[(spread <= grid.spread_m) & (reach <= grid.reach_m)] = number
-    found = np.zeros(len(rows), np.int64)
+    grid_cells = np.zeros(len(rows), np.int64)
     for number, grid in enumerate(GRIDS):
         within = np.flatnonzero(grids == number)
         if len(within):
-            cells, which = np.unique(rest["cell"][within], return_inverse=True)
-            found[within] = np.array([cell_in(grid, at) for at in cells.tolist()])[which]
-    return grids, found
+            cells, inverse = np.unique(rest["cell"][within], return_inverse=True)
+            grid_cells[within] = np.array([cell_in(grid, cell) for cell in cells.tolist()])[inverse]
+    return grids, grid_cells
 
 
 def cells_in_reach(grid: Grid, cell: int, radius_m: int) -> Cells | None:
@@ -129,14 +129,14 @@ def cells_in_reach(grid: Grid, cell: int, radius_m: int) -> Cells | None:
     particular location needs about two thirds of the cached cells.
     """
     if grid.reach_m is None:
-        return _THE_ONE_CELL
+        return _SINGLE_CELL
     around_m = max(radius_m + grid.spread_m, grid.reach_m) + spread_m(cell)
-    at = index_cell(cell, grid.resolution)
-    if at == cell:
-        exact = _surroundings(at, around_m, grid.resolution)
+    grid_cell = index_cell(cell, grid.resolution)
+    if grid_cell == cell:
+        exact = _surroundings(grid_cell, around_m, grid.resolution)
         return None if exact is None else exact.cells
     reach_m = reach_of_cell_m(grid.resolution)
-    wide = _surroundings(at, around_m + math.ceil(reach_m), grid.resolution)
+    wide = _surroundings(grid_cell, around_m + math.ceil(reach_m), grid.resolution)
     if wide is None:
         return None
     cosines = np.array(unit_vector(cell)).dot(wide.centres)
@@ -153,15 +153,15 @@ class _Surroundings(NamedTuple):
 
 
 @lru_cache(maxsize=COVERS_REMEMBERED)
-def _surroundings(at: int, around_m: int, resolution: int) -> _Surroundings | None:
-    cells = cover(at, around_m)
+def _surroundings(centre_cell: int, around_m: int, resolution: int) -> _Surroundings | None:
+    cells = cover(centre_cell, around_m)
     if cells is None:
         return None
-    centres = np.array([unit_vector(near) for near in cells]).T.copy()
-    return _Surroundings(np.array([_differing(near, resolution) for near in cells]), centres)
+    centres = np.array([unit_vector(cell) for cell in cells]).T.copy()
+    return _Surroundings(np.array([_compact_cell(cell, resolution) for cell in cells]), centres)
 
 
-def _differing(cell: int, resolution: int) -> int:
+def _compact_cell(cell: int, resolution: int) -> int:
     """Return the bits of an H3 index that vary at `resolution`: the base cell and the digits."""
     return (cell >> (3 * (15 - resolution))) & ((1 << (7 + 3 * resolution)) - 1)
 
@@ -171,17 +171,19 @@ def are_within(cells: NDArray[np.uint64], wide: int) -> NDArray[np.bool_]:
     resolution = resolution_of(wide)
     # An H3 index has the resolution in bits 52 to 55, followed by the base cell and three bits per
     # digit.
-    below = np.uint64(3 * (15 - resolution))
-    prefix = np.uint64((1 << (7 + 3 * resolution)) - 1)
-    within: NDArray[np.bool_] = (cells >> below) & prefix == (np.uint64(wide) >> below) & prefix
+    unused_bits = np.uint64(3 * (15 - resolution))
+    prefix_mask = np.uint64((1 << (7 + 3 * resolution)) - 1)
+    within: NDArray[np.bool_] = (cells >> unused_bits) & prefix_mask == (
+        np.uint64(wide) >> unused_bits
+    ) & prefix_mask
     finer: NDArray[np.bool_] = (cells >> np.uint64(52)) & np.uint64(15) >= np.uint64(resolution)
     return within & finer
 
 
 EVERYTHING: Final = ""
 """The index label that every listing has, used to query all listings in an area."""
-_GTIN: Final = "gtin:"
-_KIND: Final = "is:"
+_GTIN_PREFIX: Final = "gtin:"
+_KIND_PREFIX: Final = "is:"
 _GRID_BITS: Final = 2
 _CELL_BITS: Final = 31
 """Number of bits for the grid cell in a bucket key: a 7-bit base cell and eight 3-bit digits."""
@@ -194,12 +196,12 @@ def subtree_label(category: str) -> str:
 
 def gtin_label(gtin: str) -> str:
     """Return the index label of the listings with this GTIN (barcode number)."""
-    return _GTIN + gtin
+    return _GTIN_PREFIX + gtin
 
 
 def gtin_of(label: str) -> int | None:
     """Return the GTIN in an index label as an integer, or None if it is not a GTIN label."""
-    return int(label.removeprefix(_GTIN)) if label.startswith(_GTIN) else None
+    return int(label.removeprefix(_GTIN_PREFIX)) if label.startswith(_GTIN_PREFIX) else None
 
 
 def kind_label(kind: str) -> str:
@@ -207,7 +209,7 @@ def kind_label(kind: str) -> str:
 
     All names that are not in the lexicon share one label.
     """
-    return _KIND + (UNKNOWN if is_unknown(kind) else kind)
+    return _KIND_PREFIX + (UNKNOWN if is_unknown(kind) else kind)
 
 
 def kind_of_label(label: str) -> str | None:
@@ -215,12 +217,12 @@ def kind_of_label(label: str) -> str | None:
 
     Returns `UNKNOWN` for the label shared by all names that are not in the lexicon.
     """
-    return label.removeprefix(_KIND) if label.startswith(_KIND) else None
+    return label.removeprefix(_KIND_PREFIX) if label.startswith(_KIND_PREFIX) else None
 
 
 def _category_labels(side: Side, category: str) -> list[str]:
     if side == Side.OFFER:
-        return [EVERYTHING, *(subtree_label(above) for above in ancestors(category))]
+        return [EVERYTHING, *(subtree_label(ancestor) for ancestor in ancestors(category))]
     return [EVERYTHING, category]
 
 
@@ -279,23 +281,27 @@ def all_keys(
         for label in _category_labels(side, category):
             keys.append(bucket_key(labels.hold(label, len(within)), 0, 0) | place[within])
             lots.append(within)
-    named = np.flatnonzero(rest["gtin"] >= 0)
-    products, which = np.unique(rest["gtin"][named], return_inverse=True)
-    counts = np.bincount(which, minlength=len(products)).tolist()
-    held = [
+    with_gtin = np.flatnonzero(rest["gtin"] >= 0)
+    products, inverse = np.unique(rest["gtin"][with_gtin], return_inverse=True)
+    counts = np.bincount(inverse, minlength=len(products)).tolist()
+    label_numbers = [
         labels.hold(gtin_label(f"{gtin:014d}"), count)
         for gtin, count in zip(products.tolist(), counts, strict=True)
     ]
-    keys.append(np.array(held, np.int64)[which] << (_GRID_BITS + _CELL_BITS) | place[named])
-    lots.append(named)
-    known = np.flatnonzero(rest["kind"] > 0)
-    numbers, which = np.unique(rest["kind"][known], return_inverse=True)
-    held = [
+    keys.append(
+        np.array(label_numbers, np.int64)[inverse] << (_GRID_BITS + _CELL_BITS) | place[with_gtin]
+    )
+    lots.append(with_gtin)
+    classified = np.flatnonzero(rest["kind"] > 0)
+    numbers, inverse = np.unique(rest["kind"][classified], return_inverse=True)
+    label_numbers = [
         labels.hold(kind_label(kinds.word(number) or ""), count)
-        for number, count in zip(numbers.tolist(), np.bincount(which).tolist(), strict=True)
+        for number, count in zip(numbers.tolist(), np.bincount(inverse).tolist(), strict=True)
     ]
-    keys.append(np.array(held, np.int64)[which] << (_GRID_BITS + _CELL_BITS) | place[known])
-    lots.append(known)
+    keys.append(
+        np.array(label_numbers, np.int64)[inverse] << (_GRID_BITS + _CELL_BITS) | place[classified]
+    )
+    lots.append(classified)
     return np.concatenate(keys), np.concatenate(lots)
 
 
@@ -308,12 +314,12 @@ _SLOT_BITS: Final = 32
 _PRICE_BITS: Final = 29
 """Number of bits for the price in a marked slot. With the unit (3) and slot (32), the total is 64.
 """
-_STEPS: Final = 1024
+_PRICE_SCALE: Final = 1024
 """Fixed-point scale of the price in a mark: steps per minor currency unit, rounded down.
 
 The price is per base unit of the goods. It saturates at about 5,200 major currency units.
 """
-_DEAREST: Final = 2**_PRICE_BITS - 1
+_COST_MAX: Final = 2**_PRICE_BITS - 1
 
 Marked = NDArray[np.uint64]
 """An array of order book slots, each with its listing's unit and price in the upper 32 bits."""
@@ -326,9 +332,9 @@ def marked(slot: int, lot: BookLot) -> int:
     """
     price = lot.price
     if price.knots:
-        cost = _kindest(lot.side)
+        cost = _wildcard_cost(lot.side)
     else:
-        cost = min(price.minor * _STEPS // price.per_amount, _DEAREST)
+        cost = min(price.minor * _PRICE_SCALE // price.per_amount, _COST_MAX)
     return (UNIT_NUMBER[lot.unit] << _PRICE_BITS | cost) << _SLOT_BITS | slot
 
 
@@ -337,13 +343,13 @@ def marked_rows(side: Side, slots: NDArray[np.uint32], rows: Rows, rest: Rows) -
 
     `rows` and `rest` are the `MATCHED` and `REST` rows of `slots`.
     """
-    changes = np.isnan(rows["minor"])
-    minor = np.where(changes, 0, rows["minor"]).astype(np.int64)
-    cost = np.minimum(minor * _STEPS // rows["per_amount"].astype(np.int64), _DEAREST)
-    cost[changes] = _kindest(side)
+    is_variable = np.isnan(rows["minor"])
+    minor = np.where(is_variable, 0, rows["minor"]).astype(np.int64)
+    cost = np.minimum(minor * _PRICE_SCALE // rows["per_amount"].astype(np.int64), _COST_MAX)
+    cost[is_variable] = _wildcard_cost(side)
     marks = rest["unit"].astype(np.uint64) << np.uint64(_PRICE_BITS) | cost.astype(np.uint64)
-    found: Marked = marks << np.uint64(_SLOT_BITS) | slots
-    return found
+    marked_slots: Marked = marks << np.uint64(_SLOT_BITS) | slots
+    return marked_slots
 
 
 def suiting(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
@@ -355,20 +361,20 @@ def suiting(lots: Marked, lot: BookLot, now_ms: int) -> Marked:
     price = lot.price
     minor, per_amount = price.minor_at(now_ms), price.per_amount
     # Totals are rounded up, so allow a margin of one minor unit on the unit price.
-    least, most = 0, _DEAREST
+    min_cost, max_cost = 0, _COST_MAX
     if lot.side == Side.REQUEST:
-        most = min((minor + per_amount) * _STEPS // per_amount, _DEAREST)
+        max_cost = min((minor + per_amount) * _PRICE_SCALE // per_amount, _COST_MAX)
     else:
-        least = min(max(minor - per_amount, 0) * _STEPS // per_amount, _DEAREST)
+        min_cost = min(max(minor - per_amount, 0) * _PRICE_SCALE // per_amount, _COST_MAX)
     unit = UNIT_NUMBER[lot.unit] << _PRICE_BITS
     # Range check by unsigned subtraction: values below the lower bound wrap around and exceed the
     # upper bound.
-    above = lots - np.uint64((unit | least) << _SLOT_BITS)
-    within = above < np.uint64((most - least + 1) << _SLOT_BITS)
+    offsets = lots - np.uint64((unit | min_cost) << _SLOT_BITS)
+    within = offsets < np.uint64((max_cost - min_cost + 1) << _SLOT_BITS)
     if lot.kind is not None:
-        others = comparable(lot)
-        others[UNIT_NUMBER[lot.unit]] = False
-        within |= others[units_of(lots)]
+        other_units = comparable(lot)
+        other_units[UNIT_NUMBER[lot.unit]] = False
+        within |= other_units[units_of(lots)]
     # Twice as fast as boolean indexing, which mispredicts a branch for every third listing.
     return lots.take(within.nonzero()[0])
 
@@ -383,5 +389,5 @@ def units_of(lots: Marked) -> NDArray[np.uint8]:
     return (lots >> np.uint64(_SLOT_BITS + _PRICE_BITS)).astype(np.uint8)
 
 
-def _kindest(side: Side) -> int:
-    return 0 if side == Side.OFFER else _DEAREST
+def _wildcard_cost(side: Side) -> int:
+    return 0 if side == Side.OFFER else _COST_MAX

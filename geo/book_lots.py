@@ -96,7 +96,7 @@ def in_book(
     Raises:
         RemoteError: a time, quantity, cell or category is invalid.
     """
-    _check(at_ms, until_ms, remaining)
+    _check_ranges(at_ms, until_ms, remaining)
     if said.carriage is not None:
         peer_cell(said.carriage.to)
     offer = said if isinstance(said, Offer) else None
@@ -126,7 +126,7 @@ def in_book(
     )
 
 
-def _check(at_ms: int, until_ms: int, remaining: int) -> None:
+def _check_ranges(at_ms: int, until_ms: int, remaining: int) -> None:
     """Reject values too large for the book: entry facts have up to 64 bits, but columns only 63."""
     if not (0 <= at_ms <= AMOUNT_MAX and 0 <= until_ms <= AMOUNT_MAX):
         raise RemoteError(Code.BAD_FIELD, "a time beyond all calendars")
