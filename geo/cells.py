@@ -1,8 +1,8 @@
-"""Places as H3 cells, held as integers: from degrees and text, upwards, and how far apart.
+"""H3 cells as integers: parsing, hierarchy, distances, neighbourhoods and coarsening for privacy.
 
-H3's own exceptions stay here. A cell that a peer sent goes through `peer_cell`, one that a
-person typed through `parse_place`; every other function takes a cell that passed one of
-them, and a wrong one is a bug of ours.
+H3's own exceptions do not escape this module. Validate a cell from a peer with `peer_cell`, and
+user input with `parse_place`. All other functions assume a valid cell, so passing an invalid one is
+a bug in the caller.
 """
 
 from __future__ import annotations
@@ -22,39 +22,53 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import CELL_RESOLUTION_MAX, CELL_RESOLUTION_MIN, TOPIC_RESOLUTION
 
 WIDE_RESOLUTION: Final = 4
-"""Who listens widely listens like all homes of such a cell, seven times a topic: to 19 topics."""
+"""H3 resolution to which a node's location is coarsened when it uses wide subscriptions.
+
+Such a cell has seven times the area of a topic cell. All nodes in it subscribe to the same 19
+topics.
+"""
 
 TOPIC_RING_K: Final = 1
-"""The own topic and its neighbours: a home beside an edge hears the other side."""
+"""Number of rings of neighbouring topic cells that a node subscribes to besides its own.
+
+With one ring, a node near the edge of its cell also receives listings from across the edge.
+"""
 
 EARTH_RADIUS_M: Final = 6_371_007.180918475
-"""The mean radius that H3 itself reckons with (WGS 84 authalic)."""
+"""The Earth's mean radius in metres, as used by H3 (the WGS 84 authalic radius)."""
 PUBLISHED_RESOLUTION: Final = 8
-"""Where a lot says it is unless its author chooses otherwise: 0.74 km2."""
+"""Default H3 resolution of a listing's published location. A cell covers about 0.74 km²."""
 
 _EDGE_M: Final[tuple[float, ...]] = tuple(
     h3.average_hexagon_edge_length(at, "m") for at in range(16)
 )
 _EDGE_STRETCH: Final = 1.12
-"""A cell's farthest corner, in average edges: at most 1.102 in 20,000 cells and all pentagons."""
+"""Upper bound on the distance from a cell's centre to a corner, in average edge lengths.
+
+The maximum measured over 20,000 cells and all pentagons is 1.102.
+"""
 _CELL_TEXT: Final = re.compile(r"(?:0x)?([0-9a-f]{15,16})", re.IGNORECASE)
 _UINT64_MAX: Final = 2**64 - 1
 
 
 def is_cell(value: object) -> bool:
-    """Return whether `value` is the integer of a valid H3 cell, of any resolution."""
+    """Return whether `value` is an integer that is a valid H3 cell of any resolution."""
     return type(value) is int and 0 <= value <= _UINT64_MAX and bool(h3.is_valid_cell(value))
 
 
 def is_peer_cell(value: object) -> bool:
-    """Return whether `value` is a cell as `peer_cell` takes it."""
+    """Return whether `value` is a valid H3 cell with a resolution that the protocol allows."""
     return is_cell(value) and (
         CELL_RESOLUTION_MIN <= h3.get_resolution(value) <= CELL_RESOLUTION_MAX
     )
 
 
 def peer_cell(value: object) -> int:
-    """Return `value`, a cell from a peer, if it may stand in a lot."""
+    """Validate a listing's H3 cell received from a peer, and return it unchanged.
+
+    Raises:
+        RemoteError: `value` is not a valid cell, or is coarser than a topic cell.
+    """
     if not isinstance(value, int) or not is_cell(value):
         raise RemoteError(Code.BAD_FIELD, "a place that is no cell")
     if not CELL_RESOLUTION_MIN <= h3.get_resolution(value) <= CELL_RESOLUTION_MAX:
@@ -63,7 +77,11 @@ def peer_cell(value: object) -> int:
 
 
 def cell_at(latitude: float, longitude: float, resolution: int = PUBLISHED_RESOLUTION) -> int:
-    """Return the cell of `resolution` (0 to 15) that holds a point in degrees."""
+    """Return the H3 cell of `resolution` (0 to 15) that contains a point given in degrees.
+
+    Raises:
+        UsageError: the latitude, longitude or resolution is out of range.
+    """
     if not (math.isfinite(latitude) and -90 <= latitude <= 90):
         raise UsageError(
             _("{latitude} is no latitude.", latitude=latitude),
@@ -83,7 +101,13 @@ def cell_at(latitude: float, longitude: float, resolution: int = PUBLISHED_RESOL
 
 
 def parse_place(text: str, resolution: int = PUBLISHED_RESOLUTION) -> int:
-    """Return the cell that `text` names: "52.375,4.884" at `resolution`, or a cell as it is."""
+    """Parse coordinates such as "52.375,4.884", or a hexadecimal H3 index, into a cell.
+
+    Coordinates give a cell of `resolution`. An H3 index keeps its own resolution.
+
+    Raises:
+        UsageError: `text` is neither valid coordinates nor a valid cell.
+    """
     plain = text.strip()
     if cell := _CELL_TEXT.fullmatch(plain):
         return parse_cell(cell[1])
@@ -99,7 +123,11 @@ def parse_place(text: str, resolution: int = PUBLISHED_RESOLUTION) -> int:
 
 
 def parse_cell(text: str) -> int:
-    """Return the cell whose hexadecimal text is `text`."""
+    """Parse a hexadecimal H3 index.
+
+    Raises:
+        UsageError: `text` is not a valid cell.
+    """
     written = _CELL_TEXT.fullmatch(text.strip())
     value = int(written[1], 16) if written else -1
     if not is_cell(value):
@@ -111,57 +139,57 @@ def parse_cell(text: str) -> int:
 
 
 def cell_text(cell: int) -> str:
-    """Return `cell` in H3's usual text form, hexadecimal."""
+    """Format `cell` in H3's standard hexadecimal notation."""
     return f"{cell:x}"
 
 
 def resolution_of(cell: int) -> int:
-    """Return the resolution of `cell`, 0 (widest) to 15."""
+    """Return the H3 resolution of `cell`, from 0 (coarsest) to 15."""
     return int(h3.get_resolution(cell))
 
 
 def parent_at(cell: int, resolution: int) -> int:
-    """Return the cell of `resolution` above `cell`, or `cell` where it is as coarse or coarser."""
+    """Return the ancestor of `cell` at `resolution`, or `cell` itself if it is not finer than that."""
     if h3.get_resolution(cell) <= resolution:
         return cell
     return int(h3.cell_to_parent(cell, resolution))
 
 
 def topic_cell(cell: int) -> int:
-    """Return the cell whose gossip topic a lot at `cell` belongs to."""
+    """Return the topic cell that determines the gossip topic of a listing located in `cell`."""
     return parent_at(cell, TOPIC_RESOLUTION)
 
 
 @lru_cache(maxsize=PLACES_REMEMBERED)
 def index_cell(cell: int, resolution: int) -> int:
-    """Return the cell of `resolution` that holds the centre of `cell`, finer or coarser."""
+    """Return the cell of `resolution`, finer or coarser, that contains the centre of `cell`."""
     latitude, longitude = h3.cell_to_latlng(cell)
     return int(h3.latlng_to_cell(latitude, longitude, resolution))
 
 
 def corners_of(cell: int) -> list[tuple[float, float]]:
-    """Return the corners of `cell` in order: latitude and longitude in degrees."""
+    """Return the corners of `cell` in boundary order, as (latitude, longitude) in degrees."""
     return [(latitude, longitude) for latitude, longitude in h3.cell_to_boundary(cell)]
 
 
 def centre_of(cell: int) -> tuple[float, float]:
-    """Return the centre of `cell`: latitude and longitude in degrees."""
+    """Return the centre of `cell` as (latitude, longitude) in degrees."""
     latitude, longitude = h3.cell_to_latlng(cell)
     return latitude, longitude
 
 
 @lru_cache(maxsize=PLACES_REMEMBERED)
 def unit_vector(cell: int) -> tuple[float, float, float]:
-    """Return the centre of `cell` as a point on the unit sphere: x, y, z."""
+    """Return the centre of `cell` as a point (x, y, z) on the unit sphere."""
     latitude, longitude = map(math.radians, h3.cell_to_latlng(cell))
     ring = math.cos(latitude)
     return ring * math.cos(longitude), ring * math.sin(longitude), math.sin(latitude)
 
 
 def distance_m(one: int, other: int) -> int:
-    """Return whole metres between the centres of two cells, along the great circle.
+    """Return the great-circle distance between the centres of two cells, in whole metres.
 
-    Rounded, so that machines whose trigonometry differs in the last bit agree.
+    Rounding makes machines agree even if their trigonometric functions differ in the last bit.
     """
     if one == other:
         return 0
@@ -170,52 +198,59 @@ def distance_m(one: int, other: int) -> int:
 
 
 def area_km2(cell: int) -> float:
-    """Return the area of `cell`, square kilometres."""
+    """Return the area of `cell` in square kilometres."""
     return float(h3.cell_area(cell, "km^2"))
 
 
 def edge_m(resolution: int) -> float:
-    """Return the average edge of a cell of `resolution`, metres."""
+    """Return the average edge length of a cell of `resolution`, in metres."""
     return _EDGE_M[resolution]
 
 
 def reach_of_cell_m(resolution: int) -> float:
-    """Return how far the farthest point of any cell of `resolution` is from its centre, metres."""
+    """Return an upper bound in metres on the centre-to-corner distance of cells of `resolution`."""
     return _EDGE_STRETCH * _EDGE_M[resolution]
 
 
 @lru_cache(maxsize=PLACES_REMEMBERED)
 def spread_m(cell: int) -> int:
-    """Return how far from its centre a lot at `cell` may be without that being counted, metres.
+    """Return the location uncertainty, in metres, that matching allows for a listing in `cell`.
 
-    0 for cells as fine as lots are published by default. A coarser one says "somewhere in
-    here": its author hid among few, and is given the benefit of the doubt.
+    This is 0 for cells of the default resolution or finer, and the average edge length for coarser
+    cells. An author in a sparsely populated area publishes a coarser cell for privacy, and gets the
+    benefit of the doubt about the distance.
     """
     return spread_at_m(h3.get_resolution(cell))
 
 
 def spread_at_m(resolution: int) -> int:
-    """Return the spread of a cell of `resolution`: its average edge, or 0."""
+    """Return the location uncertainty of a cell of `resolution`, in metres.
+
+    This is the average edge length, or 0 for `PUBLISHED_RESOLUTION` and finer.
+    """
     return 0 if resolution >= PUBLISHED_RESOLUTION else round(_EDGE_M[resolution])
 
 
-# Rings of cells: who is near, and which topics a home listens to.
+# Neighbourhoods of cells, and the topics that a node subscribes to.
 #
-# Twelve cells of each resolution are pentagons. `grid_disk` walks round them where the faster
-# ring functions give up, so everything here is made of disks.
+# Twelve cells at each resolution are pentagons. `grid_disk` handles them, whereas H3's faster ring
+# functions fail, so everything here is built from disks.
 
 _SPACING_MAX: Final = 1.12 * 3**0.5
-"""Centres of neighbours, in average edges: at most 1.103 x sqrt(3) apart in 20,000 cells."""
+"""Upper bound on the distance between the centres of adjacent cells, in average edge lengths.
+
+The maximum measured over 20,000 cells is 1.103 * sqrt(3).
+"""
 
 
 def disk(cell: int, ring_k: int) -> tuple[int, ...]:
-    """Return the cells within `ring_k` steps of `cell`, itself among them, ascending."""
+    """Return the cells within `ring_k` grid steps of `cell`, including `cell`, in ascending order."""
     assert 0 <= ring_k <= RING_K_MAX
     return tuple(sorted(h3.grid_disk(cell, ring_k)))
 
 
 def ring(cell: int, ring_k: int) -> tuple[int, ...]:
-    """Return the cells exactly `ring_k` steps from `cell`, ascending."""
+    """Return the cells exactly `ring_k` grid steps from `cell`, in ascending order."""
     if ring_k == 0:
         return (cell,)
     inner = set(h3.grid_disk(cell, ring_k - 1))
@@ -223,30 +258,35 @@ def ring(cell: int, ring_k: int) -> tuple[int, ...]:
 
 
 def topics_around(home: int, *, wide: bool = False) -> tuple[int, ...]:
-    """Return the topic cells that a node at `home` subscribes to: its own and the ring around.
+    """Return the topic cells that a node located in the cell `home` subscribes to.
 
-    Their middle tells the topic cell of the home. With `wide`, all homes in one cell of
-    WIDE_RESOLUTION subscribe to the same: to what any of them would, and no more can be told.
+    By default these are the node's own topic cell and the ring around it, which reveals that topic
+    cell to peers. With `wide`, all nodes in one cell of `WIDE_RESOLUTION` subscribe to the union of
+    their default topics, which reveals only that larger cell.
     """
     return disk(told_topic(home, wide=wide), TOPIC_RING_K + wide)
 
 
 def told_topic(home: int, *, wide: bool = False) -> int:
-    """Return the topic cell that a node at `home` is known to be in, or around."""
+    """Return the topic cell at the centre of the subscriptions of a node located in `home`.
+
+    This is the location that peers can infer. It is the node's own topic cell or, with `wide`, the
+    central topic cell of the enclosing cell of `WIDE_RESOLUTION`.
+    """
     if not wide or resolution_of(home) < WIDE_RESOLUTION:
         return topic_cell(home)
-    # A cell's children are the one in its middle and the ring around that.
+    # A cell's children are its centre child and the ring around that child.
     return int(h3.cell_to_center_child(parent_at(home, WIDE_RESOLUTION), TOPIC_RESOLUTION))
 
 
 def cover(cell: int, radius_m: int) -> tuple[int, ...] | None:
-    """Return the cells of the resolution of `cell` with a point within `radius_m` of its centre.
+    """Return the cells, at the resolution of `cell`, that come within `radius_m` of its centre.
 
-    A few that miss the circle by less than their own size are among them. None where that
-    takes more than `RING_K_MAX` rings: looking through everything is then the cheaper way.
+    The result may include a few cells that miss the circle by less than their own size. Returns
+    None if the search needs more than `RING_K_MAX` rings, in which case a full scan is cheaper.
 
-    A way to a point in the circle crosses every ring before the point's own, inside the
-    circle, so the first ring that has nothing of it ends the search.
+    The search stops at the first ring that lies entirely outside the circle, because a straight
+    path to any point in the circle crosses all inner rings inside the circle.
     """
     farthest_m = radius_m + reach_of_cell_m(resolution_of(cell))
     if farthest_m > RING_K_MAX * _SPACING_MAX * edge_m(resolution_of(cell)):
@@ -268,18 +308,30 @@ def cover(cell: int, radius_m: int) -> tuple[int, ...] | None:
     return None
 
 
-# How finely a place may be told: never finer than a crowd to stand in.
+# Coarsening of published locations (k-anonymity).
 #
-# A cell in which only one author is ever seen names that author's house. So a lot goes out at the
-# finest cell, from the default upward, in which enough authors are visible.
+# A cell in which only one author is ever seen identifies that author's house. A listing is
+# therefore published in the finest cell, starting at the default resolution, in which enough
+# authors are visible.
 
 LEVELS: Final = tuple(range(PUBLISHED_RESOLUTION, TOPIC_RESOLUTION - 1, -1))
-"""Resolutions tried, the finest first. Topics are of the last, so nothing coarser is tried."""
+"""The H3 resolutions at which a location may be published, finest first.
+
+The last is the resolution of topic cells, so no coarser one is allowed.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Coarsened:
-    """The cell to publish, how many authors share it, and why it is that one."""
+    """The cell chosen by `coarsen` for publishing a location.
+
+    Attributes:
+        cell: the cell to publish.
+        resolution: the H3 resolution of that cell.
+        authors: the number of authors visible in that cell.
+        enough: whether `authors` reaches the required minimum.
+        reason: a human-readable explanation of the choice.
+    """
 
     cell: int
     resolution: int
@@ -289,11 +341,11 @@ class Coarsened:
 
 
 def authors_by_cell(sightings: Iterable[tuple[int, bytes]]) -> dict[int, int]:
-    """Return how many authors are visible in each cell of each level.
+    """Count the distinct authors visible in each cell, at every resolution in `LEVELS`.
 
     Args:
-        sightings: (published cell, author); an author seen twice counts once. One published
-            at a coarse cell counts in that and in the coarser, being nowhere finer.
+        sightings: (published cell, author) pairs. A sighting counts towards its own cell and that
+            cell's ancestors, but not towards finer cells.
     """
     seen: dict[int, set[bytes]] = {}
     for cell, author in sightings:
@@ -304,12 +356,14 @@ def authors_by_cell(sightings: Iterable[tuple[int, bytes]]) -> dict[int, int]:
 
 
 def coarsen(cell: int, authors: Mapping[int, int], k_authors: int) -> Coarsened:
-    """Return the finest cell above `cell` in which at least `k_authors` authors are visible.
+    """Choose the finest cell containing `cell` in which at least `k_authors` authors are visible.
+
+    If even the topic cell has too few authors, it is returned with `enough=False`.
 
     Args:
-        cell: where the lot is; cells finer than the default are raised to it first.
-        authors: authors by cell, as `authors_by_cell` counts them; a missing cell has none.
-        k_authors: how many make a crowd.
+        cell: the listing's location. The result is never finer than `PUBLISHED_RESOLUTION`.
+        authors: the number of authors per cell, from `authors_by_cell`. A missing cell counts as 0.
+        k_authors: the minimum size of the anonymity set.
     """
     start = parent_at(cell, PUBLISHED_RESOLUTION)
     finest = resolution_of(start)

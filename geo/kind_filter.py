@@ -1,4 +1,4 @@
-"""Which lots of a book are of a kind, in arrays: `kinds.is_same`, of many lots at once."""
+"""Filtering of order book rows by product type: the vectorised form of `product_kinds.is_same`."""
 
 from __future__ import annotations
 
@@ -27,16 +27,17 @@ Mask = NDArray[np.bool_]
 
 
 def labels_for(lot: BookLot, *, has_unnamed: bool) -> list[str]:
-    """Return the labels under which lots stand that may be of the kind of `lot`, of the other side.
+    """Return the index labels to search for listings that may match the product type of `lot`.
 
     Args:
-        lot: an offer or a request.
-        has_unnamed: whether there are lots whose names nobody has looked at.
+        lot: the offer or request to find counterparts for.
+        has_unnamed: whether the searched book has listings with unclassified names. These can only
+            be found by category.
     """
     is_asked = lot.side == Side.REQUEST
     labels: list[str] = []
     if lot.kind is not None and is_asked:
-        # What lies in a category stands under many labels; what is near is sooner looked through.
+        # A whole category spans many labels, so scanning all nearby listings is faster.
         same = [EVERYTHING] if is_whole(lot.kind) else map(kind_label, serving_as(lot.kind))
         labels = [*same]
     elif lot.kind is not None:
@@ -47,20 +48,24 @@ def labels_for(lot: BookLot, *, has_unnamed: bool) -> list[str]:
 
 
 def are_labels_enough(lot: BookLot, *, has_unnamed: bool) -> bool:
-    """Tell whether all lots under `labels_for` are of the kind of `lot`."""
+    """Return whether every listing under the labels from `labels_for` matches the type of `lot`.
+
+    If not, the caller must also filter the candidates with `same_kind`. `has_unnamed` says whether
+    the searched book has listings with unclassified names.
+    """
     if lot.kind is None:
         return True
     return not (has_unnamed or is_unknown(lot.kind) or is_whole(lot.kind))
 
 
 def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers[str]) -> Mask:
-    """Tell of each of `rows`, of the other side, whether it is of the kind of `lot`.
+    """Return a mask of the `rows` whose product type matches that of the listing `lot`.
 
     Args:
-        rows: `REST` of the lots.
+        rows: the `REST` rows of listings on the opposite side from `lot`.
         lot: an offer or a request.
-        categories: what the numbers of their categories stand for.
-        kinds: likewise, of their kinds.
+        categories: the interning table for the category numbers in `rows`.
+        kinds: the interning table for the kind numbers in `rows`.
     """
     is_asked = lot.side == Side.REQUEST
 
@@ -99,12 +104,15 @@ def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers
 def in_category(
     rows: Rows, asked: AskedCategory, categories: Numbers[str], kinds: Numbers[str]
 ) -> Mask:
-    """Tell of each of `rows` whether `asked` takes it; arguments as in `same_kind`."""
+    """Return a mask of the `rows` that belong to the category filter `asked`.
+
+    This is the vectorised form of `AskedCategory.takes`. The other arguments are as in `same_kind`.
+    """
     chosen = _among(rows["category"], categories, lambda word: takes_in(asked.category, word))
-    # Of what has an unknown name, its category alone says where it lies.
+    # A listing whose name is not in the lexicon is matched by its category alone.
     known = np.where(rows["letters"][:, 0] > 0, 0, rows["kind"])
     wide = asked.kind.removesuffix(SEPARATOR) if is_whole(asked.kind) else ""
-    # Most kinds lie elsewhere, and that is soon told.
+    # A cheap pre-check that rules out most kinds.
     may_be = (lambda kind: kind.startswith(wide)) if wide else serving_as(asked.kind).__contains__
     return chosen | _among(
         known, kinds, lambda kind: may_be(kind) and is_of(kind, kind, asked.kind)
@@ -112,8 +120,8 @@ def in_category(
 
 
 def _among(numbers: NDArray[np.uint32], words: Numbers[str], suits: Callable[[str], bool]) -> Mask:
-    """Tell of each number whether its word suits; 0 has none."""
-    # By a table of all numbers: to sort thousands of rows would take ten times as long.
+    """Return a mask of the `numbers` whose interned value satisfies `suits`. 0 never matches."""
+    # Deduplicate with a lookup table, because sorting thousands of rows takes ten times as long.
     there = np.zeros(int(numbers.max(initial=0)) + 1, np.bool_)
     there[numbers] = True
     at = np.flatnonzero(there)
@@ -122,7 +130,7 @@ def _among(numbers: NDArray[np.uint32], words: Numbers[str], suits: Callable[[st
 
 
 def _alike(rows: Rows, kind: str, kinds: Numbers[str]) -> Mask:
-    """Tell of each of `rows` whether its unknown name is written like `kind`."""
+    """Return a mask of the `rows` whose name is not in the lexicon and is spelt like `kind`."""
     own, letters = np.array(letters_of(kind), np.uint64), rows["letters"]
     shared = np.bitwise_count(letters & own).sum(axis=1)
     fewest = np.minimum(np.bitwise_count(letters).sum(axis=1), np.bitwise_count(own).sum())
@@ -131,7 +139,7 @@ def _alike(rows: Rows, kind: str, kinds: Numbers[str]) -> Mask:
 
 
 def categories_under(label: str, side: Side, categories: Numbers[str]) -> list[int]:
-    """Return the numbers of the categories whose lots stand under `label`."""
+    """Return the interned numbers of the categories whose listings are indexed under `label`."""
     if side == Side.REQUEST:
         return [number] if (number := categories.find(label)) else []
     return [number for word, number in categories.items() if (word + "/").startswith(label)]
@@ -140,7 +148,10 @@ def categories_under(label: str, side: Side, categories: Numbers[str]) -> list[i
 def rows_under(
     labels: Iterable[str], side: Side, rest: Rows, categories: Numbers[str], kinds: Numbers[str]
 ) -> Slots:
-    """Return the slots under any of `labels` by a pass over all rows, some 10 ms a million."""
+    """Return the slots of the listings that have any of the index `labels`, by a full scan.
+
+    The scan takes about 10 ms per million rows.
+    """
     category, found = rest["category"], np.zeros(len(rest), np.bool_)
     for label in labels:
         if label == EVERYTHING:

@@ -1,4 +1,4 @@
-"""What a name means: which thing of the list, which category, how surely."""
+"""Classification of a listing's name into a product, a category and a confidence."""
 
 from __future__ import annotations
 
@@ -20,51 +20,73 @@ from passby.geo.lexicon.stemming import edits, stem, words
 from passby.geo.lexicon.title_matcher import Adverts, Found
 
 NAME_LETTERS_READ: Final = 200
-"""Of a longer name only the beginning is read: the thing stands there, and each word costs time."""
+"""Maximum number of characters of a name that are classified.
+
+The product is usually named at the start, and each further word costs time.
+"""
 
 CATEGORIES_CALLED: Final = 4
-"""Categories whose names of things are kept at hand, some 100 kB each: a list shows a few."""
+"""Maximum number of categories whose product display names are cached, at about 100 kB each.
+
+A list of results usually shows only a few categories.
+"""
 
 NAMES_REMEMBERED: Final = 2**15
-"""Names whose meaning is kept at hand, some 400 bytes each: offers of a town share most of them."""
+"""Maximum number of names whose classification is cached, at about 400 bytes each.
+
+The offers in a town share most of their names.
+"""
 
 SAME: Final = 0.7
-"""From here on two names tell one thing, and offers match wishes."""
+"""Minimum confidence for two names to count as the same product, so that listings match."""
 SURE: Final = 0.85
-"""From here on a node may buy by itself."""
+"""Minimum confidence in a name's classification for the node to buy automatically."""
 _OVERRULED: Final = 0.6
-"""What is left of a meaning when a list that counts more gives the name another."""
+"""Factor applied to a lexicon's confidences for a name that a higher-priority lexicon defines."""
 _AS_SURE: Final = 0.05
-"""Meanings of one name that are as close as this are both meant: "pan" is a pot and a bread."""
+"""Maximum confidence gap at which two meanings of a name count as equally likely.
+
+For example, "pan" is both a cooking pot and Spanish for bread.
+"""
 _KIN: Final = 0.3
 _LETTERS: Final = 0.3
-"""How names rank that mean no common thing: by a common category, and by their letters."""
+"""Weight of spelling similarity when ranking two names that do not mean the same product.
+
+`_KIN` is the corresponding weight of a shared category.
+"""
 CATEGORY_SURE: Final = 0.7
-"""From here on a category is taken; below, the person is asked."""
+"""Minimum confidence for a guessed category to be used. Below it, the user is asked."""
 _ANYTHING: Final = frozenset(
     ["something", "anything", "things", "stuff", "etwas", "sachen", "iets", "spullen", "algo"]
 )
-"""Who says one of these with the name of a category wants whatever lies in it; "a car" is a car."""
+"""Words that turn a category name into a request for anything in that category.
+
+"Car stuff" means the whole category, whereas "a car" means a car.
+"""
 _WHOSE: Final = frozenset(["my", "our"])
 
 
 class Meaning(NamedTuple):
-    """What a name means."""
+    """The classification of a listing's name: product, category and confidence."""
 
     thing: str | None
-    """Its category and its name, as in "tools/ladder"; None when it is less sure than `SAME`."""
+    """The product ID, such as "tools/ladder", or None if the confidence is below `SAME`."""
     category: str | None
-    """Its category, as in "tools"; None below `CATEGORY_SURE`, and when it may be one of two."""
+    """The top-level category, such as "tools", or None if it is uncertain.
+
+    That is the case if a guess is below `CATEGORY_SURE` or the product fits two categories.
+    """
     likeness: float
-    """How surely the name means the thing, or the category where there is no thing; 0 to 1."""
+    """The confidence in the product, or in the category if there is no product, from 0 to 1."""
 
 
 class ThingNames:
-    """The things of a list, to be found by any of their names.
+    """A product lexicon that classifies and compares listing names.
 
     Args:
-        readers: one for each list; what an earlier list says counts more.
-        whole: what means a whole category and no thing in it, by `_whole_key`, and the category.
+        readers: one matcher for each underlying name list, highest priority first.
+        whole: maps phrases that mean a whole category, normalised by `_whole_key`, to that
+            category.
     """
 
     def __init__(self, readers: tuple[Adverts, ...], whole: dict[str, str]) -> None:
@@ -73,11 +95,14 @@ class ThingNames:
         self._read = lru_cache(maxsize=NAMES_REMEMBERED)(self._read_anew)
 
     def meaning(self, name: str) -> Meaning:
-        """Return what `name` means; a name that says nothing means nothing, at likeness 0."""
+        """Classify `name` into a product and a category.
+
+        A name without any recognisable word gets neither, and a confidence of 0.
+        """
         found = self._read(name[:NAME_LETTERS_READ])
         thing, likeness = next(iter(found.things.items()), ("", 0.0))
         if likeness >= SAME and thing != f"{found.category}/":
-            # Basil is food and a plant: which is meant here, the person says.
+            # Leave the category to the user if it is ambiguous: basil is both food and a plant.
             categories = {
                 other.partition("/")[0]
                 for other, sure in found.things.items()
@@ -89,14 +114,14 @@ class ThingNames:
         return Meaning(None, category, found.sure)
 
     def whole_category(self, name: str) -> str | None:
-        """Return the category that somebody means as a whole who writes `name`, as in "tools"."""
+        """Return the category that `name` denotes as a whole, such as "tools", or None."""
         return self._whole.get(_whole_key(name[:NAME_LETTERS_READ]))
 
     def same(self, one: str, other: str) -> float:
-        """Return how surely two names mean one thing, from 0 to 1.
+        """Return the confidence, from 0 to 1, that two names refer to the same product.
 
-        Names that the list does not know are compared by their letters. Below `SAME` the figure
-        ranks what is shown, and decides nothing.
+        Names that are not in the lexicon are compared by spelling. A result below `SAME` is only
+        useful for ranking and does not make a match.
         """
         one, other = one[:NAME_LETTERS_READ], other[:NAME_LETTERS_READ]
         first, second = self._read(one), self._read(other)
@@ -111,9 +136,10 @@ class ThingNames:
         return max(shared, distant, letters)
 
     def with_lines(self, lines: Sequence[ThingLine]) -> ThingNames:
-        """Return these names and those of `lines`, which count more where both have a name.
+        """Return this lexicon extended with `lines`, which take priority for names in both.
 
-        A line with the category and first name of a listed thing gives that thing more names.
+        A line with the same category and first name as an existing product adds names to that
+        product.
         """
         if not lines:
             return self
@@ -137,7 +163,7 @@ class ThingNames:
 
 
 def _shared(mine: dict[str, float], theirs: dict[str, float]) -> float:
-    """Return how surely what `mine` means above all is also meant by `theirs`."""
+    """Return the confidence that one of the top products in `mine` is also among `theirs`."""
     top = max(mine.values(), default=0.0)
     return max(
         (
@@ -154,7 +180,7 @@ def _key(name: str) -> str:
 
 
 def _whole_key(name: str) -> str:
-    """Return one key for "garden things" and "something for our garden"."""
+    """Normalise a phrase so that "garden things" and "something for our garden" get the same key."""
     said = words(name)
     if _ANYTHING.isdisjoint(said):
         return "".join(map(stem, said))
@@ -170,47 +196,50 @@ _FOLDER: Final = files("passby.geo.lexicon")
 
 
 def _table(name: str) -> list[list[str]]:
-    """Return the words in each line of a shipped table."""
+    """Read a table from the package's data directory, and return the words of each line."""
     text = (_FOLDER / f"data/{name}.txt").read_text("utf-8")
     return [line.split() for line in text.splitlines() if not line.startswith("#")]
 
 
 @cache
 def alike_things() -> list[list[str]]:
-    """Return the groups of listed things that serve as one another."""
+    """Return the groups of lexicon products that can substitute for one another."""
     return _table("alike")
 
 
 @cache
 def _border_things() -> frozenset[str]:
-    """Return the things that people look for in either of two categories."""
+    """Return the products that people look for in either of two categories."""
     return frozenset(thing for thing, *_ in _table("borders"))
 
 
 @cache
 def listed_categories() -> tuple[str, ...]:
-    """Return the top categories of the shipped list, in order."""
+    """Return the top-level categories of the built-in lexicon, sorted by name."""
     return tuple(sorted(file.name[: -len(".txt")] for file in (_FOLDER / "things").iterdir()))
 
 
 def is_listed(category: str) -> bool:
-    """Tell whether the shipped list knows what lies in a category."""
+    """Return whether the built-in lexicon covers the top-level category of `category`."""
     return category.partition("/")[0] in listed_categories()
 
 
 def listed_text(category: str) -> str:
-    """Return the lines of a listed category, as `read_lines` gives them."""
+    """Return the text of a category's built-in lexicon file, in the format of `read_lines`."""
     return (_FOLDER / f"things/{category}.txt").read_text("utf-8")
 
 
 def whole_lines() -> list[ThingLine]:
-    """Return the names of whole categories; each thing is one, as "tools/tools"."""
+    """Return the built-in phrases that denote whole categories, as one line per category.
+
+    Each line's product ID starts with its category, as in "tools/tools".
+    """
     return read_lines((_FOLDER / "data/whole.txt").read_text("utf-8"))
 
 
 @cache
 def shipped_names() -> ThingNames:
-    """Return the names of the shipped list; it is read once and kept."""
+    """Return the built-in product lexicon, which is loaded on first use and then cached."""
     things: list[str] = []
     texts = []
     for category in listed_categories():
@@ -229,18 +258,18 @@ def shipped_names() -> ThingNames:
     return ThingNames((Adverts(listed, beside, _table("makers")),), whole)
 
 
-# What a thing of the list, or a whole category, is called in a language.
+# Display names of products and categories in each language.
 
 Names = dict[str, tuple[str, ...]]
-"""Thing -> its first name in each of `LANGUAGES`, "" where the list has none."""
+"""Maps a product ID to its primary name in each of `LANGUAGES`, or "" where it has none."""
 
 
 def called(thing: str, language: str) -> str | None:
-    """Return the commonest name of a thing; None for what the list does not know.
+    """Return a product's display name in a language, or None if it is not in the lexicon.
 
     Args:
-        thing: its category and name, as in "tools/ladder"; "tools/" is the whole category.
-        language: one of `LANGUAGES`; in any other, and where a name is missing, it is English.
+        thing: a product ID such as "tools/ladder", or a whole category such as "tools/".
+        language: one of `LANGUAGES`. Other languages and missing names fall back to English.
     """
     category, _, name = thing.partition(SEPARATOR)
     if not is_listed(category):
@@ -253,7 +282,10 @@ def called(thing: str, language: str) -> str | None:
 
 @lru_cache(maxsize=CATEGORIES_CALLED)
 def names_in(category: str) -> Names:
-    """Return the names of all things in a listed category; those of whole categories for ""."""
+    """Return the primary names, in every language, of all products in a built-in category.
+
+    If `category` is empty, returns the names of the categories themselves.
+    """
     if category:
         return _first_names(
             (line.thing, line) for line in read_lines(listed_text(category), category)

@@ -1,4 +1,8 @@
-"""A list of things, ready to be asked: whose name is this, and where does this word occur?"""
+"""Parsing and indexing of the product lexicon.
+
+The index finds the products that have a given name, and counts how often each word occurs in each
+category. A *thing* is a product, and a *way* is one of its names.
+"""
 
 from __future__ import annotations
 
@@ -15,39 +19,47 @@ from passby.geo.limits import WAY_LENGTH_MAX
 from passby.protocol.errors import UsageError
 
 WAYS_OF_A_THING_MAX: Final = 60
-"""Names of one thing in five languages: three times what the longest shipped line has."""
+"""Maximum number of names for one product, across all five languages.
+
+This is three times as many as the longest built-in line has.
+"""
 
 THINGS_REMEMBERED: Final = 4096
-"""Things whose neighbours in meaning are kept at hand: most of the list, 200 bytes each."""
+"""Maximum number of products whose substitutes are cached, at about 200 bytes each.
 
-# Lines of the list: "ladder, step ladder | Leiter | ladder, trapladder | échelle | escalera".
+This covers most of the lexicon.
+"""
+
+# A lexicon line looks like this:
 #
-# The ways to say it in English, German, Dutch, French and Spanish, in this order, with commas
-# between; the first English way is the thing's name. The shipped files hold one category each. A
-# file from home says it before each line: "tools: ladder, step ladder | Leiter". Empty lines, and
-# what begins with "#", mean nothing.
+#     ladder, step ladder | Leiter | ladder, trapladder | échelle | escalera
+#
+# It lists a product's comma-separated names in English, German, Dutch, French and Spanish, in that
+# order. The first English name identifies the product. Each built-in file holds one category. In a
+# user's own file, each line starts with its category: "tools: ladder, step ladder | Leiter". Blank
+# lines and lines that start with "#" are ignored.
 
 LANGUAGES: Final = ("en", "de", "nl", "fr", "es")
 
 
 class ThingLine(NamedTuple):
-    """A thing and how people say it."""
+    """A parsed lexicon line: one product and its names in each language."""
 
     thing: str
-    """Its category and its name, as in "tools/step-ladder"."""
+    """The product ID, which consists of a category and a name, as in "tools/step-ladder"."""
     ways: tuple[tuple[str, ...], ...]
-    """The ways in each of `LANGUAGES`; there may be none."""
+    """The product's names in each of `LANGUAGES`, in that order. A language may have no names."""
 
 
 def read_lines(text: str, category: str = "") -> list[ThingLine]:
-    """Return the things that `text` lists.
+    """Parse the text of a lexicon file into one `ThingLine` per product.
 
     Args:
-        text: the content of a file.
-        category: the one of all lines; without it each line begins with its own.
+        text: the contents of the file.
+        category: the category of all lines. If empty, each line must start with its own.
 
     Raises:
-        UsageError: a line that is no such line; the message has its number.
+        UsageError: a line is malformed. The message includes the line number.
     """
     found = []
     for number, line in enumerate(text.splitlines(), 1):
@@ -92,7 +104,7 @@ def _thing(line: str, category: str) -> ThingLine:
 
 
 def slug(name: str) -> str:
-    """Return `name` as the last part of a category: "Men's suit" is "mens-suit"."""
+    """Convert `name` to the last segment of a category path: "Men's suit" becomes "mens-suit"."""
     kept = "".join(letter if letter.isalnum() else " " for letter in name.lower().replace("'", ""))
     return "-".join(kept.split())
 
@@ -100,23 +112,36 @@ def slug(name: str) -> str:
 _ENGLISH: Final = 0
 _COMPOSING: Final = (1, 2)
 ROMANCE: Final = 3
-"""From French on, a name begins with what the thing is; before, it ends with it."""
+"""Index in `LANGUAGES` of the first Romance language (French).
+
+In Romance languages the head noun of a name comes first. In the others it comes last.
+"""
 UNWRITTEN: Final = 0.95
-"""How sure a name is that the list has with another ending or accent."""
+"""Confidence in a name that matches a lexicon name except for its ending or accents."""
 OUTWRITTEN: Final = 0.6
-"""The same where the list has the name just as it is written, for another thing."""
+"""Confidence in a match by stem only, when another lexicon name matches the exact spelling."""
 _COUNT_MAX: Final = 255
-"""More says no more about a word, and a byte holds it."""
+"""Cap on a word's count per category. It fits in a byte, and higher counts add no information."""
 ALIKE: Final = 0.75
-"""How surely a thing serves who asks for one that is alike: a match, but not bought unasked."""
+"""Confidence given to a substitute product: enough to match, but not to buy automatically."""
 KIND: Final = 0.69
-"""How surely a thing serves who asks for its kind, a sofa bed for a bed: it may be shown."""
+"""Confidence given to a more general product, such as "bed" for the name "sofa bed".
+
+This is enough to show the listing, but just below the threshold for a match.
+"""
 _KIND_LANGUAGES: Final = 3
-"""In so many languages the name of a thing must end in that of its kind."""
+"""Number of languages needed as evidence that one product is a subtype of another.
+
+In each of them, the other product's name must be the head of this product's name, as "bed" is of
+"sofa bed".
+"""
 
 
 class Owner(NamedTuple):
-    """A thing that has a certain name."""
+    """A product that has a looked-up name, with the confidence and the language of the match.
+
+    `thing` is an index into `ListedWays.things`, and `language` an index into `LANGUAGES`.
+    """
 
     thing: int
     sure: float
@@ -124,12 +149,12 @@ class Owner(NamedTuple):
 
 
 class ListedWays:
-    """Things and their names.
+    """A compact index of a lexicon's products by their stemmed names.
 
     Args:
-        things: the category and name of each, as in "tools/ladder".
-        text: a line for each: languages with a bar between, names with a comma between.
-        alike: groups of things that serve as one another.
+        things: the product IDs, such as "tools/ladder", one for each line of `text`.
+        text: the products' names, with "|" between languages and "," between names.
+        alike: groups of products that can substitute for one another.
     """
 
     def __init__(
@@ -170,7 +195,7 @@ class ListedWays:
         self._spellings = PackedWords(spellings)
         self._number = WordNumbers(list(numbered))
         self.near = NearNames(list(numbered)[:-1], self._number.words)
-        del keys, spellings, numbered  # what follows uses their room
+        del keys, spellings, numbered  # lets the next step reuse their memory
 
         self._count_words(spelt.stems)
         self.serving = lru_cache(maxsize=THINGS_REMEMBERED)(self._serving)
@@ -193,13 +218,16 @@ class ListedWays:
         return key in self._number
 
     def is_composing(self, key: str) -> bool:
-        """Tell whether a name is German or Dutch, where words are put together without a space."""
+        """Return whether the stemmed name `key` is German or Dutch, which form compound words."""
         number = self._number[key]
         ways = self._order[self._starts[number] : self._starts[number + 1]]
         return bool(np.isin(self._language[ways], _COMPOSING).any())
 
     def shares(self, word: str) -> list[float]:
-        """Return how much of the use of a stem is in each category; nothing if there is none."""
+        """Return the fraction of a stem's occurrences in the lexicon that falls in each category.
+
+        The list is parallel to `categories`, or empty if the stem does not occur.
+        """
         number = self.vocabulary.get(word)
         if number is None:
             return []
@@ -208,15 +236,14 @@ class ListedWays:
         return [count / every for count in row]
 
     def owners(self, key: str, written: str) -> list[Owner]:
-        """Return the things that have a name, the likeliest first.
+        """Return the products that have a given name, most likely first.
 
-        Where several have it, a name that is written just so comes first, then one that stands
-        earlier among the names of its thing and language, then the earlier language, then the thing
-        that is listed earlier.
+        Exact spellings rank first. Ties are broken by the name's position among the product's names
+        in that language, then by language order, then by product order.
 
         Args:
-            key: the stems of the name in one word.
-            written: the name in one word.
+            key: the stems of the name's words, joined without spaces.
+            written: the name's unstemmed words, joined without spaces.
         """
         number = self._number.get(key)
         if number is None:
@@ -239,13 +266,13 @@ class ListedWays:
         return found
 
     def spellings(self, key: str) -> set[str]:
-        """Return how the list writes a name, in one word and with the endings of its words."""
+        """Return the lexicon's unstemmed spellings, without spaces, of the stemmed name `key`."""
         number = self._number[key]
         ways = self._order[self._starts[number] : self._starts[number + 1]]
         return {self._spellings[way] for way in ways}
 
     def names_of(self, thing: int) -> Iterator[tuple[int, list[str]]]:
-        """Yield the names of a thing: the number of the language, and the stems of its words."""
+        """Yield each name of the product at index `thing`, as (language index, word stems)."""
         first, last = np.searchsorted(self._thing, (thing, thing + 1))
         for way in range(first, last):
             start = self._ends[way - 1] + 1 if way else 0
@@ -253,12 +280,12 @@ class ListedWays:
                 yield int(self._language[way]), stems
 
     def _serving(self, thing: int) -> dict[int, float]:
-        """Return the things that may serve who asks for `thing`, and how surely."""
+        """Return the substitutes and more general products for `thing`, with a confidence each."""
         found = dict.fromkeys(self._kinds(thing), KIND)
         return found | dict.fromkeys(self._alike.get(thing, ()), ALIKE)
 
     def _kinds(self, thing: int) -> tuple[int, ...]:
-        """Return what `thing` is a kind of, by its names: a bed for a sofa bed."""
+        """Return the more general products implied by the names of `thing`: bed for sofa bed."""
         votes: dict[int, set[int]] = {}
         for language, stems in self.names_of(thing):
             for part in _ends(stems, language):
@@ -277,7 +304,7 @@ class ListedWays:
 
 
 def _ends(words: list[str], language: int) -> Iterator[str]:
-    """Yield what a name of several parts says that the thing is, as far as one can see."""
+    """Yield the parts of a multi-word or compound name that could be its head noun."""
     if language >= ROMANCE:
         yield from ("".join(words[:size]) for size in range(1, len(words)))
     else:

@@ -1,4 +1,7 @@
-"""Many short words in little memory: a `list` takes 70 bytes for each, a `dict` 150, these 20."""
+"""Memory-efficient containers for many short strings.
+
+They need about 20 bytes per string, compared with 70 for a `list` and 150 for a `dict`.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from itertools import accumulate
 
 
 class PackedWords:
-    """Words by their number, from 0."""
+    """An immutable sequence of strings, stored as one concatenated string and an array of offsets."""
 
     def __init__(self, words: Sequence[str]) -> None:
         self._text = "".join(words)
@@ -25,9 +28,9 @@ class PackedWords:
 
 
 class WordNumbers:
-    """The number of each of some different words, as a `dict` would tell it; "" has none.
+    """A compact, read-only mapping from each of some distinct strings to its index.
 
-    It is a hash table with linear probing, at most half full.
+    The empty string is never a key. The hash table uses linear probing and is at most half full.
     """
 
     def __init__(self, words: Sequence[str]) -> None:
@@ -42,7 +45,7 @@ class WordNumbers:
                 slots[slot] = number
 
     def get(self, word: str) -> int | None:
-        """Return the number of a word; None if it is not among them."""
+        """Return the index of `word`, or None if it is not in the table."""
         slot = hash(word) & self._mask
         while (number := self._slots[slot]) >= 0:
             if self.words[number] == word:

@@ -1,12 +1,12 @@
-"""One form for all spellings of a word: "Lampen", "lampe" and "Lamp" have the same stem.
+"""Multilingual stemming and fuzzy name search: "Lampen", "lampe" and "Lamp" share one stem.
 
-Letter case, accents, apostrophes, hyphens and spaces make no difference, nor do small words ("de",
-"for") and the endings of plurals. The endings are those of English, German, Dutch, French and
-Spanish at once, for nobody says in which language a name is; so a stem is no word, only what words
-have in common.
+Normalisation ignores case, accents, apostrophes, hyphens, spaces, stop words ("de", "for") and
+plural endings. Listings do not declare their language, so the endings of English, German, Dutch,
+French and Spanish are all stripped at once. A stem is therefore only a comparison key, not a real
+word.
 
-`stem` takes one word. `Spelt` takes a whole list of names at once and does the same in numpy, since
-a list has a hundred thousand words.
+`stem` handles one word. `Spelt.of` applies the same rules to a whole lexicon with NumPy, because a
+lexicon has a hundred thousand words. `NearNames` and `edits` find misspelt names.
 """
 
 from __future__ import annotations
@@ -22,7 +22,10 @@ from passby.geo.lexicon.packed_strings import PackedWords
 from passby.protocol.text_folding import folded, lowered
 
 _ELIDED: Final = ("c'", "d'", "j'", "l'", "m'", "n'", "s'", "t'", "qu'")
-"""What goes with its apostrophe: "l'eau" is "eau". That of "men's" goes alone."""
+"""French elisions, which are removed with their apostrophe: "l'eau" becomes "eau".
+
+In other words, such as "men's", only the apostrophe is removed.
+"""
 _NO_LETTER: Final = re.compile(r"[\W_]+")
 _SMALL: Final = frozenset(
     word
@@ -40,11 +43,11 @@ _SMALL: Final = frozenset(
 class _WordEnding(NamedTuple):
     letters: str
     least: int
-    """Letters that the word must have."""
+    """Minimum length of a word for this suffix rule to apply."""
     cut: int
-    """Letters that go."""
+    """Number of letters to remove from the end of the word."""
     to_i: bool = False
-    """Whether the last letter that stays becomes "i"."""
+    """Whether the last remaining letter is replaced with "i"."""
 
 
 _ENDINGS: Final = (
@@ -69,13 +72,13 @@ _ENDINGS: Final = (
     _WordEnding("ln", 6, 1),
     _WordEnding("rn", 6, 1),
 )
-"""The first that fits counts."""
+"""The suffix-stripping rules of the stemmer. Only the first rule that matches is applied."""
 _TWICE: Final = "bcdfghklmnprst"
-"""Of two at the end of a stem one stays: the Dutch write "pan" and "pannen"."""
+"""Consonants that are undoubled at the end of a stem, so that Dutch "pannen" matches "pan"."""
 
 
 def words(text: str) -> list[str]:
-    """Return the words of `text` in lower case and with their accents, but no small words."""
+    """Split `text` into lower-case words, keeping accents and dropping stop words."""
     return [word for word in _NO_LETTER.sub(" ", _lower(text)).split() if word not in _SMALL]
 
 
@@ -90,14 +93,14 @@ def _lower(text: str) -> str:
 
 
 def without_accents(word: str) -> str:
-    """Return a lower-case word in ASCII; letters of other alphabets fall away."""
+    """Convert a lower-case word to ASCII by removing accents and dropping non-Latin letters."""
     return word if word.isascii() else folded(word).encode("ascii", "ignore").decode()
 
 
 def stem(word: str) -> str:
-    """Return what a lower-case word has in common with its plural, in ASCII letters and digits.
+    """Return the stem that a lower-case word shares with its plural, in ASCII letters and digits.
 
-    Letters of other alphabets fall away.
+    Non-Latin letters are dropped.
     """
     word = without_accents(word)
     for ending in _ENDINGS:
@@ -121,22 +124,28 @@ def _plain_letters() -> NDArray[np.uint8]:
 
 _BREAK: Final = ord("\n")
 _PLAIN: Final = _plain_letters()
-"""Letters and digits of Latin-1 without accents, the line break, and 0 for all else."""
+"""Lookup table from each Latin-1 byte to its unaccented ASCII letter or digit.
+
+The line break maps to itself, and all other bytes map to 0.
+"""
 _IS_TWICE: Final = np.isin(np.arange(256), [ord(letter) for letter in _TWICE])
 _SMALL_LETTERS_MAX: Final = 4
 _SMALL_PACKED: Final = [int.from_bytes(word.encode("latin-1"), "little") for word in _SMALL]
 
 
 class Spelt(NamedTuple):
-    """Names, one a line, and their words with a space between, but no small words."""
+    """A normalised list of names, in stemmed and unstemmed form.
+
+    Both strings have one name per line, with words separated by spaces and stop words removed.
+    """
 
     stems: str
     written: str
-    """In lower case and with accents."""
+    """The unstemmed names, in lower case and with their accents."""
 
     @classmethod
     def of(cls, text: str) -> Spelt:
-        """Return the names in `text`, one a line, in Latin letters."""
+        """Normalise and stem `text`, which has one name per line in the Latin alphabet."""
         raw = np.frombuffer(f"\n{_lower(text)}\n".encode("latin-1", "replace"), np.uint8)
         letters = _PLAIN[raw]
         inside = letters > _BREAK
@@ -162,7 +171,7 @@ class Spelt(NamedTuple):
 def _packed(
     raw: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.intp]
 ) -> NDArray[np.int64]:
-    """Return each short word as a number, and 0 for a longer one."""
+    """Pack the bytes of each word of up to four letters into an integer. Longer words give 0."""
     packed = np.zeros(len(starts), np.int64)
     for at in range(_SMALL_LETTERS_MAX):
         inside = starts + at < ends
@@ -171,7 +180,7 @@ def _packed(
 
 
 def _lines(text: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.intp]) -> str:
-    """Return the words from `starts` to `ends`, a space between, and the line breaks."""
+    """Join the words `text[start:end]` with spaces, preserving the line breaks of `text`."""
     change = np.zeros(len(text), np.int8)
     change[starts] = 1
     change[ends] -= 1
@@ -183,14 +192,14 @@ def _lines(text: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.i
     return lines.replace("\n ", "\n").removeprefix(" ")
 
 
-# Finding the names that are spelt nearly alike, among tens of thousands, in a fraction of a ms.
+# Fuzzy search among tens of thousands of names, in a fraction of a millisecond.
 #
-# Each name is cut into groups of three letters, and the rarer a group, the more it counts. Within
-# a group the order of letters does not matter, since the commonest slip swaps two neighbours. The
-# few best are then compared letter by letter.
+# Each name is split into trigrams, and rarer trigrams weigh more. The order of letters within a
+# trigram is ignored, because the most common typo swaps two adjacent letters. Callers then compare
+# the best few candidates by edit distance.
 
 _GROUPS: Final = 38**3
-"""Ten digits, 26 letters, the beginning and the end, three times."""
+"""Number of trigram codes. The 38 symbols are 10 digits, 26 letters, and start and end markers."""
 _SYMBOLS: Final = np.zeros(128, np.uint16)
 _SYMBOLS[ord("0") : ord("9") + 1] = np.arange(1, 11)
 _SYMBOLS[ord("a") : ord("z") + 1] = np.arange(11, 37)
@@ -198,11 +207,11 @@ _END: Final = 37
 
 
 class NearNames:
-    """Keys of names, to be searched by likeness.
+    """A trigram index for finding names with a similar spelling.
 
     Args:
-        keys: names in small ASCII letters and digits, none of them empty.
-        packed: begins with the same, where somebody holds them already.
+        keys: non-empty names that consist of lower-case ASCII letters and digits.
+        packed: an existing `PackedWords` that starts with `keys`, to avoid storing them twice.
     """
 
     def __init__(self, keys: list[str], packed: PackedWords | None = None) -> None:
@@ -212,13 +221,14 @@ class NearNames:
         self._owners = owners[order].astype(np.min_scalar_type(len(keys)))
         sizes = np.bincount(groups, minlength=_GROUPS)
         self._starts = np.concatenate(([0], np.cumsum(sizes))).astype(np.int32)
-        # Above 0 also for what all keys have: a list from home may hold one.
+        # The weight must stay positive even for a trigram that all keys share, because a user's own
+        # lexicon may have only one key.
         self._weights = (np.log1p(len(keys) / (sizes + 1)) ** 2).astype(np.float32)
         lengths = np.bincount(owners, self._weights[groups], minlength=len(keys))
         self._lengths = np.sqrt(lengths).astype(np.float32)
 
     def search(self, key: str, most: int) -> list[str]:
-        """Return up to `most` keys that share the most with `key`, the best first."""
+        """Return up to `most` indexed names that are most similar to `key`, best first."""
         groups = np.unique(_groups(key)[0])
         parts = [self._owners[self._starts[at] : self._starts[at + 1]] for at in groups]
         sizes = [len(part) for part in parts]
@@ -232,7 +242,7 @@ class NearNames:
 
 
 def _groups(text: str) -> tuple[NDArray[np.uint16], NDArray[np.int32]]:
-    """Return each group of three in `text`, and the number of the line that it stands in."""
+    """Return the code of each trigram in `text`, and the number of the line that it is on."""
     letters = np.frombuffer(f"\n{text}\n".encode("ascii"), np.uint8)
     symbols = _SYMBOLS[letters]
     before, middle, after = symbols[:-2], symbols[1:-1], symbols[2:]
@@ -246,7 +256,10 @@ def _groups(text: str) -> tuple[NDArray[np.uint16], NDArray[np.int32]]:
 
 
 def edits(one: str, other: str) -> int:
-    """Return how many letters to add, drop, change or swap with the next make `one` of `other`.
+    """Return the edit distance between two strings.
+
+    An insertion, a deletion, a substitution and a swap of two adjacent letters each count as one
+    edit.
 
     Source: H. Hyyrö, A Bit-Vector Algorithm for Computing Levenshtein and Damerau Edit Distances,
     Nordic Journal of Computing 10 (2003).
