@@ -108,10 +108,10 @@ def parse_place(text: str, resolution: int = PUBLISHED_RESOLUTION) -> int:
     Raises:
         UsageError: `text` is neither valid coordinates nor a valid cell.
     """
-    plain = text.strip()
-    if cell := _CELL_TEXT.fullmatch(plain):
-        return parse_cell(cell[1])
-    parts = plain.replace(",", " ").split()
+    stripped = text.strip()
+    if hex_match := _CELL_TEXT.fullmatch(stripped):
+        return parse_cell(hex_match[1])
+    parts = stripped.replace(",", " ").split()
     try:
         latitude, longitude = (float(part) for part in parts)
     except ValueError:
@@ -128,8 +128,8 @@ def parse_cell(text: str) -> int:
     Raises:
         UsageError: `text` is not a valid cell.
     """
-    written = _CELL_TEXT.fullmatch(text.strip())
-    value = int(written[1], 16) if written else -1
+    hex_match = _CELL_TEXT.fullmatch(text.strip())
+    value = int(hex_match[1], 16) if hex_match else -1
     if not is_cell(value):
         raise UsageError(
             _("{text!r} is no H3 cell.", text=text),
@@ -182,8 +182,12 @@ def centre_of(cell: int) -> tuple[float, float]:
 def unit_vector(cell: int) -> tuple[float, float, float]:
     """Return the centre of `cell` as a point (x, y, z) on the unit sphere."""
     latitude, longitude = map(math.radians, h3.cell_to_latlng(cell))
-    ring = math.cos(latitude)
-    return ring * math.cos(longitude), ring * math.sin(longitude), math.sin(latitude)
+    cos_latitude = math.cos(latitude)
+    return (
+        cos_latitude * math.cos(longitude),
+        cos_latitude * math.sin(longitude),
+        math.sin(latitude),
+    )
 
 
 def distance_m(one: int, other: int) -> int:
@@ -254,7 +258,7 @@ def ring(cell: int, ring_k: int) -> tuple[int, ...]:
     if ring_k == 0:
         return (cell,)
     inner = set(h3.grid_disk(cell, ring_k - 1))
-    return tuple(at for at in disk(cell, ring_k) if at not in inner)
+    return tuple(candidate for candidate in disk(cell, ring_k) if candidate not in inner)
 
 
 def topics_around(home: int, *, wide: bool = False) -> tuple[int, ...]:
@@ -292,18 +296,18 @@ def cover(cell: int, radius_m: int) -> tuple[int, ...] | None:
     if farthest_m > RING_K_MAX * _SPACING_MAX * edge_m(resolution_of(cell)):
         return None
     centre = h3.cell_to_latlng(cell)
-    found: list[int] = []
+    cells: list[int] = []
     inner: set[int] = set()
     for ring_k in range(RING_K_MAX + 1):
         within = set(h3.grid_disk(cell, ring_k))
         near = [
-            at
-            for at in within - inner
-            if h3.great_circle_distance(centre, h3.cell_to_latlng(at), "m") <= farthest_m
+            candidate
+            for candidate in within - inner
+            if h3.great_circle_distance(centre, h3.cell_to_latlng(candidate), "m") <= farthest_m
         ]
         if not near:
-            return tuple(found)
-        found.extend(near)
+            return tuple(cells)
+        cells.extend(near)
         inner = within
     return None
 
@@ -347,12 +351,12 @@ def authors_by_cell(sightings: Iterable[tuple[int, bytes]]) -> dict[int, int]:
         sightings: (published cell, author) pairs. A sighting counts towards its own cell and that
             cell's ancestors, but not towards finer cells.
     """
-    seen: dict[int, set[bytes]] = {}
+    author_sets: dict[int, set[bytes]] = {}
     for cell, author in sightings:
         for level in LEVELS:
             if level <= resolution_of(cell):
-                seen.setdefault(parent_at(cell, level), set()).add(author)
-    return {cell: len(authors) for cell, authors in seen.items()}
+                author_sets.setdefault(parent_at(cell, level), set()).add(author)
+    return {cell: len(authors) for cell, authors in author_sets.items()}
 
 
 def coarsen(cell: int, authors: Mapping[int, int], k_authors: int) -> Coarsened:
@@ -370,17 +374,17 @@ def coarsen(cell: int, authors: Mapping[int, int], k_authors: int) -> Coarsened:
     for level in LEVELS:
         if level > finest:
             continue
-        at = parent_at(start, level)
-        count = authors.get(at, 0)
+        candidate = parent_at(start, level)
+        count = authors.get(candidate, 0)
         if count >= k_authors:
             reason = (
-                f"{count} authors are visible in cell {cell_text(at)}, at least the {k_authors} "
+                f"{count} authors are visible in cell {cell_text(candidate)}, at least the {k_authors} "
                 "asked for"
             )
             if level < finest:
-                below = parent_at(start, level + 1)
-                reason += f"; one level finer there are {authors.get(below, 0)}"
-            return Coarsened(at, level, count, enough=True, reason=reason)
+                finer_cell = parent_at(start, level + 1)
+                reason += f"; one level finer there are {authors.get(finer_cell, 0)}"
+            return Coarsened(candidate, level, count, enough=True, reason=reason)
     widest = parent_at(start, TOPIC_RESOLUTION)
     count = authors.get(widest, 0)
     return Coarsened(

@@ -34,16 +34,16 @@ def labels_for(lot: BookLot, *, has_unnamed: bool) -> list[str]:
         has_unnamed: whether the searched book has listings with unclassified names. These can only
             be found by category.
     """
-    is_asked = lot.side == Side.REQUEST
+    is_request = lot.side == Side.REQUEST
     labels: list[str] = []
-    if lot.kind is not None and is_asked:
+    if lot.kind is not None and is_request:
         # A whole category spans many labels, so scanning all nearby listings is faster.
-        same = [EVERYTHING] if is_whole(lot.kind) else map(kind_label, serving_as(lot.kind))
-        labels = [*same]
+        kind_labels = [EVERYTHING] if is_whole(lot.kind) else map(kind_label, serving_as(lot.kind))
+        labels = [*kind_labels]
     elif lot.kind is not None:
         labels = [*map(kind_label, (*serving_as(lot.kind), *wholes_over(lot.kind, lot.category)))]
     if lot.kind is None or has_unnamed:
-        labels += [subtree_label(lot.category)] if is_asked else ancestors(lot.category)
+        labels += [subtree_label(lot.category)] if is_request else ancestors(lot.category)
     return [*dict.fromkeys(labels)]
 
 
@@ -67,38 +67,38 @@ def same_kind(rows: Rows, lot: BookLot, categories: Numbers[str], kinds: Numbers
         categories: the interning table for the category numbers in `rows`.
         kinds: the interning table for the kind numbers in `rows`.
     """
-    is_asked = lot.side == Side.REQUEST
+    is_request = lot.side == Side.REQUEST
 
-    def in_category(wide_or_narrow: str) -> Mask:
+    def in_category(own_category: str) -> Mask:
         def is_in(category: str) -> bool:
-            return takes_in(
-                *((wide_or_narrow, category) if is_asked else (category, wide_or_narrow))
-            )
+            return takes_in(*((own_category, category) if is_request else (category, own_category)))
 
-        return _among(rows["category"], categories, is_in)
+        return _where_value(rows["category"], categories, is_in)
 
     if lot.kind is None:
         return in_category(lot.category)
     unknown: Mask = rows["letters"][:, 0] > 0
     serving = [number for kind in serving_as(lot.kind) if (number := kinds.find(kind))]
-    same: Mask = np.isin(rows["kind"], serving)
+    matching: Mask = np.isin(rows["kind"], serving)
     if is_unknown(lot.kind):
-        same |= _alike(rows, lot.kind, kinds)
-    if not is_asked:
+        matching |= _similarly_spelt(rows, lot.kind, kinds)
+    if not is_request:
         wholes = map(kinds.find, wholes_over(lot.kind, lot.category))
-        same |= np.isin(rows["kind"], [number for number in wholes if number])
+        matching |= np.isin(rows["kind"], [number for number in wholes if number])
     elif is_whole(lot.kind):
-        wide = lot.kind.removesuffix(SEPARATOR)
-        if is_listed(wide):
-            known = np.where(unknown, 0, rows["kind"])
-            same |= _among(known, kinds, lambda kind: takes_in(wide, kind))
-            same |= unknown & in_category(wide)
+        whole_category = lot.kind.removesuffix(SEPARATOR)
+        if is_listed(whole_category):
+            known_kinds = np.where(unknown, 0, rows["kind"])
+            matching |= _where_value(
+                known_kinds, kinds, lambda kind: takes_in(whole_category, kind)
+            )
+            matching |= unknown & in_category(whole_category)
         else:
-            same |= in_category(wide)
-    unnamed = rows["kind"] == 0
-    if unnamed.any():
-        same[unnamed] = in_category(lot.category)[unnamed]
-    return same
+            matching |= in_category(whole_category)
+    unclassified = rows["kind"] == 0
+    if unclassified.any():
+        matching[unclassified] = in_category(lot.category)[unclassified]
+    return matching
 
 
 def in_category(
@@ -108,41 +108,51 @@ def in_category(
 
     This is the vectorised form of `AskedCategory.takes`. The other arguments are as in `same_kind`.
     """
-    chosen = _among(rows["category"], categories, lambda word: takes_in(asked.category, word))
+    by_category = _where_value(
+        rows["category"], categories, lambda category: takes_in(asked.category, category)
+    )
     # A listing whose name is not in the lexicon is matched by its category alone.
-    known = np.where(rows["letters"][:, 0] > 0, 0, rows["kind"])
-    wide = asked.kind.removesuffix(SEPARATOR) if is_whole(asked.kind) else ""
+    known_kinds = np.where(rows["letters"][:, 0] > 0, 0, rows["kind"])
+    whole_category = asked.kind.removesuffix(SEPARATOR) if is_whole(asked.kind) else ""
     # A cheap pre-check that rules out most kinds.
-    may_be = (lambda kind: kind.startswith(wide)) if wide else serving_as(asked.kind).__contains__
-    return chosen | _among(
-        known, kinds, lambda kind: may_be(kind) and is_of(kind, kind, asked.kind)
+    is_candidate = (
+        (lambda kind: kind.startswith(whole_category))
+        if whole_category
+        else serving_as(asked.kind).__contains__
+    )
+    return by_category | _where_value(
+        known_kinds, kinds, lambda kind: is_candidate(kind) and is_of(kind, kind, asked.kind)
     )
 
 
-def _among(numbers: NDArray[np.uint32], words: Numbers[str], suits: Callable[[str], bool]) -> Mask:
+def _where_value(
+    numbers: NDArray[np.uint32], words: Numbers[str], suits: Callable[[str], bool]
+) -> Mask:
     """Return a mask of the `numbers` whose interned value satisfies `suits`. 0 never matches."""
     # Deduplicate with a lookup table, because sorting thousands of rows takes ten times as long.
-    there = np.zeros(int(numbers.max(initial=0)) + 1, np.bool_)
-    there[numbers] = True
-    at = np.flatnonzero(there)
-    there[at] = [word is not None and suits(word) for word in map(words.word, at.tolist())]
-    return there[numbers]
+    lookup = np.zeros(int(numbers.max(initial=0)) + 1, np.bool_)
+    lookup[numbers] = True
+    present = np.flatnonzero(lookup)
+    lookup[present] = [
+        word is not None and suits(word) for word in map(words.word, present.tolist())
+    ]
+    return lookup[numbers]
 
 
-def _alike(rows: Rows, kind: str, kinds: Numbers[str]) -> Mask:
+def _similarly_spelt(rows: Rows, kind: str, kinds: Numbers[str]) -> Mask:
     """Return a mask of the `rows` whose name is not in the lexicon and is spelt like `kind`."""
-    own, letters = np.array(letters_of(kind), np.uint64), rows["letters"]
-    shared = np.bitwise_count(letters & own).sum(axis=1)
-    fewest = np.minimum(np.bitwise_count(letters).sum(axis=1), np.bitwise_count(own).sum())
-    likely = np.where((2 * shared >= fewest) & (letters[:, 0] > 0), rows["kind"], 0)
-    return _among(likely, kinds, lambda other: is_spelt_alike(other, kind))
+    own_letters, letters = np.array(letters_of(kind), np.uint64), rows["letters"]
+    shared = np.bitwise_count(letters & own_letters).sum(axis=1)
+    fewest = np.minimum(np.bitwise_count(letters).sum(axis=1), np.bitwise_count(own_letters).sum())
+    candidate_kinds = np.where((2 * shared >= fewest) & (letters[:, 0] > 0), rows["kind"], 0)
+    return _where_value(candidate_kinds, kinds, lambda other: is_spelt_alike(other, kind))
 
 
 def categories_under(label: str, side: Side, categories: Numbers[str]) -> list[int]:
     """Return the interned numbers of the categories whose listings are indexed under `label`."""
     if side == Side.REQUEST:
         return [number] if (number := categories.find(label)) else []
-    return [number for word, number in categories.items() if (word + "/").startswith(label)]
+    return [number for category, number in categories.items() if (category + "/").startswith(label)]
 
 
 def rows_under(
@@ -152,16 +162,16 @@ def rows_under(
 
     The scan takes about 10 ms per million rows.
     """
-    category, found = rest["category"], np.zeros(len(rest), np.bool_)
+    category, matching = rest["category"], np.zeros(len(rest), np.bool_)
     for label in labels:
         if label == EVERYTHING:
-            found |= True
+            matching |= True
         elif (gtin := gtin_of(label)) is not None:
-            found |= rest["gtin"] == gtin
+            matching |= rest["gtin"] == gtin
         elif (kind := kind_of_label(label)) is None:
-            found |= np.isin(category, categories_under(label, side, categories))
+            matching |= np.isin(category, categories_under(label, side, categories))
         elif is_unknown(kind):
-            found |= rest["letters"][:, 0] > 0
+            matching |= rest["letters"][:, 0] > 0
         elif number := kinds.find(kind):
-            found |= rest["kind"] == number
-    return np.flatnonzero(found & (category > 0)).astype(np.uint32)
+            matching |= rest["kind"] == number
+    return np.flatnonzero(matching & (category > 0)).astype(np.uint32)

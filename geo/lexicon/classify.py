@@ -41,18 +41,18 @@ SAME: Final = 0.7
 """Minimum confidence for two names to count as the same product, so that listings match."""
 SURE: Final = 0.85
 """Minimum confidence in a name's classification for the node to buy automatically."""
-_OVERRULED: Final = 0.6
+_OVERRIDDEN_FACTOR: Final = 0.6
 """Factor applied to a lexicon's confidences for a name that a higher-priority lexicon defines."""
-_AS_SURE: Final = 0.05
+_TIE_MARGIN: Final = 0.05
 """Maximum confidence gap at which two meanings of a name count as equally likely.
 
 For example, "pan" is both a cooking pot and Spanish for bread.
 """
-_KIN: Final = 0.3
-_LETTERS: Final = 0.3
+_CATEGORY_WEIGHT: Final = 0.3
+_SPELLING_WEIGHT: Final = 0.3
 """Weight of spelling similarity when ranking two names that do not mean the same product.
 
-`_KIN` is the corresponding weight of a shared category.
+`_CATEGORY_WEIGHT` is the corresponding weight of a shared category.
 """
 CATEGORY_SURE: Final = 0.7
 """Minimum confidence for a guessed category to be used. Below it, the user is asked."""
@@ -63,7 +63,7 @@ _ANYTHING: Final = frozenset(
 
 "Car stuff" means the whole category, whereas "a car" means a car.
 """
-_WHOSE: Final = frozenset(["my", "our"])
+_POSSESSIVES: Final = frozenset(["my", "our"])
 
 
 class Meaning(NamedTuple):
@@ -85,37 +85,37 @@ class ThingNames:
 
     Args:
         readers: one matcher for each underlying name list, highest priority first.
-        whole: maps phrases that mean a whole category, normalised by `_whole_key`, to that
+        whole: maps phrases that mean a whole category, normalised by `_category_phrase_key`, to that
             category.
     """
 
     def __init__(self, readers: tuple[Adverts, ...], whole: dict[str, str]) -> None:
         self._readers = readers
-        self._whole = whole
-        self._read = lru_cache(maxsize=NAMES_REMEMBERED)(self._read_anew)
+        self._category_by_phrase = whole
+        self._classify = lru_cache(maxsize=NAMES_REMEMBERED)(self._classify_uncached)
 
     def meaning(self, name: str) -> Meaning:
         """Classify `name` into a product and a category.
 
         A name without any recognisable word gets neither, and a confidence of 0.
         """
-        found = self._read(name[:NAME_LETTERS_READ])
-        thing, likeness = next(iter(found.things.items()), ("", 0.0))
-        if likeness >= SAME and thing != f"{found.category}/":
+        result = self._classify(name[:NAME_LETTERS_READ])
+        thing, top_confidence = next(iter(result.things.items()), ("", 0.0))
+        if top_confidence >= SAME and thing != f"{result.category}/":
             # Leave the category to the user if it is ambiguous: basil is both food and a plant.
             categories = {
                 other.partition("/")[0]
-                for other, sure in found.things.items()
-                if sure >= likeness - _AS_SURE
+                for other, confidence in result.things.items()
+                if confidence >= top_confidence - _TIE_MARGIN
             }
-            is_sure = len(categories) == 1 and thing not in _border_things()
-            return Meaning(thing, categories.pop() if is_sure else None, likeness)
-        category = found.category if found.sure >= CATEGORY_SURE else None
-        return Meaning(None, category, found.sure)
+            is_unambiguous = len(categories) == 1 and thing not in _ambiguous_products()
+            return Meaning(thing, categories.pop() if is_unambiguous else None, top_confidence)
+        category = result.category if result.sure >= CATEGORY_SURE else None
+        return Meaning(None, category, result.sure)
 
     def whole_category(self, name: str) -> str | None:
         """Return the category that `name` denotes as a whole, such as "tools", or None."""
-        return self._whole.get(_whole_key(name[:NAME_LETTERS_READ]))
+        return self._category_by_phrase.get(_category_phrase_key(name[:NAME_LETTERS_READ]))
 
     def same(self, one: str, other: str) -> float:
         """Return the confidence, from 0 to 1, that two names refer to the same product.
@@ -124,16 +124,19 @@ class ThingNames:
         useful for ranking and does not make a match.
         """
         one, other = one[:NAME_LETTERS_READ], other[:NAME_LETTERS_READ]
-        first, second = self._read(one), self._read(other)
-        shared = max(_shared(first.things, second.things), _shared(second.things, first.things))
-        if shared >= SAME:
-            return shared
-        letters = _alike(_key(one), _key(other))
-        kin = min(first.sure, second.sure) if first.category == second.category else 0.0
-        distant = _KIN * kin + _LETTERS * letters
-        if any(max(found.things.values(), default=0.0) >= SAME for found in (first, second)):
-            return max(shared, distant)
-        return max(shared, distant, letters)
+        first, second = self._classify(one), self._classify(other)
+        product_score = max(
+            _shared_confidence(first.things, second.things),
+            _shared_confidence(second.things, first.things),
+        )
+        if product_score >= SAME:
+            return product_score
+        spelling_score = _spelling_similarity(_key(one), _key(other))
+        category_score = min(first.sure, second.sure) if first.category == second.category else 0.0
+        fallback_score = _CATEGORY_WEIGHT * category_score + _SPELLING_WEIGHT * spelling_score
+        if any(max(result.things.values(), default=0.0) >= SAME for result in (first, second)):
+            return max(product_score, fallback_score)
+        return max(product_score, fallback_score, spelling_score)
 
     def with_lines(self, lines: Sequence[ThingLine]) -> ThingNames:
         """Return this lexicon extended with `lines`, which take priority for names in both.
@@ -144,32 +147,36 @@ class ThingNames:
         if not lines:
             return self
         text = "\n".join(" | ".join(map(", ".join, line.ways)) for line in lines)
-        own = Adverts(ListedWays([line.thing for line in lines], text), self._readers[-1].beside)
-        return ThingNames((own, *self._readers), self._whole)
+        custom_reader = Adverts(
+            ListedWays([line.thing for line in lines], text), self._readers[-1].beside
+        )
+        return ThingNames((custom_reader, *self._readers), self._category_by_phrase)
 
-    def _read_anew(self, name: str) -> Found:
+    def _classify_uncached(self, name: str) -> Found:
         if category := self.whole_category(name):
             return Found({f"{category}/": 1.0}, category, 1.0)
-        found = self._readers[-1].read(name)
+        result = self._readers[-1].read(name)
         for reader in reversed(self._readers[:-1]):
-            own = reader.things(name)
-            less = _OVERRULED if max(own.values(), default=0.0) >= UNWRITTEN else 1.0
-            things = {thing: sure * less for thing, sure in found.things.items()}
-            for thing, sure in own.items():
-                things[thing] = max(sure, things.get(thing, 0.0))
+            overrides = reader.things(name)
+            discount = (
+                _OVERRIDDEN_FACTOR if max(overrides.values(), default=0.0) >= UNWRITTEN else 1.0
+            )
+            things = {thing: confidence * discount for thing, confidence in result.things.items()}
+            for thing, confidence in overrides.items():
+                things[thing] = max(confidence, things.get(thing, 0.0))
             ranked = sorted(things.items(), key=lambda item: -item[1])
-            found = found._replace(things=dict(ranked))
-        return found
+            result = result._replace(things=dict(ranked))
+        return result
 
 
-def _shared(mine: dict[str, float], theirs: dict[str, float]) -> float:
+def _shared_confidence(mine: dict[str, float], theirs: dict[str, float]) -> float:
     """Return the confidence that one of the top products in `mine` is also among `theirs`."""
     top = max(mine.values(), default=0.0)
     return max(
         (
-            min(sure, theirs.get(thing, 0.0))
-            for thing, sure in mine.items()
-            if sure >= top - _AS_SURE
+            min(confidence, theirs.get(thing, 0.0))
+            for thing, confidence in mine.items()
+            if confidence >= top - _TIE_MARGIN
         ),
         default=0.0,
     )
@@ -179,23 +186,23 @@ def _key(name: str) -> str:
     return "".join(map(stem, words(name)))
 
 
-def _whole_key(name: str) -> str:
+def _category_phrase_key(name: str) -> str:
     """Normalise a phrase so that "garden things" and "something for our garden" get the same key."""
-    said = words(name)
-    if _ANYTHING.isdisjoint(said):
-        return "".join(map(stem, said))
-    return " ".join(stem(word) for word in said if word not in _ANYTHING | _WHOSE) + " "
+    name_words = words(name)
+    if _ANYTHING.isdisjoint(name_words):
+        return "".join(map(stem, name_words))
+    return " ".join(stem(word) for word in name_words if word not in _ANYTHING | _POSSESSIVES) + " "
 
 
-def _alike(one: str, other: str) -> float:
-    size = max(len(one), len(other))
-    return max(0.0, 1 - edits(one, other) / size) if size else 0.0
+def _spelling_similarity(first: str, second: str) -> float:
+    size = max(len(first), len(second))
+    return max(0.0, 1 - edits(first, second) / size) if size else 0.0
 
 
 _FOLDER: Final = files("passby.geo.lexicon")
 
 
-def _table(name: str) -> list[list[str]]:
+def _read_table(name: str) -> list[list[str]]:
     """Read a table from the package's data directory, and return the words of each line."""
     text = (_FOLDER / f"data/{name}.txt").read_text("utf-8")
     return [line.split() for line in text.splitlines() if not line.startswith("#")]
@@ -204,13 +211,13 @@ def _table(name: str) -> list[list[str]]:
 @cache
 def alike_things() -> list[list[str]]:
     """Return the groups of lexicon products that can substitute for one another."""
-    return _table("alike")
+    return _read_table("alike")
 
 
 @cache
-def _border_things() -> frozenset[str]:
+def _ambiguous_products() -> frozenset[str]:
     """Return the products that people look for in either of two categories."""
-    return frozenset(thing for thing, *_ in _table("borders"))
+    return frozenset(thing for thing, *_ in _read_table("borders"))
 
 
 @cache
@@ -249,13 +256,17 @@ def shipped_names() -> ThingNames:
             f"{category}/{slug(line.partition('|')[0].partition(',')[0])}"
             for line in text.split("\n")
         ]
-    whole = {_whole_key(f"{category} things"): category for category in listed_categories()}
+    category_by_phrase = {
+        _category_phrase_key(f"{category} things"): category for category in listed_categories()
+    }
     for line in whole_lines():
         category = line.thing.partition("/")[0]
-        whole |= {_whole_key(way): category for ways in line.ways for way in ways}
-    beside = frozenset(word for line in _table("adverts") for word in line)
+        category_by_phrase |= {
+            _category_phrase_key(way): category for ways in line.ways for way in ways
+        }
+    filler_words = frozenset(word for line in _read_table("adverts") for word in line)
     listed = ListedWays(things, "\n".join(texts), alike_things())
-    return ThingNames((Adverts(listed, beside, _table("makers")),), whole)
+    return ThingNames((Adverts(listed, filler_words, _read_table("makers")),), category_by_phrase)
 
 
 # Display names of products and categories in each language.
@@ -296,8 +307,11 @@ def names_in(category: str) -> Names:
 
 
 def _first_names(lines: Iterable[tuple[str, ThingLine]]) -> Names:
-    found: Names = {}
+    names: Names = {}
     for thing, line in lines:
-        ways = dict(zip(LANGUAGES, line.ways, strict=False))
-        found.setdefault(thing, tuple(next(iter(ways.get(one, ())), "") for one in LANGUAGES))
-    return found
+        names_by_language = dict(zip(LANGUAGES, line.ways, strict=False))
+        names.setdefault(
+            thing,
+            tuple(next(iter(names_by_language.get(language, ())), "") for language in LANGUAGES),
+        )
+    return names

@@ -61,17 +61,17 @@ def read_lines(text: str, category: str = "") -> list[ThingLine]:
     Raises:
         UsageError: a line is malformed. The message includes the line number.
     """
-    found = []
+    products = []
     for number, line in enumerate(text.splitlines(), 1):
         if line.strip() and not line.startswith("#"):
             try:
-                found.append(_thing(line, category))
+                products.append(_product(line, category))
             except UsageError as error:
                 raise UsageError(f"Line {number}: {error.message}", error.hint) from None
-    return found
+    return products
 
 
-def _thing(line: str, category: str) -> ThingLine:
+def _product(line: str, category: str) -> ThingLine:
     if not category:
         category, colon, line = line.partition(":")
         if not colon:
@@ -79,38 +79,42 @@ def _thing(line: str, category: str) -> ThingLine:
                 "No category stands before the names.", "Write it like this: tools: ladder | Leiter"
             )
         category = parse_category(category.strip())
-    cells = line.split("|")
-    if len(cells) > len(LANGUAGES):
+    columns = line.split("|")
+    if len(columns) > len(LANGUAGES):
         raise UsageError(
-            f"There are {len(cells)} parts, and {len(LANGUAGES)} languages.",
+            f"There are {len(columns)} parts, and {len(LANGUAGES)} languages.",
             "Put | between English, German, Dutch, French and Spanish, and commas within.",
         )
-    ways = tuple(tuple(filter(None, map(str.strip, cell.split(",")))) for cell in cells)
-    name = next((way for cell in ways for way in cell), "")
+    names = tuple(tuple(filter(None, map(str.strip, column.split(",")))) for column in columns)
+    name = next((alias for column in names for alias in column), "")
     if not name:
         raise UsageError(
             "No name stands in it.", "Write it like this: ladder, step ladder | Leiter"
         )
-    if sum(map(len, ways)) > WAYS_OF_A_THING_MAX:
+    if sum(map(len, names)) > WAYS_OF_A_THING_MAX:
         raise UsageError(
             f"{name!r} has more than {WAYS_OF_A_THING_MAX} names.", "Leave the rare ones out."
         )
-    if too_long := next((way for cell in ways for way in cell if len(way) > WAY_LENGTH_MAX), ""):
+    if too_long := next(
+        (alias for column in names for alias in column if len(alias) > WAY_LENGTH_MAX), ""
+    ):
         raise UsageError(
             f"The name {too_long[:20]!r}... is longer than {WAY_LENGTH_MAX} letters.",
             "Write it shorter.",
         )
-    return ThingLine(f"{category}/{slug(name)}", ways)
+    return ThingLine(f"{category}/{slug(name)}", names)
 
 
 def slug(name: str) -> str:
     """Convert `name` to the last segment of a category path: "Men's suit" becomes "mens-suit"."""
-    kept = "".join(letter if letter.isalnum() else " " for letter in name.lower().replace("'", ""))
-    return "-".join(kept.split())
+    spaced = "".join(
+        letter if letter.isalnum() else " " for letter in name.lower().replace("'", "")
+    )
+    return "-".join(spaced.split())
 
 
 _ENGLISH: Final = 0
-_COMPOSING: Final = (1, 2)
+_COMPOUNDING_LANGUAGES: Final = (1, 2)
 ROMANCE: Final = 3
 """Index in `LANGUAGES` of the first Romance language (French).
 
@@ -161,36 +165,40 @@ class ListedWays:
         self, things: Sequence[str], text: str, alike: Iterable[Collection[str]] = ()
     ) -> None:
         self.things = things
-        number_of = {thing: at for at, thing in enumerate(things)}
-        self._alike: dict[int, set[int]] = {}
+        number_of = {thing: index for index, thing in enumerate(things)}
+        self._substitutes: dict[int, set[int]] = {}
         for group in alike:
             members = {number_of[thing] for thing in group if thing in number_of}
             for member in members:
-                self._alike.setdefault(member, set()).update(members - {member})
+                self._substitutes.setdefault(member, set()).update(members - {member})
         self.categories = sorted({thing.partition("/")[0] for thing in things})
-        number = {category: at for at, category in enumerate(self.categories)}
+        number = {category: index for index, category in enumerate(self.categories)}
         self.category_of = [number[thing.partition("/")[0]] for thing in things]
 
-        signs = np.frombuffer(f"{text}\n".encode("latin-1", "replace"), np.uint8)
-        signs = signs[np.isin(signs, list(b",|\n"))]
-        numbers = np.arange(len(signs))
-        line_ends, cell_ends = signs == ord("\n"), signs != ord(",")
-        self._thing = (np.cumsum(line_ends) - line_ends).astype(np.int32)
+        separators = np.frombuffer(f"{text}\n".encode("latin-1", "replace"), np.uint8)
+        separators = separators[np.isin(separators, list(b",|\n"))]
+        numbers = np.arange(len(separators))
+        line_ends, cell_ends = separators == ord("\n"), separators != ord(",")
+        self._product = (np.cumsum(line_ends) - line_ends).astype(np.int32)
         cells = np.cumsum(cell_ends) - cell_ends
-        self._language = (cells - cells[np.searchsorted(self._thing, self._thing)]).astype(np.uint8)
-        self._place = (numbers - np.searchsorted(cells, cells)).astype(np.int16)
+        self._language = (cells - cells[np.searchsorted(self._product, self._product)]).astype(
+            np.uint8
+        )
+        self._position = (numbers - np.searchsorted(cells, cells)).astype(np.int16)
 
         spelt = Spelt.of(text.replace("|", "\n").replace(",", "\n"))
         self._names = spelt.stems
         breaks = np.flatnonzero(np.frombuffer(spelt.stems.encode(), np.uint8) == ord("\n"))
-        self._ends = np.append(breaks, len(spelt.stems)).astype(np.int32)
+        self._name_ends = np.append(breaks, len(spelt.stems)).astype(np.int32)
         keys = spelt.stems.replace(" ", "").split("\n")
-        numbered = {key: at for at, key in enumerate(dict.fromkeys([*filter(None, keys), ""]))}
-        owned = np.fromiter(map(numbered.__getitem__, keys), np.int32, len(keys))
-        self._order = np.argsort(owned, kind="stable").astype(np.int32)
-        self._starts = np.searchsorted(owned[self._order], np.arange(len(numbered) + 1)).astype(
-            np.int32
-        )
+        numbered = {
+            key: index for index, key in enumerate(dict.fromkeys([*filter(None, keys), ""]))
+        }
+        key_numbers = np.fromiter(map(numbered.__getitem__, keys), np.int32, len(keys))
+        self._order = np.argsort(key_numbers, kind="stable").astype(np.int32)
+        self._starts = np.searchsorted(
+            key_numbers[self._order], np.arange(len(numbered) + 1)
+        ).astype(np.int32)
         spellings = spelt.written.replace(" ", "").split("\n")
         self._spellings = PackedWords(spellings)
         self._number = WordNumbers(list(numbered))
@@ -202,14 +210,14 @@ class ListedWays:
 
     def _count_words(self, names: str) -> None:
         words = names.split()
-        vocabulary = {word: at for at, word in enumerate(dict.fromkeys(words))}
+        vocabulary = {word: index for index, word in enumerate(dict.fromkeys(words))}
         numbers = np.fromiter(map(vocabulary.__getitem__, words), np.int64, len(words))
         letters = np.frombuffer(f"\n{names}".encode("ascii"), np.uint8)
-        begins = (letters[1:] > ord(" ")) & (letters[:-1] <= ord(" "))
-        ways = np.cumsum(letters[1:] == ord("\n"))[begins]
-        kinds = np.array(self.category_of, np.int64)[self._thing[ways]]
+        word_starts = (letters[1:] > ord(" ")) & (letters[:-1] <= ord(" "))
+        name_indices = np.cumsum(letters[1:] == ord("\n"))[word_starts]
+        word_categories = np.array(self.category_of, np.int64)[self._product[name_indices]]
         shape = (len(vocabulary), len(self.categories))
-        counts = np.bincount(numbers * shape[1] + kinds, minlength=shape[0] * shape[1])
+        counts = np.bincount(numbers * shape[1] + word_categories, minlength=shape[0] * shape[1])
         self.vocabulary = WordNumbers(list(vocabulary))
         self.counts = np.minimum(counts, _COUNT_MAX).reshape(shape).astype(np.uint8)
         self.totals = self.counts.sum(0, dtype=np.int64)
@@ -220,8 +228,8 @@ class ListedWays:
     def is_composing(self, key: str) -> bool:
         """Return whether the stemmed name `key` is German or Dutch, which form compound words."""
         number = self._number[key]
-        ways = self._order[self._starts[number] : self._starts[number + 1]]
-        return bool(np.isin(self._language[ways], _COMPOSING).any())
+        name_indices = self._order[self._starts[number] : self._starts[number + 1]]
+        return bool(np.isin(self._language[name_indices], _COMPOUNDING_LANGUAGES).any())
 
     def shares(self, word: str) -> list[float]:
         """Return the fraction of a stem's occurrences in the lexicon that falls in each category.
@@ -232,8 +240,8 @@ class ListedWays:
         if number is None:
             return []
         row = self.counts[number].tolist()
-        every = sum(row)
-        return [count / every for count in row]
+        total = sum(row)
+        return [count / total for count in row]
 
     def owners(self, key: str, written: str) -> list[Owner]:
         """Return the products that have a given name, most likely first.
@@ -248,66 +256,66 @@ class ListedWays:
         number = self._number.get(key)
         if number is None:
             return []
-        ways = self._order[self._starts[number] : self._starts[number + 1]].tolist()
+        name_indices = self._order[self._starts[number] : self._starts[number + 1]].tolist()
         ranked = sorted(
             (
-                self._spellings[way] != written,
-                int(self._place[way]),
-                int(self._language[way]),
-                int(self._thing[way]),
+                self._spellings[name_index] != written,
+                int(self._position[name_index]),
+                int(self._language[name_index]),
+                int(self._product[name_index]),
             )
-            for way in ways
+            for name_index in name_indices
         )
-        outwritten = not ranked[0][0]
-        found = []
-        for at, (other, _, language, thing) in enumerate(ranked):
-            sure = 1.0 if not other else OUTWRITTEN if outwritten else UNWRITTEN
-            found.append(Owner(thing, sure - 0.01 * min(at, 5), language))
-        return found
+        has_exact_spelling = not ranked[0][0]
+        owners = []
+        for rank, (is_inexact, _, language, thing) in enumerate(ranked):
+            confidence = 1.0 if not is_inexact else OUTWRITTEN if has_exact_spelling else UNWRITTEN
+            owners.append(Owner(thing, confidence - 0.01 * min(rank, 5), language))
+        return owners
 
     def spellings(self, key: str) -> set[str]:
         """Return the lexicon's unstemmed spellings, without spaces, of the stemmed name `key`."""
         number = self._number[key]
-        ways = self._order[self._starts[number] : self._starts[number + 1]]
-        return {self._spellings[way] for way in ways}
+        name_indices = self._order[self._starts[number] : self._starts[number + 1]]
+        return {self._spellings[name_index] for name_index in name_indices}
 
     def names_of(self, thing: int) -> Iterator[tuple[int, list[str]]]:
         """Yield each name of the product at index `thing`, as (language index, word stems)."""
-        first, last = np.searchsorted(self._thing, (thing, thing + 1))
-        for way in range(first, last):
-            start = self._ends[way - 1] + 1 if way else 0
-            if stems := self._names[start : self._ends[way]].split():
-                yield int(self._language[way]), stems
+        first, last = np.searchsorted(self._product, (thing, thing + 1))
+        for name_index in range(first, last):
+            start = self._name_ends[name_index - 1] + 1 if name_index else 0
+            if stems := self._names[start : self._name_ends[name_index]].split():
+                yield int(self._language[name_index]), stems
 
     def _serving(self, thing: int) -> dict[int, float]:
         """Return the substitutes and more general products for `thing`, with a confidence each."""
-        found = dict.fromkeys(self._kinds(thing), KIND)
-        return found | dict.fromkeys(self._alike.get(thing, ()), ALIKE)
+        confidences = dict.fromkeys(self._general_products(thing), KIND)
+        return confidences | dict.fromkeys(self._substitutes.get(thing, ()), ALIKE)
 
-    def _kinds(self, thing: int) -> tuple[int, ...]:
+    def _general_products(self, thing: int) -> tuple[int, ...]:
         """Return the more general products implied by the names of `thing`: bed for sofa bed."""
         votes: dict[int, set[int]] = {}
         for language, stems in self.names_of(thing):
-            for part in _ends(stems, language):
-                number = self._number.get(part)
+            for head in _name_ends(stems, language):
+                number = self._number.get(head)
                 if number is not None:
-                    for other in self._order[self._starts[number] : self._starts[number + 1]]:
-                        kind = int(self._thing[other])
+                    for name_index in self._order[self._starts[number] : self._starts[number + 1]]:
+                        kind = int(self._product[name_index])
                         if (
                             kind != thing
-                            and self._language[other] == language
-                            and self._place[other] < 2
+                            and self._language[name_index] == language
+                            and self._position[name_index] < 2
                             and self.category_of[kind] == self.category_of[thing]
                         ):
                             votes.setdefault(kind, set()).add(language)
-        return tuple(kind for kind, in_ in votes.items() if len(in_) >= _KIND_LANGUAGES)
+        return tuple(kind for kind, languages in votes.items() if len(languages) >= _KIND_LANGUAGES)
 
 
-def _ends(words: list[str], language: int) -> Iterator[str]:
+def _name_ends(words: list[str], language: int) -> Iterator[str]:
     """Yield the parts of a multi-word or compound name that could be its head noun."""
     if language >= ROMANCE:
         yield from ("".join(words[:size]) for size in range(1, len(words)))
     else:
-        yield from ("".join(words[at:]) for at in range(1, len(words)))
+        yield from ("".join(words[start:]) for start in range(1, len(words)))
         if words and language > _ENGLISH:
-            yield from (words[-1][at:] for at in range(3, len(words[-1]) - 3))
+            yield from (words[-1][start:] for start in range(3, len(words[-1]) - 3))

@@ -26,8 +26,8 @@ _ELIDED: Final = ("c'", "d'", "j'", "l'", "m'", "n'", "s'", "t'", "qu'")
 
 In other words, such as "men's", only the apostrophe is removed.
 """
-_NO_LETTER: Final = re.compile(r"[\W_]+")
-_SMALL: Final = frozenset(
+_NON_WORD: Final = re.compile(r"[\W_]+")
+_STOP_WORDS: Final = frozenset(
     word
     for words_of_a_language in (
         ("a", "an", "the", "and", "of", "for", "to"),
@@ -73,21 +73,21 @@ _ENDINGS: Final = (
     _WordEnding("rn", 6, 1),
 )
 """The suffix-stripping rules of the stemmer. Only the first rule that matches is applied."""
-_TWICE: Final = "bcdfghklmnprst"
+_DOUBLED_CONSONANTS: Final = "bcdfghklmnprst"
 """Consonants that are undoubled at the end of a stem, so that Dutch "pannen" matches "pan"."""
 
 
 def words(text: str) -> list[str]:
     """Split `text` into lower-case words, keeping accents and dropping stop words."""
-    return [word for word in _NO_LETTER.sub(" ", _lower(text)).split() if word not in _SMALL]
+    return [word for word in _NON_WORD.sub(" ", _lower(text)).split() if word not in _STOP_WORDS]
 
 
 def _lower(text: str) -> str:
     text = lowered(text)
     if "'" in text:
         text = f" {text}"
-        for small in _ELIDED:
-            text = text.replace(f" {small}", " ").replace(f"\n{small}", "\n")
+        for elision in _ELIDED:
+            text = text.replace(f" {elision}", " ").replace(f"\n{elision}", "\n")
         text = text[1:].replace("'", "")
     return text
 
@@ -109,12 +109,16 @@ def stem(word: str) -> str:
             if ending.to_i:
                 word = word[:-1] + "i"
             break
-    return word[:-1] if len(word) > 2 and word[-1] == word[-2] and word[-1] in _TWICE else word
+    return (
+        word[:-1]
+        if len(word) > 2 and word[-1] == word[-2] and word[-1] in _DOUBLED_CONSONANTS
+        else word
+    )
 
 
 def _plain_letters() -> NDArray[np.uint8]:
     plain = np.zeros(256, np.uint8)
-    plain[_BREAK] = _BREAK
+    plain[_NEWLINE] = _NEWLINE
     for code in range(256):
         letter = unicodedata.normalize("NFKD", chr(code))[0]
         if chr(code).isalnum() and letter.isascii():
@@ -122,15 +126,19 @@ def _plain_letters() -> NDArray[np.uint8]:
     return plain
 
 
-_BREAK: Final = ord("\n")
+_NEWLINE: Final = ord("\n")
 _PLAIN: Final = _plain_letters()
 """Lookup table from each Latin-1 byte to its unaccented ASCII letter or digit.
 
 The line break maps to itself, and all other bytes map to 0.
 """
-_IS_TWICE: Final = np.isin(np.arange(256), [ord(letter) for letter in _TWICE])
-_SMALL_LETTERS_MAX: Final = 4
-_SMALL_PACKED: Final = [int.from_bytes(word.encode("latin-1"), "little") for word in _SMALL]
+_IS_DOUBLED_CONSONANT: Final = np.isin(
+    np.arange(256), [ord(letter) for letter in _DOUBLED_CONSONANTS]
+)
+_STOP_WORD_LENGTH_MAX: Final = 4
+_STOP_WORDS_PACKED: Final = [
+    int.from_bytes(word.encode("latin-1"), "little") for word in _STOP_WORDS
+]
 
 
 class Spelt(NamedTuple):
@@ -148,47 +156,47 @@ class Spelt(NamedTuple):
         """Normalise and stem `text`, which has one name per line in the Latin alphabet."""
         raw = np.frombuffer(f"\n{_lower(text)}\n".encode("latin-1", "replace"), np.uint8)
         letters = _PLAIN[raw]
-        inside = letters > _BREAK
+        inside = letters > _NEWLINE
         edges = np.flatnonzero(inside[1:] != inside[:-1]) + 1
         starts, ends = edges[::2], edges[1::2]
-        counts = ~np.isin(_packed(raw, starts, ends), _SMALL_PACKED)
-        starts, ends = starts[counts], ends[counts]
-        written = _lines(np.where(inside, raw, letters), starts, ends)
-        unseen = np.ones(len(ends), bool)
+        is_content_word = ~np.isin(_pack_short_words(raw, starts, ends), _STOP_WORDS_PACKED)
+        starts, ends = starts[is_content_word], ends[is_content_word]
+        written = _join_words(np.where(inside, raw, letters), starts, ends)
+        unmatched = np.ones(len(ends), bool)
         for ending in _ENDINGS:
-            fits = unseen & (ends - starts >= ending.least)
-            for back, letter in enumerate(reversed(ending.letters), 1):
-                fits &= letters[ends - back] == ord(letter)
-            unseen &= ~fits
-            ends = ends - fits * ending.cut
+            applies = unmatched & (ends - starts >= ending.least)
+            for offset, letter in enumerate(reversed(ending.letters), 1):
+                applies &= letters[ends - offset] == ord(letter)
+            unmatched &= ~applies
+            ends = ends - applies * ending.cut
             if ending.to_i:
-                letters[ends[fits] - 1] = ord("i")
+                letters[ends[applies] - 1] = ord("i")
         last = letters[ends - 1]
-        double = (ends - starts > 2) & (last == letters[ends - 2]) & _IS_TWICE[last]
-        return cls(_lines(letters, starts, ends - double), written)
+        double = (ends - starts > 2) & (last == letters[ends - 2]) & _IS_DOUBLED_CONSONANT[last]
+        return cls(_join_words(letters, starts, ends - double), written)
 
 
-def _packed(
+def _pack_short_words(
     raw: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.intp]
 ) -> NDArray[np.int64]:
     """Pack the bytes of each word of up to four letters into an integer. Longer words give 0."""
     packed = np.zeros(len(starts), np.int64)
-    for at in range(_SMALL_LETTERS_MAX):
-        inside = starts + at < ends
-        packed[inside] |= raw[starts[inside] + at].astype(np.int64) << (8 * at)
-    return np.where(ends - starts > _SMALL_LETTERS_MAX, 0, packed)
+    for offset in range(_STOP_WORD_LENGTH_MAX):
+        inside = starts + offset < ends
+        packed[inside] |= raw[starts[inside] + offset].astype(np.int64) << (8 * offset)
+    return np.where(ends - starts > _STOP_WORD_LENGTH_MAX, 0, packed)
 
 
-def _lines(text: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.intp]) -> str:
+def _join_words(text: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.intp]) -> str:
     """Join the words `text[start:end]` with spaces, preserving the line breaks of `text`."""
     change = np.zeros(len(text), np.int8)
     change[starts] = 1
     change[ends] -= 1
-    breaks = text == _BREAK
-    kept = np.cumsum(change, dtype=np.int8).astype(bool) | breaks
-    kept[starts - 1] = True
+    breaks = text == _NEWLINE
+    keep_mask = np.cumsum(change, dtype=np.int8).astype(bool) | breaks
+    keep_mask[starts - 1] = True
     text = np.where(text, text, ord(" "))
-    lines = str(text[kept][1:-1].tobytes(), "latin-1")
+    lines = str(text[keep_mask][1:-1].tobytes(), "latin-1")
     return lines.replace("\n ", "\n").removeprefix(" ")
 
 
@@ -198,7 +206,7 @@ def _lines(text: NDArray[np.uint8], starts: NDArray[np.intp], ends: NDArray[np.i
 # trigram is ignored, because the most common typo swaps two adjacent letters. Callers then compare
 # the best few candidates by edit distance.
 
-_GROUPS: Final = 38**3
+_TRIGRAM_CODES: Final = 38**3
 """Number of trigram codes. The 38 symbols are 10 digits, 26 letters, and start and end markers."""
 _SYMBOLS: Final = np.zeros(128, np.uint16)
 _SYMBOLS[ord("0") : ord("9") + 1] = np.arange(1, 11)
@@ -216,43 +224,45 @@ class NearNames:
 
     def __init__(self, keys: list[str], packed: PackedWords | None = None) -> None:
         self._keys = packed or PackedWords(keys)
-        groups, owners = _groups("\n".join(keys))
-        order = np.argsort(groups, kind="stable")
-        self._owners = owners[order].astype(np.min_scalar_type(len(keys)))
-        sizes = np.bincount(groups, minlength=_GROUPS)
+        trigrams, key_indices = _trigrams("\n".join(keys))
+        order = np.argsort(trigrams, kind="stable")
+        self._postings = key_indices[order].astype(np.min_scalar_type(len(keys)))
+        sizes = np.bincount(trigrams, minlength=_TRIGRAM_CODES)
         self._starts = np.concatenate(([0], np.cumsum(sizes))).astype(np.int32)
         # The weight must stay positive even for a trigram that all keys share, because a user's own
         # lexicon may have only one key.
         self._weights = (np.log1p(len(keys) / (sizes + 1)) ** 2).astype(np.float32)
-        lengths = np.bincount(owners, self._weights[groups], minlength=len(keys))
-        self._lengths = np.sqrt(lengths).astype(np.float32)
+        squared_norms = np.bincount(key_indices, self._weights[trigrams], minlength=len(keys))
+        self._norms = np.sqrt(squared_norms).astype(np.float32)
 
     def search(self, key: str, most: int) -> list[str]:
         """Return up to `most` indexed names that are most similar to `key`, best first."""
-        groups = np.unique(_groups(key)[0])
-        parts = [self._owners[self._starts[at] : self._starts[at + 1]] for at in groups]
-        sizes = [len(part) for part in parts]
+        trigrams = np.unique(_trigrams(key)[0])
+        postings = [
+            self._postings[self._starts[index] : self._starts[index + 1]] for index in trigrams
+        ]
+        sizes = [len(posting) for posting in postings]
         if not sum(sizes):
             return []
-        sums = np.bincount(np.concatenate(parts), np.repeat(self._weights[groups], sizes))
-        shared = sums / self._lengths[: len(sums)]
-        good = np.flatnonzero(shared > shared.max() / 2)
-        best = good[np.argsort(-shared[good], kind="stable")[:most]]
-        return [self._keys[at] for at in best]
+        sums = np.bincount(np.concatenate(postings), np.repeat(self._weights[trigrams], sizes))
+        similarity = sums / self._norms[: len(sums)]
+        candidates = np.flatnonzero(similarity > similarity.max() / 2)
+        best = candidates[np.argsort(-similarity[candidates], kind="stable")[:most]]
+        return [self._keys[index] for index in best]
 
 
-def _groups(text: str) -> tuple[NDArray[np.uint16], NDArray[np.int32]]:
+def _trigrams(text: str) -> tuple[NDArray[np.uint16], NDArray[np.int32]]:
     """Return the code of each trigram in `text`, and the number of the line that it is on."""
     letters = np.frombuffer(f"\n{text}\n".encode("ascii"), np.uint8)
     symbols = _SYMBOLS[letters]
-    before, middle, after = symbols[:-2], symbols[1:-1], symbols[2:]
-    after = np.where(after, after, _END)
+    first, middle, last = symbols[:-2], symbols[1:-1], symbols[2:]
+    last = np.where(last, last, _END)
     lines = np.cumsum(middle == 0, dtype=np.int32)
-    low = np.minimum(np.minimum(before, middle), after)
-    high = np.maximum(np.maximum(before, middle), after)
-    groups = low * 1444 + (before + middle + after - low - high) * 38 + high
+    low = np.minimum(np.minimum(first, middle), last)
+    high = np.maximum(np.maximum(first, middle), last)
+    trigrams = low * 1444 + (first + middle + last - low - high) * 38 + high
     within = middle > 0
-    return groups[within], lines[within]
+    return trigrams[within], lines[within]
 
 
 def edits(one: str, other: str) -> int:
@@ -268,25 +278,30 @@ def edits(one: str, other: str) -> int:
         return 0
     if not one or not other:
         return len(one or other)
-    places: dict[str, int] = {}
-    for at, letter in enumerate(one):
-        places[letter] = places.get(letter, 0) | 1 << at
-    last = 1 << (len(one) - 1)
-    full = (1 << len(one)) - 1
-    up, down, same, held = full, 0, 0, 0
-    count = len(one)
+    position_masks: dict[str, int] = {}
+    for position, letter in enumerate(one):
+        position_masks[letter] = position_masks.get(letter, 0) | 1 << position
+    last_bit = 1 << (len(one) - 1)
+    all_bits = (1 << len(one)) - 1
+    vertical_plus, vertical_minus, diagonal_zero, previous_matches = all_bits, 0, 0, 0
+    distance = len(one)
     for letter in other:
-        fits = places.get(letter, 0)
-        swapped = ((~same & fits) << 1) & held
-        same = (((fits & up) + up) ^ up | fits | down | swapped) & full
-        right = down | ~(same | up) & full
-        left = up & same
-        if right & last:
-            count += 1
-        if left & last:
-            count -= 1
-        right = right << 1 | 1
-        up = (left << 1 | ~(same | right)) & full
-        down = same & right & full
-        held = fits
-    return count
+        matches = position_masks.get(letter, 0)
+        transposed = ((~diagonal_zero & matches) << 1) & previous_matches
+        diagonal_zero = (
+            ((matches & vertical_plus) + vertical_plus) ^ vertical_plus
+            | matches
+            | vertical_minus
+            | transposed
+        ) & all_bits
+        horizontal_plus = vertical_minus | ~(diagonal_zero | vertical_plus) & all_bits
+        horizontal_minus = vertical_plus & diagonal_zero
+        if horizontal_plus & last_bit:
+            distance += 1
+        if horizontal_minus & last_bit:
+            distance -= 1
+        horizontal_plus = horizontal_plus << 1 | 1
+        vertical_plus = (horizontal_minus << 1 | ~(diagonal_zero | horizontal_plus)) & all_bits
+        vertical_minus = diagonal_zero & horizontal_plus & all_bits
+        previous_matches = matches
+    return distance
