@@ -1,14 +1,17 @@
-"""Imports: files become offers and requests, which follow the files; exports become things.
+"""HTTP API of the import feature, which turns files into listings and inventory items.
 
-`readers` reads tables, feeds, web pages, and what other programs write. What each row has become
-stands in the ledger's database.
+Listings (offers and requests) are kept in sync with the file they were imported from. Exports of
+other inventory programs become items in the user's private inventory.
+
+The `readers` package parses tables, product feeds, web pages and inventory exports. The ledger's
+database records which listing each imported row became.
 """
 
 from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import AsyncIterable  # what is asked is read from the types
+from collections.abc import AsyncIterable  # needed at run time: routes are bound from annotations
 from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
@@ -35,7 +38,7 @@ Run = Annotated[str, Meta(max_length=64)]
 
 
 class ImportsFeature(NodeFeature):
-    """Keeps lots in step with the files that they came from, those of the watched folder too."""
+    """Serves the import routes and keeps listings in sync with imported and watched files."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.imports.import_undo import ImportUndo
@@ -64,20 +67,26 @@ class ImportsFeature(NodeFeature):
         self,
         source: Source,
         keys: Annotated[list[RowName], Meta(max_length=STOCK_ROWS_MAX)],
-        whole: bool = False,  # noqa: FBT001, FBT002  # a question of the API
+        whole: bool = False,  # noqa: FBT001, FBT002 - a parameter of the API request
         follows: Annotated[tuple[Source, ...], Meta(max_length=FILES_FOLLOWED_MAX)] = (),
         run: Run = "",
         dry_run: bool = False,  # noqa: FBT001, FBT002
     ) -> Json:
-        """Look what a file goes on with, before any of it is imported; or end what is missing.
+        """Compare a file's row keys with earlier imports, or close the listings of removed rows.
+
+        Clients call this before they send any rows. The response names the earlier files that this
+        file replaces (`follows`) and the open listings whose rows were removed (`missing`). It also
+        reports whether most rows were imported before (`known`) and how many more rows the node can
+        track (`room`). With `whole`, the response has the number of closed listings (`ended`)
+        instead.
 
         Args:
-            source: names the file.
-            keys: of all its rows.
-            whole: end what the file does not have any more.
-            follows: the files that it takes the place of.
-            run: names the import, so that it can be taken back as one.
-            dry_run: only tell.
+            source: the name of the file.
+            keys: the keys of all rows in the file.
+            whole: close the listings whose rows are no longer in the file.
+            follows: with `whole`, the earlier files that this file replaces.
+            run: with `whole`, the ID of the import. Changes with the same ID are undone together.
+            dry_run: report the result without changing anything.
         """
         if not whole:
             found = await self._stock.begin(source, keys)
@@ -91,7 +100,10 @@ class ImportsFeature(NodeFeature):
 
     @route("POST /v1/imports/undo")
     async def undo(self, run: Run = "", dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
-        """Take back the last import, or only the one that `run` names."""
+        """Undo the most recent import of listings.
+
+        If `run` is given, the request is refused unless the most recent import has that ID.
+        """
         _is_noted()
         return await self._undo.take_back(run, is_dry=dry_run)
 
@@ -104,7 +116,7 @@ class ImportsFeature(NodeFeature):
         currency: str | None = None,
         dates: str | None = None,
     ) -> Json:
-        """Write down the things in a file of another program, or a .zip of several."""
+        """Import inventory items from another program's export file, or from a ZIP of several."""
         from passby.node.features.imports.item_import import take_things
 
         return await take_things(
@@ -112,7 +124,10 @@ class ImportsFeature(NodeFeature):
         )
 
     def _tell_waiting(self, file: Path, doubt: str) -> None:
-        """Tell the person that nothing of a watched file is listed before they say yes."""
+        """Notify the user that a watched file will not be published until they import it manually.
+
+        `doubt` is the sentence that explains why the file does not look like a list of goods.
+        """
         from passby.node.i18n.catalogue import catalogue
         from passby.node.notifications.notice_store import Notice, notice_id, shortened
 
@@ -127,7 +142,10 @@ class ImportsFeature(NodeFeature):
         self._service.notices.add(Notice(named, "rule", shortened(text), self._node.clock()))
 
     async def _keep(self, source: str, body: LotsBody) -> Json:
-        """List lots that follow the rows of a file; what is listed already is not listed twice."""
+        """Publish or update the listings for rows of a file, without creating duplicates.
+
+        Handles `POST /v1/lots` requests that name a `source` file. Returns one result per row.
+        """
         if len(body.lots) > API_LOTS_MAX or len(body.keys) != len(body.lots):
             raise UsageError(
                 _(
@@ -153,7 +171,11 @@ class ImportsFeature(NodeFeature):
 
 
 def _is_noted() -> None:
-    """Have nothing noted of this call: it can be sent again, since what it did to rows is known."""
+    """Stop the current request's idempotency key from being stored with the entries it writes.
+
+    Imports track their progress row by row, so a retried request can safely continue after a crash
+    instead of being rejected as already done.
+    """
     from passby.node.storage.chains import CALL
 
     CALL.set("")

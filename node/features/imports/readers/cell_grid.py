@@ -1,4 +1,4 @@
-"""Rows of cells, whatever file they come from, and how a text file parts them."""
+"""A format-independent grid of text cells, and the reader that builds one from delimited text."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 IMPORT_ROWS_MAX: Final = 1_000_000
-"""Rows of a table: the largest catalogue that fits into such a file."""
+"""Maximum number of rows in an imported table: the largest catalogue that fits the size limit."""
 
 
 class GridRow(NamedTuple):
-    """The cells of a row as text, and the line on which it starts, from 1."""
+    """One table row: its cells as text, and the 1-based line number on which it starts."""
 
     line: int
     cells: Sequence[str]
 
     def cell(self, place: int) -> str:
-        """Return what stands in a column, without blanks around it; a short row has nothing."""
+        """Return the stripped text in column index `place`, or "" if the row is too short."""
         return self.cells[place].strip() if place < len(self.cells) else ""
 
     def with_cell(self, place: int, text: str) -> GridRow:
@@ -35,7 +35,7 @@ class GridRow(NamedTuple):
 
     @property
     def is_blank(self) -> bool:
-        """Tell whether no cell says anything: it is empty, or part of a line that was drawn."""
+        """Whether every cell of the row is empty or part of a drawn rule such as "---"."""
         for cell in self.cells:
             if cell and not cell.isspace():
                 return cell.strip()[0] in _DRAWN and all(map(_LINE.fullmatch, self.cells))
@@ -43,24 +43,29 @@ class GridRow(NamedTuple):
 
 
 def unquoted(cell: str) -> str:
-    """Return what a cell such as `="0012"` says: so a spreadsheet keeps all digits."""
+    """Return the text inside a cell of the form `="0012"`, or any other cell unchanged.
+
+    Exports use this form to stop spreadsheet programs from dropping digits.
+    """
     return cell[2:-1] if cell[:2] == '="' and cell[-1] == '"' else cell
 
 
 _DRAWN: Final = "-=_+:–—*`"
 _LINE: Final = re.compile(r"\s*(?:[-=_+:–—*]{2,}|`{3,}\w*)?\s*")
-"""How plain text draws the lines of a table (|:---|---:|), and what chats put around one (```)."""
+"""Matches a cell that is blank, part of a table rule (|:---|---:|) or a Markdown code fence."""
 
 
 class TableSource(NamedTuple):
-    """A table as it was found, before anybody knows what its columns hold.
+    """The raw rows of a table, before its header and columns have been interpreted.
 
     Args:
-        rows: gives the rows from the first one on, each time it is called.
-        form: what was found out about the file, for people: 'Windows-1252, ";" between columns'.
-        is_sheet: numbers and dates have one meaning already, as a spreadsheet keeps them.
-        lines: gives the lines of a text file as they stand there.
-        letters: how these are saved: "UTF-8".
+        rows: returns a new iterator over all rows each time it is called.
+        form: a description of the detected file format for the user, such as 'Windows-1252, ";"
+            between columns'.
+        is_sheet: whether the table comes from a spreadsheet, whose numbers and dates are already in
+            an unambiguous format.
+        lines: returns an iterator over the raw lines of a text file. None for a spreadsheet.
+        letters: the name of a text file's encoding, such as "UTF-8".
     """
 
     rows: Callable[[], Iterator[GridRow | BadRow]]
@@ -71,20 +76,23 @@ class TableSource(NamedTuple):
 
 
 _SEPARATORS: Final = {"\t": "tabs", "|": '"|"', ";": '";"', ",": '","'}
-"""What may part cells, the rarest in plain words first: it wins where two fit as well."""
+"""Candidate column separators, mapped to their display names.
+
+The separator that is rarest in ordinary text comes first, so that it wins a tie.
+"""
 _SAMPLE_ROWS: Final = 200
-"""Rows that show how cells are parted; titles and notes above a table are fewer."""
+"""Number of lines sampled to detect the separator. Exceeds any titles and notes above a table."""
 _SAMPLE_LETTERS: Final = 1 << 18
-"""Letters of these rows, so that a file without line ends is not read as a whole."""
+"""Maximum number of characters to sample, so that a file without newlines is not read in full."""
 
 
 def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSource:
-    """Return the table in a text file.
+    """Open a delimited text file as a table, detecting its encoding and column separator.
 
     Args:
-        path: the file.
-        known: how many columns are understood in the first rows; most are where the right
-            separator is.
+        path: the file to read.
+        known: scores how well the column headers in some sample rows are recognised. The separator
+            with the highest score is chosen.
     """
     with reading_of(path):
         check_size(path)
@@ -111,15 +119,16 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
 
 
 def _is_wrapped(sample: Sequence[str]) -> bool:
-    """Tell whether a table with commas was saved by a spreadsheet that expected semicolons.
+    """Return whether a comma-separated table was re-saved by a program that expected semicolons.
 
-    That has each line in its first column, and puts it in quotes if it holds any.
+    Such a spreadsheet program puts each whole line into its first column, and quotes the line if it
+    contains quotes.
     """
     if not sample or not _WRAPPED_TITLES.fullmatch(sample[0]):
         return False
     firsts = [row.cell(0) for row in _rows(sample, ";") if not row.is_blank]
     if sum(cell.count(",") > 1 for cell in firsts) * 2 <= len(firsts):
-        return False  # a title above a table with semicolons
+        return False  # just a title above a semicolon-separated table
     return sample[0].rstrip().endswith(";") or any(map(_WRAPPED.fullmatch, sample))
 
 
@@ -133,7 +142,7 @@ def _unwrapped(lines: Iterator[str]) -> Iterator[str]:
 
 
 def too_many_rows(path: Path, most: int) -> UsageError:
-    """Return the refusal of a table with more than `most` rows."""
+    """Return the error to raise for a file that has more than `most` rows."""
     return UsageError(
         _("{file} has more than {most:,} rows", file=path.name, most=most),
         "split it into smaller files",
@@ -141,7 +150,7 @@ def too_many_rows(path: Path, most: int) -> UsageError:
 
 
 def _separator(sample: Sequence[str], known: Callable[[Sequence[GridRow]], int]) -> str:
-    """Return what parts cells: most titles are understood, and most rows are equally wide."""
+    """Return the separator that gives the best header score, then the most uniform row width."""
 
     def fits(separator: str) -> tuple[int, float, int]:
         rows = _rows(sample, separator)

@@ -1,4 +1,9 @@
-"""What the title of a column says: its field, and a currency, unit or amount beside it."""
+"""Interpretation of column headers, and detection of a table's header row.
+
+`read_title` works out which listing fields a column may hold, and extracts any currency or unit
+that its header mentions. `find_heading` finds the row that contains the headers. The code calls a
+single column header a title, and the header row a heading.
+"""
 
 from __future__ import annotations
 
@@ -16,11 +21,11 @@ from passby.node.parsing.prices import DECIMALS, decimals_of
 from passby.node.parsing.table_loader import folded, folded_words, tables
 from passby.protocol.errors import UsageError
 
-# How shops, tills and households call their columns, in English, German, Dutch, French, Spanish.
+# Column names used by shops, tills and households in English, German, Dutch, French and Spanish.
 #
-# Each phrase is compared without accents, capitals and signs: "Stückpreis", "Stueckpreis" and
-# "STÜCK-PREIS" are one. Where several columns hold a field, the phrase that stands first wins. The
-# words, and what each set of them is for, stand in `titles.txt`.
+# Phrases are compared without accents, case or punctuation, so "Stückpreis", "Stueckpreis" and
+# "STÜCK-PREIS" are equivalent. If several columns match a field, the phrase listed first wins.
+# `column_headers.txt` contains the word lists and explains the purpose of each.
 
 
 _TEXTS: Final = {name: " ".join(text.split()) for name, text in tables(__file__).items()}
@@ -80,20 +85,21 @@ Share = Literal["", "one", "all"]
 
 
 class Title(NamedTuple):
-    """What a title says.
+    """The interpretation of one column header.
 
     Args:
-        text: the title as it stands there, on one line.
-        fields: what the column may hold, the likeliest first, each with its rank: 0 for a field's
-            own name, and more the less sure it is.
-        currency: of the prices below, as written.
-        per: of a price, what it is for: "kg".
-        share: of a price, whether it is for one or for all.
-        unit: of an amount, what it counts: "kg".
-        is_rent: it is paid for a time, `per`, and the thing comes back.
-        is_reorder: it speaks of when or how much a shop orders again.
-        is_state: it asks whether a thing is still there.
-        is_other: it names something else than what a buyer sees: a purchase price, a number.
+        text: the header as written, with whitespace collapsed.
+        fields: `(field, rank)` for each field that the column may hold, most likely first. Rank 0
+            means that the header is the field's own name. Higher ranks are less certain.
+        currency: the currency of the column's prices, as named in the header.
+        per: the unit that prices refer to, such as "kg". For a rental price, the period.
+        share: whether prices are for "one" unit or for "all" of the amount. "" if not stated.
+        unit: the unit of the column's amounts, such as "kg".
+        is_rent: whether the column holds a rental price for the period `per`.
+        is_reorder: whether the column is about when or how much a shop reorders.
+        is_state: whether the header suggests an availability status.
+        is_other: whether the column holds internal data that buyers do not see, such as a purchase
+            price or a reference number.
     """
 
     text: str
@@ -109,12 +115,15 @@ class Title(NamedTuple):
 
     @staticmethod
     def is_loose(rank: int) -> bool:
-        """Tell whether a title of this rank only contains a word for its field."""
+        """Return whether a rank denotes a loose match, where the header only contains a keyword."""
         return rank >= _LOOSE
 
 
 def _ranked() -> dict[str, list[tuple[str, int]]]:
-    """Return for each phrase of `TITLES` the fields that it may mean, with its place there."""
+    """Map each known header phrase to its `(field, rank)` candidates.
+
+    The rank is the 1-based position of the phrase in the field's list in `TITLES`.
+    """
     found: dict[str, list[tuple[str, int]]] = {}
     for field, text in TITLES.items():
         for rank, phrase in enumerate(text.split("|"), 1):
@@ -124,14 +133,14 @@ def _ranked() -> dict[str, list[tuple[str, int]]]:
 
 _RANKS: Final = _ranked()
 _NET: Final = 500
-"""Added to the rank of a price without taxes: one with them goes before it."""
+"""Rank penalty for a price column that excludes tax, so that one including tax is preferred."""
 _LOOSE: Final = 1000
-"""Rank of a title that only contains a word for its field."""
+"""Rank of a loose match: a header that is not a known phrase but contains a field's keyword."""
 
 
 @lru_cache(maxsize=1024)
 def read_title(text: str) -> Title:
-    """Return what the title `text` says; no `fields` where nobody has thought of it."""
+    """Parse a column header. The result has no `fields` if the header is not recognised."""
     plain = " ".join(text.split())
     own = re.sub("[- ]", "_", plain.casefold())
     if own in FIELDS:
@@ -154,7 +163,7 @@ def read_title(text: str) -> Title:
     if currency and found and found[0][0] == "amount":
         found = [("price", _LOOSE)]
     is_price = any(field == "price" for field, _ in found)
-    # "pieces per box" is how one is packed, not how many there are.
+    # A header such as "pieces per box" describes the packaging, not the amount in stock.
     if not is_price and (is_reorder or per):
         found = []
     if is_net:
@@ -174,7 +183,10 @@ def read_title(text: str) -> Title:
 
 
 def _with_unit(said: list[str]) -> tuple[list[tuple[str, int]], str]:
-    """Return the fields of a title that holds a unit, and that: "Menge (kg)", or "kg" alone."""
+    """Return the field candidates and the unit of a header such as "Menge (kg)" or "kg".
+
+    Returns `([], "")` if the header has no unit or is not recognised without it.
+    """
     units = [word for word in said if word in _AMOUNT_UNITS]
     rest = " ".join(word for word in said if word not in units)
     if units and rest in _RANKS:
@@ -183,21 +195,24 @@ def _with_unit(said: list[str]) -> tuple[list[tuple[str, int]], str]:
 
 
 def _share_of(words: list[str]) -> Share:
-    """Return whether the title of a price says that it is for one, or for all."""
+    """Return whether a price header refers to "one" unit or "all" of the amount, else ""."""
     if any(word in IN_ALL for word in words) or " ".join(words[1:]) in _WHOLE:
         return "all"
     return "one" if any(word in ONE_OF for word in words) else ""
 
 
 def _roughly(plain: str, said: list[str], currency: str) -> list[tuple[str, int]]:
-    """Return what a title may mean that nobody has thought of as a whole."""
+    """Guess the field candidates of a header that matches no known phrase as a whole."""
     if currency and not said:
         return [("price", _LOOSE)]
     return _loosely(said) or ([("price", _LOOSE + 1)] if _asks_for_cost(plain, said) else [])
 
 
 def _without_remark(plain: str) -> list[tuple[str, int]]:
-    """Return the fields of a title with something in brackets: "Price [Main Street]"."""
+    """Return the field candidates of a header without its brackets: "Price [Main Street]".
+
+    Returns an empty list if there are no brackets, or if their text marks the column as internal.
+    """
     remark = _BRACKETS.findall(plain)
     if not remark or any(word in OTHERS for word in folded(" ".join(remark))):
         return []
@@ -208,9 +223,10 @@ _BRACKETS: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]")
 
 
 def _asks_for_cost(plain: str, words: list[str]) -> bool:
-    """Tell whether a title is about what a buyer pays: "Cost", "cost each", "What does it cost?".
+    """Return whether a header is like "Cost", "cost each" or "What does it cost?".
 
-    Beside a price, the same word means what the owner has paid, so this is the last choice.
+    Such a column is the last choice for the price. If the table also has a price column, "cost"
+    means what the owner paid.
     """
     rest = [word for word in words if word not in COSTS]
     return len(rest) < len(words) and (
@@ -223,13 +239,16 @@ _UNITS: Final = {
     " ".join(folded(unit)): unit for unit in (*sorted(CONTAINERS), *reversed(UNITS.keys()))
 }
 _AMOUNT_UNITS: Final = _UNITS.keys() - {"min", "mins", "x", "h", "t", "m", "day", "days"}
-"""Units that may stand in the title of an amount; "min" is the least there."""
+"""Units recognised in an amount header. Omits ambiguous words: "min" means "minimum" there."""
 _WHOLE: Final = frozenset(" ".join(folded(phrase)) for phrase in WHOLE)
 _PER: Final = frozenset({"/", "per", "pro", "je", "par", "por", "la", "le", "au", "al"})
 
 
 def _without_currency(plain: str, words: list[str]) -> tuple[list[str], str]:
-    """Return the words but for a currency, and that: "Cena (RSD)", "price in €", "price_eur"."""
+    """Split the currency from a header such as "Cena (RSD)", "price in €" or "price_eur".
+
+    Returns the remaining words and the currency, which is "" if the header names none.
+    """
     codes = [word for word in words if word.upper() in DECIMALS and word not in _COMMON]
     for code in re.findall(r"(?<![^\W_])[A-Z]{3}(?![^\W_])", plain):
         low = code.lower()
@@ -247,7 +266,7 @@ _MONEY_WORDS: Final = {
     word if word.isascii() else "".join(folded(word)): word
     for word in sorted(CURRENCIES.keys() - UNSURE, reverse=True)
 }
-"""Words for currencies as they stand among a title's words, to how they are written: "zl", "zł"."""
+"""Maps currency words as normalised in headers to their usual spelling: "zl" to "zł"."""
 _CENT_WORDS: Final = frozenset(word for word in CENTS if len(word) > 2)
 
 
@@ -260,11 +279,14 @@ def _is_currency(code: str) -> bool:
 
 
 _COMMON: Final = frozenset(word for phrase in _RANKS for word in phrase.split()) | {"all", "try"}
-"""Words of titles, which may be in capitals, too."""
+"""Ordinary header words, which must not be mistaken for currency codes even in capitals."""
 
 
 def _without_per(words: list[str]) -> tuple[list[str], str]:
-    """Return the words but for what a price is for, and that: "price per kg", "€/l", "pro 100g"."""
+    """Split the unit of a price from a header such as "price per kg", "€/l" or "pro 100g".
+
+    Returns the remaining words and the unit, which is "" if the header names none.
+    """
     for at, word in enumerate(words[:-1]):
         if word not in _PER:
             continue
@@ -281,16 +303,17 @@ def _without_per(words: list[str]) -> tuple[list[str], str]:
 
 
 _COUNTED: Final = re.compile("([0-9]*) ?([^0-9 ]+)")
-"""A unit, and how many of it."""
+"""Matches a unit with an optional number before it, such as "kg" or "100g"."""
 
 
 def _without_rent(words: list[str]) -> tuple[list[str], str | None]:
-    """Return the words, and for how long a rent is, "" where the title does not say it.
+    """Return a header's words unchanged, together with the rental period that they name.
 
-    None where it speaks of no rent.
+    The period is None if the header is not about a rental price, and "" if it is but names no
+    period.
     """
     if not any(word in RENTS or word.endswith(_RENTS) for word in words) and not (
-        "location" in words and _has(words, PRICES)  # French for a rent, and else a place
+        "location" in words and _has(words, PRICES)  # French for "rental" when next to a price
     ):
         if _has(words, PRICES) and any(
             word in _PER and after in TIMES for word, after in pairwise(words)
@@ -302,11 +325,11 @@ def _without_rent(words: list[str]) -> tuple[list[str], str | None]:
 
 
 _RENTS: Final = ("miete", "mietpreis", "leihgebuhr", "huurprijs")
-"""German and Dutch words join: "Wochenmiete"."""
+"""Endings of German and Dutch compound words that mean rent, as in "Wochenmiete"."""
 
 
 def _without_tax(words: list[str]) -> tuple[list[str], bool]:
-    """Return the words but for those about taxes, and whether those come on top of the price."""
+    """Return a header's words without those about tax, and whether the price excludes tax."""
     rest = [word for word in words if word not in TAXES and word not in TAXES_ON_TOP]
     if not rest or len(rest) == len(words):
         return words, False
@@ -322,7 +345,7 @@ def _is_least(words: list[str]) -> bool:
 
 
 def _loosely(words: list[str]) -> list[tuple[str, int]]:
-    """Return the field of a title that only contains a word for it, or a word that ends so."""
+    """Match a header to a field by a keyword or word ending. Returns at most one candidate."""
     if any(word in SETTINGS for word in words) and not _has(words, PRICES):
         return []
     if any(word in MONEYS for word in words):
@@ -344,26 +367,27 @@ def _loosely(words: list[str]) -> list[tuple[str, int]]:
     return []
 
 
-# Where a table names its columns: below titles and notes, over two lines, or nowhere.
+# Header row detection. The header row may follow titles and notes, span two lines, or be missing.
 
 _VALUE: Final = re.compile(
     r"[^\w]*[0-9][\W\d_]*(?:[^\W\d_]{1,12}\.?)?[\W\d_]*|[$€£¥]\s*[0-9].*"
     r"|[^\n]*[0-9]\s*(?:[€$£]|euros?|dollars?|pounds?)"
 )
-"""What a row of goods holds, and a header seldom: "3.00 EUR", "6", "2031-12-24"."""
+"""Matches values that are common in data rows but rare in headers: "3.00 EUR", "2031-12-24"."""
 _MAPPED: Final = 4
-"""Points for a column that the person has named."""
+"""Points that a candidate header row scores for each column named by the user."""
 _KNOWN: Final = 2
-"""Points for a title that is understood as a whole; one that only holds a known word has one."""
+"""Points that a candidate header row scores for an exact match. A loose match scores 1."""
 
 
 class Heading(NamedTuple):
-    """The titles of a table.
+    """The header row of a table.
 
     Args:
-        titles: one for each column; without text where the table has none.
-        line: the last line that they take; 0 if there are none.
-        points: how well they are understood.
+        titles: the parsed header of each column. Their texts are empty if the table has no header
+            row.
+        line: the number of the header's last line, or 0 if the table has no header row.
+        points: a score for how well the headers are recognised.
     """
 
     titles: tuple[Title, ...]
@@ -372,17 +396,19 @@ class Heading(NamedTuple):
 
 
 def is_value(cell: str) -> bool:
-    """Tell whether a cell holds a number, a price or a date rather than words."""
+    """Return whether a cell holds a number, a price or a date rather than ordinary text."""
     plain = cell.strip()
     return _VALUE.fullmatch(plain) is not None or plain.casefold() in GIFTS
 
 
 def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> Heading | None:
-    """Return the titles among the first `rows`; None if nothing says which row they are.
+    """Find the header row among the first rows of a table, or return None if it is unclear.
+
+    If the table evidently starts with data, the result has `line` 0 and empty headers.
 
     Args:
-        rows: from the first line on.
-        mapped: titles that the person has named.
+        rows: the first rows of the table.
+        mapped: headers that are known to name columns, such as those given with `--map`.
     """
     filled = [row for row in rows if not row.is_blank]
     best: Heading | None = None
@@ -421,7 +447,11 @@ def _judged(cells: Sequence[str], line: int, mapped: Collection[str]) -> Heading
 
 
 def _joined(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
-    """Return titles over two lines; one above several columns stands at the first of them."""
+    """Merge two header lines into one header per column.
+
+    An upper header that spans several columns is stored in the first of them, so it is carried over
+    to the following columns.
+    """
     found, above = [], ""
     for place in range(max(len(upper), len(lower))):
         over = upper[place].strip() if place < len(upper) else ""
@@ -432,7 +462,7 @@ def _joined(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
 
 
 def _is_unnamed(found: Heading, below: Sequence[str]) -> bool:
-    """Tell whether the row below the titles says nothing under the name: it has units, then."""
+    """Return whether the row below the header has no name, which marks it as a row of units."""
     places = [
         place
         for place, title in enumerate(found.titles)
@@ -442,7 +472,11 @@ def _is_unnamed(found: Heading, below: Sequence[str]) -> bool:
 
 
 def _by_values(filled: Sequence[GridRow]) -> Heading | None:
-    """Return titles that nobody knows, where words stand above numbers; or that there are none."""
+    """Infer the header row from the cell contents when no header is recognised.
+
+    The first row is the header if it has text above a column of mostly numbers. If the first row
+    itself contains numbers, the table has no header row. Returns None if neither is clear.
+    """
     if not filled:
         return None
     first, *rest = filled

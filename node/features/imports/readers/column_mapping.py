@@ -1,4 +1,4 @@
-"""Which column of a table holds which field: by its title, and by what stands below it."""
+"""Assignment of a table's columns to listing fields, based on their headers and contents."""
 
 from __future__ import annotations
 
@@ -43,7 +43,11 @@ from passby.protocol.units import TO_BASE
 
 
 class Column(NamedTuple):
-    """A column that is used: where it stands, its title, and whether that is a field's own name."""
+    """A table column that the import uses.
+
+    `place` is its 0-based index and `title` is its parsed header. `is_own` is true if the header is
+    the field's own name, or if the user mapped the column to the field.
+    """
 
     place: int
     title: Title
@@ -51,17 +55,19 @@ class Column(NamedTuple):
 
 
 class Layout(NamedTuple):
-    """What the columns of a table hold.
+    """The role of each column in a table of listings.
 
     Args:
-        columns: field to its column; also "sale_price" and "availability".
-        states: all columns that tell whether a thing is on offer.
-        varying: places of columns in which the variants of an article differ, such as its size.
-        variants: those of them that are part of its name, even where it has one variant only.
-        deposit: the column with what is paid and given back.
-        discount: one that may make things cheaper than their price says.
-        unused: titles of the other columns that hold anything.
-        width: how many columns there are.
+        columns: the column that holds each field. Includes helper fields such as "sale_price" and
+            "availability".
+        unused: the headers of non-empty columns that the import ignores.
+        width: the number of columns.
+        states: all columns that show whether a product is available.
+        varying: the indexes of columns that distinguish the variants of an article, such as size.
+        variants: those indexes in `varying` whose values are added to the name even if the article
+            has only one variant.
+        deposit: the column that holds a refundable deposit.
+        discount: a column with a discount that may not be reflected in the price.
     """
 
     columns: Mapping[str, Column]
@@ -81,21 +87,24 @@ def layout_of(
     constants: Mapping[str, str],
     path: Path,
 ) -> Layout:
-    """Return which column holds which field.
+    """Work out which column of a table holds which listing field.
 
     Args:
-        heading: the titles.
-        rows: the first rows below them.
-        names: field to the title that the person has named for it.
-        constants: the fields that the person has given for all rows; only a column with their own
-            name holds them as well.
-        path: the file, for errors.
+        heading: the header row.
+        rows: a sample of the data rows.
+        names: the user's explicit mapping from fields to column headers.
+        constants: the values that the user has set for all rows. Such a field is detected in a
+            column only if the header is the field's own name.
+        path: the file, for error messages.
+
+    Raises:
+        UsageError: a mapped column does not exist, or no column holds the name or the price.
     """
     cells = columns_of(rows, len(heading.titles))
     found = _named(heading.titles, names, path)
     taken = {column.place for column in found.values()}
     wanted = sorted(
-        # Shops have columns for prices that they do not fill.
+        # Shop exports often have price columns that are left empty.
         (rank if cells[place] or field != "price" else max(rank, _UNFILLED), place, field)
         for place, title in enumerate(heading.titles)
         for field, rank in title.fields
@@ -107,11 +116,11 @@ def layout_of(
             found[field] = Column(place, heading.titles[place], is_own=rank == 0)
             taken.add(place)
     if "minimum" not in names and any(title.is_reorder for title in heading.titles):
-        found.pop("minimum", None)  # beside such a column it is the shop's own, and no buyer's
+        found.pop("minimum", None)  # probably a reorder level, not a minimum purchase
     if "unit" in found and "unit" not in names and _is_of_content(found, heading.titles, cells):
         del found["unit"]
     if "name" not in found and "name" not in constants:
-        # Books and games may be called by a number alone.
+        # Accept a name column without letters: a book or game may have a number as its title.
         called = [
             (rank, place)
             for place, title in enumerate(heading.titles)
@@ -136,7 +145,7 @@ def layout_of(
         if (place not in used or ("availability" in found and found["availability"].place == place))
         and _tells_state(title, cells[place])
     )
-    # Beside another such column, "on sale" is a shop's word for a lower price.
+    # If there is another status column, "on sale" means "discounted" rather than "available".
     states = tuple(one for one in states if not said(one.title.text).startswith("onsale")) or states
     used |= {column.place for column in states}
     free = [Column(place, title) for place, title in enumerate(heading.titles) if place not in used]
@@ -159,13 +168,13 @@ def layout_of(
 
 
 _UNFILLED: Final = 999
-"""The rank of an empty column: behind all that are understood as a whole."""
+"""Rank of an empty price column: after all exact header matches, but before loose ones."""
 
 
 def _is_of_content(
     found: Mapping[str, Column], titles: Sequence[Title], cells: Sequence[Sequence[str]]
 ) -> bool:
-    """Tell whether the units are those of how much is in each piece, and the stock stands apart."""
+    """Return whether the unit column describes each piece's content rather than the stock."""
     before, amount = found["unit"].place - 1, found.get("amount")
     if before < 0 or amount is None or amount.place in (before, before + 2):
         return False
@@ -175,20 +184,21 @@ def _is_of_content(
 
 
 def _tells_state(title: Title, cells: Sequence[str]) -> bool:
-    """Tell whether a column says of each thing that it is on offer."""
+    """Return whether a column shows the availability of each product."""
     if cells and asks_for_whom(title.text):
         return True
     if not cells or not _fits("availability", cells):
         return False
     if any(field == "availability" for field, _ in title.fields):
         return True
-    return title.is_state and not any(map(_has_digits, cells))  # "Sold quantity" counts
+    return title.is_state and not any(map(_has_digits, cells))  # "Sold quantity" is a count
 
 
 def _varying(titles: Sequence[Title], used: set[int]) -> tuple[int, ...]:
-    """Return the places of columns in which variants differ.
+    """Return the indexes of the columns that distinguish the variants of an article.
 
-    Shops write "Option 1 Name" (size) and "Option 1 Value" (M): the value is what differs.
+    Shops use pairs such as "Option 1 Name" (size) and "Option 1 Value" (M). Only the value column
+    of such a pair is returned.
     """
     found = {
         place: folded(title.text)
@@ -213,14 +223,14 @@ def _varying(titles: Sequence[Title], used: set[int]) -> tuple[int, ...]:
 
 
 def _names_variant(words: Sequence[str]) -> bool:
-    """Tell whether a title says "Variation name", and not "Variant grams"."""
+    """Return whether a header names the variant itself: "Variation name", not "Variant grams"."""
     return any(word in VARIATIONS for word in words) and all(
         word in VARIATIONS or word in NAMES or word in ITEMS for word in words
     )
 
 
 def columns_of(rows: Sequence[GridRow], width: int) -> list[list[str]]:
-    """Return what each column holds, without its blank cells."""
+    """Transpose rows into `width` columns, each a list of its non-blank cells."""
     return [[cell for row in rows if (cell := unquoted(row.cell(place)))] for place in range(width)]
 
 
@@ -235,7 +245,10 @@ def _only_kept() -> str:
 def _where_to_look(
     titles: Sequence[Title], cells: Sequence[Sequence[str]], field: str, example: str
 ) -> str:
-    """Return how a person says which column holds a field, by the columns that there are."""
+    """Return a hint on how to supply a missing field with `--map` or `--set`.
+
+    The hint lists the table's columns and suggests a likely one.
+    """
     filled = [title for title, below in zip(titles, cells, strict=True) if title.text and below]
     if not filled:
         return _("give one for all: --set {example}", example=example)
@@ -252,7 +265,7 @@ def _where_to_look(
 
 
 _NAMED_MAX: Final = 8
-"""Columns that are named to somebody who looks for one."""
+"""Maximum number of column headers to list in the hint about a missing field."""
 
 
 def _named(titles: Sequence[Title], names: Mapping[str, str], path: Path) -> dict[str, Column]:
@@ -275,24 +288,27 @@ def _named(titles: Sequence[Title], names: Mapping[str, str], path: Path) -> dic
 
 
 def _fits(field: str, cells: Sequence[str]) -> bool:
-    """Tell whether a column may hold `field`, by most of its cells; an empty one may."""
+    """Return whether most of a column's cells are plausible for `field`. True if it is empty."""
     if not cells:
         return True
     check = _CHECKS.get(field)
     if field == "amount" and any(map(is_there, cells)):
-        # Who says "yes" does not count, but a shop may count only some of its things.
+        # A column of "yes" is not an amount, unless the shop gives numbers for some products.
         return any(map(str.isdecimal, cells))
     return check is None or sum(map(check, cells)) * 2 > len(cells)
 
 
 @lru_cache(maxsize=4096)
 def said(cell: str) -> str:
-    """Return the words of a cell as the tables of `titles` have them, without blanks."""
+    """Normalise a cell for lookup in the word lists of `column_headers`.
+
+    Removes accents, case, most punctuation and spaces, so "Sold out" becomes "soldout".
+    """
     return "".join(folded(cell))
 
 
 def is_there(cell: str) -> bool:
-    """Tell whether a cell says in words that something is left, and not how much."""
+    """Return whether a cell means "in stock" in words, without giving a quantity."""
     return _has_letters(cell) and said(cell) in THERE
 
 
@@ -301,14 +317,14 @@ _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
 
 @lru_cache(maxsize=4096)
 def is_gone(cell: str) -> bool:
-    """Tell whether a cell says that nothing is left: "sold out", "verkauft an Anna"."""
+    """Return whether a cell marks a product as unavailable: "sold out", "verkauft an Anna"."""
     found = folded(cell.rpartition("/")[2] if "://" in cell else cell)
     return "".join(found) in GONE or bool(found and found[0] in TAKEN) or cell in _CROSSES
 
 
 @lru_cache(maxsize=4096)
 def condition_in(cell: str) -> str | None:
-    """Return schema.org's word for the condition that a cell names; None where it names none."""
+    """Return the schema.org name of the item condition in a cell, or None if there is none."""
     found = folded(cell)
     for meant in ("".join(found), found[0] if found else ""):
         for condition, known in CONDITIONS.items():
@@ -318,7 +334,7 @@ def condition_in(cell: str) -> str | None:
 
 
 def side_in(cell: str) -> SideName | None:
-    """Return whether a cell says that something is offered or wanted; None for neither."""
+    """Return "offer" or "request" if a cell marks its row as offered or wanted, else None."""
     word = said(cell)
     return "offer" if word in OFFERED else "request" if word in WANTED else None
 
@@ -333,7 +349,7 @@ def _is_state(cell: str) -> bool:
 
 
 def _is_unit(cell: str) -> bool:
-    """Tell whether a cell names a unit, or a container with its size: "Bottle 1 l"."""
+    """Return whether a cell names a unit or a container, such as "kg" or "Bottle 1 l"."""
     low = [word.casefold() for word in re.findall(r"[^\W\d_]+[³3]?", cell)]
     return cell in TO_BASE or any(word in UNITS or word in CONTAINERS for word in low)
 
@@ -372,7 +388,7 @@ _CHECKS: Final = {
     "cell": lambda cell: re.fullmatch("8[0-9a-f]{14}", cell) is not None,
     "format": lambda cell: said(cell) in AUCTIONS or said(cell) in FIXED,
 }
-"""What a cell must look like, where the title of its column alone does not say enough."""
+"""Plausibility check for one cell of each field, to confirm what a column's header suggests."""
 
 
 def _by_content(
@@ -381,9 +397,12 @@ def _by_content(
     cells: Sequence[Sequence[str]],
     constants: Mapping[str, str],
 ) -> None:
-    """Find the name, price and amount among columns whose titles nobody has thought of."""
+    """Detect missing side, name, price and amount columns from their cell contents.
+
+    Adds the detected columns to `found` in place.
+    """
     if "side" not in found and "side" not in constants:
-        # A thing that is wanted must never be offered, whatever the title of this column is.
+        # A wanted item must never be published as an offer, so ignore the column's header here.
         taken = {column.place for column in found.values()}
         for place, title in enumerate(heading.titles):
             sides = {side_in(cell) for cell in cells[place]}
@@ -410,8 +429,8 @@ def _by_content(
             found[field] = Column(fitting[0], heading.titles[fitting[0]])
             free.remove(fitting[0])
     if not heading.line and "amount" not in found:
-        # Without titles a single column of whole numbers says how many; with them, it may be a
-        # shelf, and the person hears that it is not used.
+        # Without headers, a single column of integers is the amount. With headers it could be a
+        # shelf number, so it is reported to the user as unused instead.
         whole = [place for place in free if all(cell.isdecimal() for cell in cells[place])]
         if len(whole) == 1 and "price" in found:
             found["amount"] = Column(whole[0], heading.titles[whole[0]])
@@ -424,9 +443,10 @@ def _by_content(
 
 
 def _bare_price(free: Sequence[int], cells: Sequence[Sequence[str]]) -> int | None:
-    """Return which of the columns without titles holds prices; None where nothing shows it.
+    """Return the index of the price column in a table without headers, or None if unclear.
 
-    Only money has cents. Where all numbers are whole, people write how many first.
+    Only prices have cents. If all numeric columns hold integers, the last one is the price, because
+    people write the quantity first.
     """
     numbers = [place for place in free if all(map(_NUMBER.fullmatch, cells[place]))]
     if len(numbers) < len(free) and any(all(map(_MONEY.fullmatch, cells[place])) for place in free):
@@ -442,11 +462,11 @@ _MONEY: Final = re.compile(
     rf"(?:{_SIGN}\s*[0-9][0-9.,'’\s]*(?:[-–])?|[0-9][0-9.,'’\s]*(?:[-–])?\s*{_SIGN}"
     r"|[0-9][0-9.,'’\s]*[.,][0-9]{2})(?:\s*/\s*[^\W\d_]+\.?)?"
 )
-"""Money by its looks: with a currency, or with cents; "2 €/kg" as well."""
+"""Matches a cell that looks like money because it has a currency or cents, such as "2 €/kg"."""
 _COUNTED_CODES: Final = frozenset({"H87", "DZN", "PR", "IE"})
 _MEASURES: Final = "|".join(unit for unit, code in UNITS.items() if code not in _COUNTED_CODES)
 MEASURED: Final = re.compile(rf"(?<![^\W\d_])(?:{_MEASURES})\.?$", re.IGNORECASE)
-"""What ends in a unit of weight, volume, length or time."""
+"""Matches text that ends in a unit of weight, volume, length or time."""
 _UNIT: Final = "|".join(map(re.escape, sorted(UNITS.keys() | CONTAINERS, key=len, reverse=True)))
 _COUNTED: Final = re.compile(rf"[0-9]+(?:[.,][0-9]+)?\s*(?:{_UNIT})\.?", re.IGNORECASE)
-"""An amount by its looks: a number with a unit."""
+"""Matches a cell that looks like an amount: a number followed by a unit or container."""

@@ -1,7 +1,8 @@
-"""Reading .xlsx: the cells of its sheets, as people see them there.
+"""Reader for .xlsx workbooks that returns cells as text, much as Excel displays them.
 
-The parts of the file are those of ECMA-376, part 1, section 18. A number format may hold what the
-number is about: a currency, "kg". That belongs to the cell, so no reader of bare values will do.
+The file format is specified in ECMA-376, part 1, section 18. A cell's number format can contain a
+currency or a unit such as "kg". The import needs that information, so a library that returns only
+raw values is not sufficient.
 """
 
 from __future__ import annotations
@@ -22,19 +23,24 @@ from passby.protocol.i18n import gettext as _
 
 _MAIN: Final = "xl/workbook.xml"
 _DATE_FORMATS: Final = frozenset({*range(14, 23), *range(27, 37), *range(45, 48), *range(50, 59)})
-"""Numbers of built-in formats for dates and times."""
-_DAY_ZERO: Final = {"0": datetime(1899, 12, 30), "1": datetime(1904, 1, 1)}  # noqa: DTZ001 - wall clock
+"""IDs of Excel's built-in number formats for dates and times."""
+# wall clock
+_DAY_ZERO: Final = {"0": datetime(1899, 12, 30), "1": datetime(1904, 1, 1)}  # noqa: DTZ001
 
 
 class SheetPart(NamedTuple):
-    """A sheet that can be seen: its name, and the part of the file that holds it."""
+    """A visible worksheet: its name, and the path of its XML file in the ZIP archive."""
 
     name: str
     part: str
 
 
 class Workbook(NamedTuple):
-    """What the sheets of a file share: texts, and how numbers are shown."""
+    """The visible sheets of an .xlsx file and the data that they share.
+
+    `texts` is the shared string table. `styles` holds, for each cell style, whether it displays a
+    date and which unit or currency it adds to a number. `zero` is the epoch of serial dates.
+    """
 
     sheets: list[SheetPart]
     texts: list[str]
@@ -44,13 +50,15 @@ class Workbook(NamedTuple):
 
 _TEXTS_PART: Final = "xl/sharedStrings.xml"
 _MANY_TEXTS: Final = 1 << 20
-"""Bytes of texts that take so long to read that the rows are counted before."""
+"""Size in bytes from which a shared string table is so slow to read that rows are counted first."""
 
 
 def has_more_rows(packed: zipfile.ZipFile, most: int) -> bool:
-    """Tell whether the only sheet of a file with many texts has more than `most` rows.
+    """Return whether a workbook can be rejected early for having more than `most` rows.
 
-    The texts of all sheets must be read before the first row, which takes seconds for a million.
+    The shared strings must be read before the first row, which takes seconds for a million strings.
+    Counting the rows first avoids that work. Always returns False unless the workbook has a single
+    sheet and a large string table.
     """
     parts = [part for part in packed.infolist() if part.filename.startswith("xl/worksheets/sheet")]
     texts = next((part for part in packed.infolist() if part.filename == _TEXTS_PART), None)
@@ -61,7 +69,7 @@ def has_more_rows(packed: zipfile.ZipFile, most: int) -> bool:
 
 
 def read_workbook(packed: zipfile.ZipFile) -> Workbook:
-    """Return what the sheets share, and where they are."""
+    """Read the sheet list, shared strings, styles and date epoch of an .xlsx archive."""
     book, links, texts, styles = _BookPart(), _Links(), _Texts(), _Styles()
     names = set(packed.namelist())
     for part, reader in (
@@ -82,7 +90,7 @@ def read_workbook(packed: zipfile.ZipFile) -> Workbook:
 
 
 def sheet_rows(packed: zipfile.ZipFile, book: Workbook, part: str) -> Iterator[GridRow]:
-    """Return the rows of a sheet that hold anything."""
+    """Yield the non-empty rows of the worksheet at the path `part` in the archive."""
     reader = _Cells(book)
     for __ in parse_part(packed, part, reader):
         yield from reader.rows
@@ -90,26 +98,26 @@ def sheet_rows(packed: zipfile.ZipFile, book: Workbook, part: str) -> Iterator[G
 
 
 class _PartReader:
-    """Hears of tags, and passes over what it does not want."""
+    """Base class for XML event handlers. Ignores every event by default."""
 
     def start(self, name: str, said: Mapping[str, str]) -> None:
-        """Take nothing."""
+        """Ignore a start tag."""
 
     def end(self, name: str) -> None:
-        """Take nothing."""
+        """Ignore an end tag."""
 
     def text(self, data: str) -> None:
-        """Take nothing."""
+        """Ignore character data."""
 
 
 class _Counter(_PartReader):
-    """Counts the rows that hold a value."""
+    """Counts the worksheet rows that contain at least one value."""
 
     def __init__(self) -> None:
         self.rows = 0
         self._is_filled = False
 
-    def start(self, name: str, said: Mapping[str, str]) -> None:  # noqa: ARG002 - as all readers
+    def start(self, name: str, said: Mapping[str, str]) -> None:  # noqa: ARG002 - base signature
         self._is_filled = self._is_filled or name == "v"
 
     def end(self, name: str) -> None:
@@ -143,14 +151,14 @@ class _Links(_PartReader):
 
 
 class _Texts(_PartReader):
-    """Shared texts; a text may come in runs, and with a reading aid that is no part of it."""
+    """Collects the shared string table, joining rich-text runs and skipping phonetic hints."""
 
     def __init__(self) -> None:
         self.found: list[str] = []
         self._runs: list[str] = []
         self._in_text = self._in_aid = False
 
-    def start(self, name: str, said: Mapping[str, str]) -> None:  # noqa: ARG002 - as all readers
+    def start(self, name: str, said: Mapping[str, str]) -> None:  # noqa: ARG002 - base signature
         self._in_aid = self._in_aid or name == "rPh"
         self._in_text = name == "t" and not self._in_aid
 
@@ -186,7 +194,7 @@ class _Styles(_PartReader):
             self._in_cells = False
 
     def found(self) -> list[tuple[bool, str]]:
-        """Return for each style whether it shows dates, and the words it puts behind numbers."""
+        """Return `(is_date, unit text)` for each cell style, in the order of the style indexes."""
         return [
             shown_with(self._formats[number])
             if number in self._formats
@@ -199,7 +207,10 @@ _LITERAL: Final = re.compile(r'"([^"]*)"|\[\$([^\]-]*)[^\]]*\]|\[[^\]]*\]|[_*].|
 
 
 def shown_with(code: str) -> tuple[bool, str]:
-    """Return whether a number format shows dates, and its words: '#,##0.00 "kg"' has kg."""
+    """Return whether an Excel number format displays a date, and its unit or currency text.
+
+    For example, '#,##0.00 "kg"' gives `(False, "kg")`.
+    """
     first = code.partition(";")[0]
     said = "".join(" ".join(filter(None, found)) for found in _LITERAL.findall(first)).strip()
     plain = _LITERAL.sub("", first)
@@ -208,7 +219,7 @@ def shown_with(code: str) -> tuple[bool, str]:
 
 
 class _Cells(_PartReader):
-    """Collects rows; a cell says where it stands, or follows the one before."""
+    """Collects a worksheet's rows. A cell without a reference follows the previous cell."""
 
     def __init__(self, book: Workbook) -> None:
         self.rows: list[GridRow] = []
@@ -250,7 +261,7 @@ class _Cells(_PartReader):
             self._value.append(data)
 
     def _text(self, value: str) -> str:
-        """Return a cell as people see it."""
+        """Convert the raw value of the current cell to text, according to its type and style."""
         match self._kind:
             case "s":
                 return self._book.texts[int(value)]
@@ -269,7 +280,10 @@ class _Cells(_PartReader):
 
 
 def _column(letters: str) -> int:
-    """Return the index of column "A", "AB"; what is too far right is beyond the bound."""
+    """Return the 0-based index of a column name such as "A" or "AB".
+
+    Only the first four letters are read, which is enough to exceed `SHEET_COLUMNS_MAX`.
+    """
     index = 0
     for letter in letters[:4]:
         index = index * 26 + ord(letter.upper()) - ord("A") + 1
@@ -277,42 +291,56 @@ def _column(letters: str) -> int:
 
 
 def _moment(zero: datetime, days: float) -> str:
-    """Return so many days after `zero` as a date, with the hour where there is one."""
+    """Format a serial date (days since `zero`) as an ISO date, with the time if it has one.
+
+    A value below 1 is formatted as a time of day only.
+    """
     at = zero + timedelta(minutes=round(days * 24 * 60))
     if days < 1:
         return f"{at:%H:%M}"
     return f"{at:%Y-%m-%d}" if not at.hour and not at.minute else f"{at:%Y-%m-%dT%H:%M}"
 
 
-# The XML within a spreadsheet: a packed file, read piece by piece and within bounds.
+# Incremental, size-limited parsing of the XML files in a spreadsheet's ZIP archive.
 
 SHEET_XML_MAX: Final = 512 * 1024 * 1024
-"""Bytes of a spreadsheet when unpacked: 100,000 rows take 50 MB. Few bytes can unpack to many."""
+"""Maximum total size in bytes of a spreadsheet's unpacked XML, as a guard against ZIP bombs.
+
+A sheet of 100,000 rows takes about 50 MB.
+"""
 SHEET_CELLS_MAX: Final = 5_000_000
-"""Filled cells of a spreadsheet, which are held in memory while it is read."""
+"""Maximum number of non-empty cells in a spreadsheet, all of which are held in memory."""
 SHEET_COLUMNS_MAX: Final = 512
-"""Columns of a spreadsheet; shops export up to 100. One cell far to the right makes a wide row."""
+"""Maximum number of columns read from a spreadsheet.
+
+Shop exports have up to 100. Without a limit, one cell far to the right would create a huge row.
+"""
 
 _CHUNK: Final = 1 << 18
-"""Bytes that are parsed before their rows are handed on."""
+"""Number of bytes of XML to parse before the rows collected so far are passed on."""
 
 
 class XmlReader(Protocol):
-    """Who hears of each tag and text; names come without their namespace."""
+    """A SAX-style handler of XML events. Element names are passed without their namespace."""
 
     def start(self, name: str, said: Mapping[str, str]) -> None:
-        """Take the start of a tag, and its attributes."""
+        """Handle the start tag `name`, whose attributes are in `said`."""
 
     def end(self, name: str) -> None:
-        """Take the end of a tag."""
+        """Handle the end tag `name`."""
 
     def text(self, data: str) -> None:
-        """Take a piece of text."""
+        """Handle a chunk of character data."""
 
 
 @contextmanager
 def unpacked(path: Path) -> Iterator[zipfile.ZipFile]:
-    """Open a packed spreadsheet."""
+    """Open a spreadsheet file as a ZIP archive, for the duration of the `with` block.
+
+    Raises:
+        UsageError: the XML unpacks to more than `SHEET_XML_MAX` bytes, or the archive or its XML
+            turns out to be damaged, including inside the block.
+    """
     try:
         with zipfile.ZipFile(path) as packed:
             if sum(part.file_size for part in packed.infolist() if _is_xml(part)) > SHEET_XML_MAX:
@@ -337,7 +365,7 @@ def _is_xml(part: zipfile.ZipInfo) -> bool:
 
 
 def parse_part(packed: zipfile.ZipFile, name: str, reader: XmlReader) -> Iterator[None]:
-    """Have `reader` hear of the part `name`; pause after each piece."""
+    """Feed the archive's XML file `name` to `reader`, yielding after each chunk is parsed."""
     parser = expat.ParserCreate(namespace_separator=" ")
     parser.buffer_text = True
 
@@ -350,13 +378,13 @@ def parse_part(packed: zipfile.ZipFile, name: str, reader: XmlReader) -> Iterato
     parser.StartElementHandler = start
     parser.EndElementHandler = _short(reader.end)
     parser.CharacterDataHandler = reader.text
-    # A few lines of entities can grow to gigabytes.
+    # Reject DTDs: a few lines of entity definitions can expand to gigabytes.
     parser.StartDoctypeDeclHandler = refuse
     with packed.open(name) as file:
         for chunk in iter(lambda: file.read(_CHUNK), b""):
-            parser.Parse(chunk, False)  # noqa: FBT003 - expat takes no name for it
+            parser.Parse(chunk, False)  # noqa: FBT003 - expat takes no keyword arguments
             yield
-        parser.Parse(b"", True)  # noqa: FBT003 - expat takes no name for it
+        parser.Parse(b"", True)  # noqa: FBT003 - expat takes no keyword arguments
         yield
 
 
@@ -365,9 +393,11 @@ def _short(take: Callable[[str], None]) -> Callable[[str], None]:
 
 
 def plain_number(text: str) -> str:
-    """Return a number of a spreadsheet in digits that have one meaning in every country.
+    """Format a spreadsheet's raw number so that it is unambiguous in every locale.
 
-    It keeps 0.1 + 0.2 as 0.30000000000000004, and 1.5 may not look like 1.500.
+    Rounds to 15 significant digits, because spreadsheets store 0.1 + 0.2 as 0.30000000000000004. A
+    number with exactly three decimals gets a trailing zero, so that its decimal point cannot be
+    mistaken for a thousands separator.
     """
     value = float(text)
     if not abs(value) < _LARGEST:
@@ -379,4 +409,4 @@ def plain_number(text: str) -> str:
 
 
 _LARGEST: Final = 1e17
-"""Beyond this no digit of a spreadsheet's number is sure."""
+"""Magnitude from which a spreadsheet number is left as written, because its digits are inexact."""

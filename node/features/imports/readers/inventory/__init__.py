@@ -1,9 +1,9 @@
-"""What people have, as the programs write it in which they kept it: `read_things` reads them all.
+"""Readers for the export files of inventory programs. `read_things` is the entry point.
 
-read        which program a file is from; and any other table
-tables      JSON, text and spreadsheets become tables of text
-open_row    a row whose cells are taken one by one; the rest stands in the notes
-grocy, homebox, inventree, snipe_it     what the columns of each mean
+detect_format   detects the program that wrote a file, and reads generic tables
+tables          converts JSON, delimited text and spreadsheets to tables of text
+export_row      consumes a row cell by cell, leaving the rest for the item's notes
+grocy, homebox, inventree, snipe_it     interpret the columns of each program
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Which program an export is from, and the things in it; a program that runs is asked for one."""
+"""Detection of the program that wrote an inventory export, and parsing of its items.
+
+A table from no known program is read by a generic reader. This module also unpacks ZIP archives of
+export files, and downloads exports from running Grocy and Homebox servers.
+"""
 
 from __future__ import annotations
 
@@ -51,10 +55,10 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.item_events import Happened
 from passby.protocol.product_description import Product
 
-# Any table of what somebody has: its columns are found by their titles, in five languages.
+# The generic reader for inventory tables. It recognises column headers in five languages.
 
 _OWN: Final = tables(__file__)
-"""What a household's list says, and a shop's does not."""
+"""Header phrases for the fields that occur in household inventories but not in shop lists."""
 _SHARED: Final = (
     "name", "amount", "unit", "best_before", "gtin", "brand", "category", "photo", "text",
     "currency",
@@ -62,7 +66,10 @@ _SHARED: Final = (
 
 
 def _ranks() -> dict[str, list[tuple[str, int]]]:
-    """Return for each phrase the fields that it may mean, with its place among those of each."""
+    """Map each known header phrase to its `(field, rank)` candidates.
+
+    The rank is the 0-based position of the phrase in the field's list.
+    """
     found: dict[str, list[tuple[str, int]]] = {}
     for field, phrases in {**_OWN, **{field: TITLES[field] for field in _SHARED}}.items():
         for rank, phrase in enumerate(phrases.split("|")):
@@ -72,12 +79,12 @@ def _ranks() -> dict[str, list[tuple[str, int]]]:
 
 _RANKS: Final = _ranks()
 _BESIDE: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]|(?<=\S)\s+(?:in|en)\s+\S{1,4}$")
-"""What stands beside a title: "Price (EUR)", "Preis in €"."""
+"""Matches a qualifier in a column header, as in "Price (EUR)" or "Preis in €"."""
 
 
 @lru_cache(maxsize=1024)
 def _fields(title: str) -> tuple[tuple[str, int], ...]:
-    """Return what a column with this title may hold."""
+    """Return the `(field, rank)` candidates for a column header, or () if it is unknown."""
     plain = unicodedata.normalize("NFKC", title)
     for text in (plain, _BESIDE.sub(" ", plain)):
         if found := _RANKS.get(" ".join(folded(text))):
@@ -86,15 +93,15 @@ def _fields(title: str) -> tuple[tuple[str, int], ...]:
 
 
 def is_known(title: str) -> bool:
-    """Tell whether people call a column so."""
+    """Return whether the generic inventory reader recognises a column header."""
     return bool(_fields(title))
 
 
 def _layout(table: ExportTable) -> Mapping[str, str]:
-    """Return which column holds which field; each column holds one."""
+    """Map item fields to the headers of their columns, using each column at most once."""
     order = list(_OWN) + list(_SHARED)
     wanted = sorted(
-        # A list of models has no other names.
+        # "model" comes last, because such a column may be the only source of names.
         (field == "model", rank, order.index(field), place, field)
         for place, title in enumerate(table.columns)
         for field, rank in _fields(title)
@@ -110,7 +117,11 @@ def _layout(table: ExportTable) -> Mapping[str, str]:
 def read_any_table(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield the things in a table."""
+    """Yield the items in generic inventory tables, or a `BadThing` for each unusable row.
+
+    Raises:
+        UsageError: a table has no name column.
+    """
     for table in tables:
         columns = _layout(table)
         if "name" not in columns:
@@ -168,7 +179,7 @@ def _thing(row: OpenRow, columns: Mapping[str, str], currency: str) -> ThingDraf
 
 
 def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
-    """Return how much there is; one where nothing says it, None where nothing is left."""
+    """Return a row's amount: one piece if it is missing or unreadable, None if it is zero."""
     text = row.see(column)
     if not text or (text[0].isdecimal() and not any(map(str.isalpha, text))):
         number = row.count(column)
@@ -177,17 +188,21 @@ def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
     return typed or row.amount(ONE)
 
 
-# Which program a file is from.
-
-# Several files of one export in a .zip, as programs and the command line pack them.
+# ZIP archives that hold several files of one export, as created by other programs and by the CLI.
 
 _READ: Final = frozenset({".json", ".csv", ".tsv", ".txt", ".xlsx", ".ods"})
 _SHEET: Final = frozenset({"[Content_Types].xml", "content.xml"})
-"""Parts that make a packed file a spreadsheet."""
+"""Archive members that identify a ZIP file as a spreadsheet (.xlsx or .ods)."""
 
 
 def unpacked_files(path: Path, folder: Path) -> list[Path]:
-    """Return the files within `path`, unpacked into `folder`; `path` itself if it holds none."""
+    """Extract the table files of a ZIP archive into `folder` and return their paths.
+
+    Returns `[path]` if the file is not a ZIP archive or is a spreadsheet.
+
+    Raises:
+        UsageError: the archive is damaged, exceeds the limits or contains no table.
+    """
     if not zipfile.is_zipfile(path):
         return [path]
     try:
@@ -208,7 +223,7 @@ def unpacked_files(path: Path, folder: Path) -> list[Path]:
                 )
             found = []
             for number, part in enumerate(parts):
-                # Only its last name counts, so that nothing is written elsewhere.
+                # Use only the base name, to prevent path traversal out of the folder.
                 file = folder / f"{number}" / Path(part.filename).name
                 file.parent.mkdir()
                 with packed.open(part) as source:
@@ -224,12 +239,12 @@ def unpacked_files(path: Path, folder: Path) -> list[Path]:
 
 
 class Program(NamedTuple):
-    """A program that keeps what somebody has, and how its export is read.
+    """An inventory program whose exports can be imported.
 
     Args:
-        name: as people know it; "" for a table of their own.
-        fits: tells whether tables are from it.
-        read: yields the things in them.
+        name: the program's display name, or "" for the generic table reader.
+        fits: returns whether the given tables were exported by this program.
+        read: yields the items in those tables.
     """
 
     name: str
@@ -248,15 +263,16 @@ _KNOWN: Final = (homebox.is_known, snipe_it.is_known, inventree.is_known, grocy.
 
 
 class ThingsRead(NamedTuple):
-    """What an export holds.
+    """The result of parsing an inventory export.
 
     Args:
-        program: whose it is; "" for a table of somebody's own.
-        form: how it was saved, for people.
-        things: in its order.
-        unread: rows that cannot be read.
-        gone: rows of what is used up or sold.
-        doubts: what was not understood, and stands in the notes, for people.
+        program: the name of the program that wrote the export, or "" for a generic table.
+        form: a description of the file format for the user.
+        things: the parsed items, in file order.
+        unread: the rows that could not be parsed.
+        gone: the number of rows skipped because the item is used up or sold.
+        doubts: warnings for the user about cells that could not be parsed. Those cells are saved in
+            the item's notes.
     """
 
     program: str
@@ -268,7 +284,11 @@ class ThingsRead(NamedTuple):
 
 
 def read_things(paths: Sequence[Path], reading: Reading) -> ThingsRead:
-    """Return the things in an export: one file, or several that belong together."""
+    """Parse the items in an inventory export, which may consist of several related files.
+
+    Raises:
+        UsageError: a file cannot be read, or the export has no rows.
+    """
     tables = [table for path in paths for table in read_tables(path, _is_known)]
     program = next(program for program in _PROGRAMS if program.fits(tables))
     doubts = Doubts()
@@ -295,7 +315,10 @@ def _is_known(title: str) -> bool:
 
 
 def _each_once(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, ...]:
-    """Return things with a source each, by which a second import knows them again."""
+    """Give each item a unique `source` ID, by which a later import recognises it.
+
+    An item without an acquisition time is also given the time of its earliest event.
+    """
     seen: Counter[str] = Counter()
     named = []
     for thing in things:
@@ -313,7 +336,7 @@ def _each_once(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, 
         named.append(
             msgspec.structs.replace(
                 thing,
-                # What was opened or sold in spring was here by then.
+                # An item must have been owned by the time it was opened or sold.
                 at_ms=since if thing.at_ms is None else thing.at_ms,
                 notes=msgspec.structs.replace(notes, source=source),
             )
@@ -321,27 +344,34 @@ def _each_once(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, 
     return tuple(named)
 
 
-# A Grocy or a Homebox that runs gives out what is in it, as it would write it to a file.
+# Download of an export from a running Grocy or Homebox server.
 #
-# It is asked with the key that its owner has made there, and only at the address that was typed.
+# Requests carry the API key that the user created there, and go only to the address that the user
+# entered.
 #
-# Read in their code: Grocy v4.6.0 (`grocy.openapi.json`: the key is the header GROCY-API-KEY) and
-# Homebox v0.26.2 (`routes.go`: `/api/v1/status` needs no key and says its name; else a bearer
-# token).
+# Based on the source code of Grocy v4.6.0 (`grocy.openapi.json`: the key goes in the header
+# GROCY-API-KEY) and Homebox v0.26.2 (`routes.go`: `/api/v1/status` needs no key and returns the
+# program's name, and other routes need a bearer token).
 
 _EXPORT: Final = "/api/v1/entities/export"
-"""Where Homebox gives out its table."""
+"""URL path of Homebox's CSV export."""
 _FORMER_EXPORT: Final = "/api/v1/items/export"
-"""Where it did before version 0.26."""
+"""URL path of Homebox's CSV export before version 0.26."""
 
 
 def is_address(text: str) -> bool:
-    """Tell whether what was typed is the address of a program, and no file."""
+    """Return whether a command-line argument is an HTTP(S) URL rather than a file name."""
     return text.casefold().startswith(("http://", "https://"))
 
 
 def ask_program(program: HttpEndpoint, key: str) -> tuple[str, bytes]:
-    """Return everything that is in a program, as a file: its name and its content."""
+    """Download the inventory of a Grocy or Homebox server, and return a file name and content.
+
+    `key` is the user's API key for the server.
+
+    Raises:
+        LocalError: the server rejects the key, or does not respond like Grocy or Homebox.
+    """
     if _is_homebox(program):
         headers = {"Authorization": f"Bearer {key}"}
         status, data = _get(program, _EXPORT, headers)
@@ -361,7 +391,7 @@ _OK: Final = 200
 
 
 def _is_homebox(program: HttpEndpoint) -> bool:
-    """Tell whether it says so itself; no key is sent for that."""
+    """Return whether the server identifies itself as Homebox. Does not send the API key."""
     status, data = _get(program, "/api/v1/status", {})
     try:
         return status == _OK and "Homebox" in str(json.loads(data)["title"])

@@ -1,4 +1,4 @@
-"""A row of an export while it is read: what nobody takes of it ends up in the notes."""
+"""Cell-by-cell parsing of a row in an inventory export. Unused cells go into the item's notes."""
 
 from __future__ import annotations
 
@@ -46,19 +46,24 @@ ONE: Final = Fraction(1)
 _YES: Final = words("1 true yes y ja x wahr on oui si sí ✓ ✔")
 _NO: Final = words("0 0.0 0.00 0,00 false no n nein off non falsch")
 _PIECES: Final = {"H87": 1, "PR": 2, "DZN": 12}
-"""Units that count, and how many pieces each is."""
+"""Maps the UN/CEFACT codes of counting units to the number of pieces in each."""
 _TIMES: Final = frozenset({"MIN", "HUR", "DAY", "IE"})
-"""No measure of a thing: who has "2 places" has two of something."""
+"""Codes of units that do not measure an item (time and seats): "2 places" is just a count of two.
+"""
 
 
 class OpenRow:
-    """A row that a reader takes cell by cell.
+    """A row of an inventory export whose cells a reader consumes one at a time.
 
-    What cannot be read stays where it is, and so ends up in the notes with the rest.
+    Most methods accept several alternative column headers and use the first non-empty cell. A cell
+    that cannot be parsed is not consumed, so it ends up in the item's notes together with the
+    unused cells (see `rest`).
 
     Args:
-        reading: the clock, the currency, and whose quarts are meant.
-        doubts: hears what was not understood.
+        row: the row to read.
+        table: the table that contains the row.
+        reading: the current time, the default currency and the measurement system (US or imperial).
+        doubts: collects warnings about cells that cannot be parsed.
     """
 
     def __init__(
@@ -72,17 +77,17 @@ class OpenRow:
         self._cells = dict(row.cells)
 
     def see(self, *titles: str) -> str:
-        """Return the first filled cell among the columns `titles`, "" if none is."""
+        """Return the first non-empty cell in the columns `titles`, or "", without consuming it."""
         return self._found(titles)[1]
 
     def take(self, *titles: str) -> str:
-        """Return the first filled cell among these columns, which is done with then."""
+        """Consume and return the first non-empty cell in the columns `titles`, or return ""."""
         column, text = self._found(titles)
         self._cells.pop(column, None)
         return text
 
     def drop(self, *titles: str) -> None:
-        """Pass over columns that say nothing of the thing."""
+        """Discard the cells in the columns `titles`, so that they stay out of the item's notes."""
         for title in titles:
             self._cells.pop(self._table.titles.get(title_key(title), ""), None)
 
@@ -91,9 +96,10 @@ class OpenRow:
             self._cells[name] = text
 
     def rest(self, *prefixes: str) -> dict[str, str]:
-        """Return what nobody has taken, without what says no.
+        """Return the unconsumed cells by column name, omitting negative values such as "no" or 0.
 
-        Its names are for people: without the `prefixes` of the program, and with blanks.
+        Column names are made readable: the program-specific `prefixes` are removed, and underscores
+        and dots become spaces.
         """
         found: dict[str, str] = {}
         for column, text in self._cells.items():
@@ -107,7 +113,10 @@ class OpenRow:
         return found
 
     def words(self, longest: int, *titles: str) -> str | None:
-        """Return a cell as words on one line; a longer one is cut, and stays whole in the notes."""
+        """Return a cell as one line of at most `longest` characters, or None if it is empty.
+
+        A cell that reaches the limit is not consumed, so its full text ends up in the item's notes.
+        """
         column, text = self._found(titles)
         found = clean(text, longest)
         if len(found) < longest:
@@ -118,7 +127,7 @@ class OpenRow:
         return self.words(NAME_MAX, *titles) or name_of("")
 
     def gtin(self, *titles: str) -> str | None:
-        """Return the product code in a cell; what is none stays in the notes."""
+        """Consume and return the GTIN in a cell. Any other value gives None and stays in the notes."""
         column, text = self._found(titles)
         if not text.strip("0123456789 -"):
             try:
@@ -139,21 +148,26 @@ class OpenRow:
         return text
 
     def parts(self, between: str, *titles: str) -> tuple[str, ...]:
-        """Return the parts of a cell: of a place, or several tags."""
+        """Consume a cell and split it at the regex `between`, into location levels or tags."""
         found = (clean(part, NAME_MAX) for part in re.split(between, self.take(*titles)))
         return tuple(part for part in found if part)
 
     def pictures(self, *titles: str) -> tuple[str, ...]:
-        """Return the names of the files with its photos, without their folder."""
+        """Consume a cell of photo paths or URLs, and return their file names without directories."""
         named = self.parts("[;|]", *titles)
         return tuple(re.split(r"[/\\]", name.split("?")[0])[-1] for name in named)
 
     def says_yes(self, *titles: str) -> bool:
-        """Tell whether a column says yes; it is done with then."""
+        """Consume a cell and return whether it means "yes", such as "1", "true" or "ja"."""
         return self.take(*titles).casefold() in _YES
 
     def day_ms(self, *titles: str, is_end: bool = False) -> int | None:
-        """Return a date: its first millisecond, or the last; None for none, and for never."""
+        """Return a date cell as the Unix milliseconds at the start of that day.
+
+        With `is_end`, returns the day's last millisecond instead. Returns None if the cell is
+        empty, cannot be parsed, holds a date before Unix time, or holds a placeholder for "no date"
+        or "never".
+        """
         column, text = self._found(titles)
         if not text:
             return None
@@ -174,7 +188,7 @@ class OpenRow:
         return (at - _EPOCH) // timedelta(milliseconds=1) - is_end
 
     def number(self, *titles: str) -> Fraction | None:
-        """Return a number; None for none."""
+        """Consume and return the number in a cell, or return None if it is empty or invalid."""
         column, text = self._found(titles)
         if not text:
             return None
@@ -187,12 +201,12 @@ class OpenRow:
         return found
 
     def count(self, *titles: str) -> Fraction:
-        """Return how many there are: one where nothing says it that can be read."""
+        """Return the quantity in a cell, or 1 if the cell is empty or is not a number."""
         found = self.number(*titles)
         return ONE if found is None else found
 
     def typed_amount(self, *titles: str) -> TypedAmount | None:
-        """Return an amount as people write it, "3 jars" or "500 ml"; None for none."""
+        """Parse a cell with an amount such as "3 jars" or "500 ml". Returns None if it is invalid."""
         column, text = self._found(titles)
         try:
             found = parse_amount(text, self._reading.measure, self._table.mark(column))
@@ -204,12 +218,13 @@ class OpenRow:
         return TypedAmount(*found)
 
     def money(self, *titles: str, currency: str = "", times: Fraction = ONE) -> tuple[int, str]:
-        """Return a price in minor units, and its currency; 0 and "" for none.
+        """Return a price cell as `(minor units, currency code)`, or `(0, "")` if it has no price.
 
         Args:
-            titles: of the column.
-            currency: of prices that name none; the home's if that is not known either.
-            times: for so many it is.
+            titles: the alternative headers of the column.
+            currency: the currency to use if the cell names none. If empty, the configured currency
+                is used.
+            times: the quantity by which to multiply the price.
         """
         column, text = self._found(titles)
         text = typed_number(text)
@@ -219,7 +234,7 @@ class OpenRow:
         try:
             known = _code(currency, self._reading.currency or "EUR")
             if _BARE.fullmatch(text):
-                # Programs keep a share of a price with more decimals than money has.
+                # Programs may store unit prices with more decimals than the currency has.
                 minor = parse_number(text, mark) * 10 ** decimals_of(known)
             else:
                 typed = parse_price(text, known, self._reading.measure, mark)
@@ -232,9 +247,10 @@ class OpenRow:
         return (paid, known) if 0 < paid <= AMOUNT_MAX else (0, "")
 
     def amount(self, number: Fraction, unit: str = "") -> TypedAmount:
-        """Return how much there is, in whole units of what is counted or measured.
+        """Convert a quantity in `unit` to a whole number of base units, such as grams or pieces.
 
-        Packs and bottles are pieces, and a part of one is one; the notes say how it was counted.
+        Packs and bottles count as pieces, and a partial one is rounded up. The original unit and
+        the exact quantity are then recorded in the item's notes.
         """
         code = unit_code(unit)
         if unit and code not in _PIECES and code not in _TIMES:
@@ -266,13 +282,17 @@ class OpenRow:
 
 
 def _code(currency: str, home: str) -> str:
-    """Return the ISO 4217 code of a currency; of a sign that several have, the home's."""
+    """Return the ISO 4217 code for a currency name or symbol.
+
+    `home` is the user's own currency. It is used if `currency` is empty, and preferred if the
+    symbol is ambiguous.
+    """
     codes = CURRENCIES.get(currency.casefold(), (currency.upper() or home,))
     return home if home in codes else codes[0]
 
 
 def is_measured(unit: str) -> bool:
-    """Tell whether a unit weighs or measures: grams and litres, and no packs."""
+    """Return whether a unit is a physical measure, such as grams or litres, and not a count."""
     code = unit_code(unit)
     return bool(code) and code not in _PIECES and code not in _TIMES
 
@@ -282,21 +302,25 @@ _NOT_UTF_8: Final = re.compile("[\ud800-\udfff]")
 _BARE: Final = re.compile(r"[0-9][0-9.,'’\u00a0\u202f ]*")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _EARLIEST: Final = date(1970, 1, 2)
-"""Unix milliseconds cannot say what is older; that stays in the notes."""
+"""Earliest date that can be stored as Unix milliseconds. Older dates stay in the item's notes."""
 _NEVER: Final = 2200
-"""From this year on, a date says that there is none: Grocy writes 2999-12-31."""
+"""First year that is treated as a placeholder for "never". Grocy writes 2999-12-31."""
 _NO_YEAR: Final = 1
-"""Databases write such a date where there is none."""
+"""The year that databases use as a placeholder for a missing date."""
 _NO_DAY: Final = date(1, 1, 1)
 _ISO: Final = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2})(?:[T ][0-9]{2}:.*)?")
 _TIME: Final = re.compile(r"(?<=[0-9])[T ]+[0-9]{1,2}:[0-9]{2}(?::[0-9]{2})?(?: ?[AP]M)?$", re.I)
 _YEAR: Final = re.compile(r"[0-9]{4}|[0-9]{1,2}([-/.])[0-9]{1,2}\1[0-9]{2}|[-/. ][0-9]{2}$")
 _LATER: Final = date(9000, 1, 1)
-"""No date is to come then. Of 12/11/2026, that one is to come would not decide what is meant."""
+"""A far-future date that is passed to the date parser as "today".
+
+It puts every real date in the past, so the parser cannot resolve an ambiguous date such as
+12/11/2026 by preferring the future.
+"""
 
 
 @lru_cache(maxsize=8192)
-def _day(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - the cache asks for places
+def _day(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - positional for the cache
     iso = _ISO.fullmatch(text)
     try:
         if iso:
@@ -317,13 +341,14 @@ def read_rows(
     doubts: Doubts,
     read: Callable[[OpenRow], ThingDraft | None],
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield the thing in each row, or why it is none.
+    """Yield the item in each row of a table, or a `BadThing` if the row has none.
 
     Args:
-        table: of the export.
-        reading: the clock, the currency, and whose quarts are meant.
-        doubts: hears what was not understood.
-        read: returns the thing; None where nothing is left of it.
+        table: a table of the export.
+        reading: the current time, the default currency and the measurement system (US or imperial).
+        doubts: collects warnings about cells that cannot be parsed.
+        read: converts a row to an item. Returns None if the item is used up or gone, which is
+            reported as `NothingThere`.
     """
     for bad in table.bad:
         yield BadThing(bad.line, bad.reason)

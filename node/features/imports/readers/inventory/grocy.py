@@ -1,9 +1,11 @@
-"""Grocy: the answers of its API, as JSON or as tables, each entity by its own name.
+"""Reader for Grocy inventories: API responses as JSON or as tables, one per entity.
 
-Read in its code at v4.6.0: `grocy.openapi.json` and `migrations/` name the fields, and
-`StockService.php` writes 2999-12-31 where food lasts for ever. `GET /api/objects/stock` has what is
-there, each bottle by itself; the other entities say what the numbers in it mean. `GET /api/stock`
-sums up by product, and has no prices and no places. A price is for one unit of the stock.
+Based on the source code of Grocy v4.6.0. `grocy.openapi.json` and `migrations/` define the fields,
+and `StockService.php` writes 2999-12-31 for food that never expires.
+
+`GET /api/objects/stock` returns the individual stock entries, and the other entities resolve the
+IDs in them. `GET /api/stock` returns totals per product, without prices or locations. A price
+refers to one stock unit.
 """
 
 from __future__ import annotations
@@ -45,7 +47,7 @@ ENTITIES: Final = (
     "stock", "products", "quantity_units", "quantity_unit_conversions", "locations",
     "product_groups", "product_barcodes", "shopping_locations",
 )  # fmt: skip
-"""What is asked for of a Grocy that runs."""
+"""The entities to download from a running Grocy server."""
 _DAY_S: Final = 86_400
 
 _TITLES: Final = words(_TABLES["titles"])
@@ -62,16 +64,16 @@ _MARKS: Final = {
     "product_barcodes": "barcode",
     "locations": "is_freezer",
 }
-"""Entities, and a column that only they have."""
+"""Maps Grocy entities to a column that only that entity's table has."""
 
 
 def is_known(title: str) -> bool:
-    """Tell whether it has a column with that title, as `title_key` has it."""
+    """Return whether a header, normalised by `title_key`, is one of Grocy's column names."""
     return title in _TITLES
 
 
 def fits(tables: Sequence[ExportTable]) -> bool:
-    """Tell whether the tables are from it."""
+    """Return whether the tables were exported from Grocy."""
     return any(
         "qu_id_stock" in table.titles or {"product_id", "amount"} <= table.titles.keys()
         for table in tables
@@ -81,7 +83,11 @@ def fits(tables: Sequence[ExportTable]) -> bool:
 def read(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield what is in stock."""
+    """Yield an item for each entry in Grocy's stock, or a `BadThing` for an unusable row.
+
+    Raises:
+        UsageError: none of the tables contains the stock.
+    """
     known = _Entities(tables)
     stock = known.tables.get("stock")
     if stock is None:
@@ -97,7 +103,7 @@ def read(
 
 
 class _Entities:
-    """What the ids in the stock stand for."""
+    """An index of Grocy's entity tables, used to resolve the IDs in stock entries."""
 
     def __init__(self, tables: Sequence[ExportTable]) -> None:
         self.tables = {_entity(table): table for table in reversed(tables)}
@@ -121,15 +127,18 @@ class _Entities:
         return [row.cells for row in table.rows] if table else []
 
     def name(self, entity: str, number: str) -> str:
-        """Return what the row with this id is called; "" if there is none."""
+        """Return the name in the row of `entity` whose ID is `number`, or "" if there is none."""
         return self._by_id.get(entity, {}).get(number, {}).get("name", "")
 
     def sizes(self, product: str, unit: str) -> list[tuple[str, str]]:
-        """Return how much one `unit` of a product is in others: ("500", "Gram")."""
+        """Return the conversions of a product's unit to other units, such as ("500", "Gram").
+
+        `product` and `unit` are Grocy IDs. Product-specific conversions come before general ones.
+        """
         return [*self._sizes.get((product, unit), ()), *self._sizes.get(("", unit), ())]
 
     def with_products(self, stock: ExportTable) -> ExportTable:
-        """Return the stock with what is said of its products, as `GET /api/stock` has it."""
+        """Join the stock table with the products, adding `product.*` columns like `GET /api/stock`."""
         table, found = self.tables.get("products"), self._by_id.get("products", {})
         columns = [f"product.{column}" for column in table.columns] if table else []
         rows = (
@@ -146,12 +155,12 @@ class _Entities:
 
 
 def _entity(table: ExportTable) -> str:
-    """Return of which entity a table is: by its columns, or else by its name."""
+    """Return which Grocy entity a table holds, judging by its columns or else by its name."""
     for entity, mark in _MARKS.items():
         if mark in table.titles:
             return entity
     named = table.name.casefold().replace("-", "_").replace(" ", "_")
-    # "shopping_locations" ends like "locations".
+    # Try longer names first, because "shopping_locations" contains "locations".
     longest = sorted(ENTITIES, key=len, reverse=True)
     return next((entity for entity in longest if entity in named), named)
 
@@ -212,7 +221,11 @@ def _thing(row: OpenRow, known: _Entities) -> ThingDraft | None:
 def _amount(
     row: OpenRow, number: Fraction, unit: str, sizes: Sequence[tuple[str, str]]
 ) -> TypedAmount:
-    """Return how much there is. Half a pack is weighed, if Grocy knows what a pack weighs."""
+    """Return the amount of a stock entry.
+
+    A fractional number of packs is converted to a weight or volume if `sizes` has such a
+    conversion. Otherwise the conversions are recorded in the item's notes.
+    """
     for factor, other in sizes:
         if number.denominator != 1 and is_measured(other) and not is_measured(unit):
             return row.amount(number * parse_number(factor, "."), other)
@@ -223,7 +236,7 @@ def _amount(
 
 
 def _least(row: OpenRow, least: Fraction | None, unit: str, amount: TypedAmount) -> int:
-    """Return the least amount that should be there, where it is counted as what there is."""
+    """Return the minimum stock in the base unit of `amount`, or 0 if unset or in another unit."""
     found = row.amount(least, unit) if least else None
     return found.value if found and found.unit is amount.unit else 0
 
@@ -236,7 +249,7 @@ def _opened(row: OpenRow) -> tuple[DraftEvent, ...]:
 
 
 def _gtin(row: OpenRow, barcodes: Iterable[str]) -> str | None:
-    """Return the first code that every shop knows; the others stand in the notes."""
+    """Return the first barcode that is a valid GTIN, and add the others to the item's notes."""
     found, others = None, []
     for code in barcodes:
         gtin = None

@@ -1,8 +1,9 @@
-"""Homebox: its export as a table, whose columns all begin with "HB.".
+"""Reader for Homebox's table export, whose column names all begin with "HB.".
 
-Read in its code at v0.26.2: `reporting/io_row.go` names the columns, `io_sheet.go` writes them,
-`types/date.go` has the dates. Columns of before are read, too: `HB.labels`, `HB.purchase_time`,
-`HB.sold_time`. The price is for one. The export holds no photos.
+Based on the source code of Homebox v0.26.2: `reporting/io_row.go` defines the columns,
+`io_sheet.go` writes them, and `types/date.go` defines the date format. The older columns
+`HB.labels`, `HB.purchase_time` and `HB.sold_time` are also read. Prices are per unit. The export
+contains no photos.
 """
 
 from __future__ import annotations
@@ -30,11 +31,12 @@ from passby.protocol.product_description import Detail, Product
 NAME: Final = "Homebox"
 _ID: Final = re.compile(r"/(?:item|entity)/([0-9a-f-]{36})/?$")
 _PARENTS_MAX: Final = 8
-"""Things in things in things; a circle of them would have no end."""
+"""Maximum depth of items nested in other items. Prevents an endless loop if parents form a cycle.
+"""
 
 
 class _Inside(NamedTuple):
-    """A thing in which others may lie: its name, its place, and in what it lies itself."""
+    """An item that may contain others: its name, its location and its parent's import reference."""
 
     name: str
     place: tuple[str, ...]
@@ -42,19 +44,19 @@ class _Inside(NamedTuple):
 
 
 def is_known(title: str) -> bool:
-    """Tell whether it has a column with that title, as `title_key` has it."""
+    """Return whether a header, normalised by `title_key`, is one of Homebox's column names."""
     return title.startswith("hb.")
 
 
 def fits(tables: Sequence[ExportTable]) -> bool:
-    """Tell whether the tables are from it."""
+    """Return whether the tables were exported from Homebox."""
     return any(is_known(title) for table in tables for title in table.titles)
 
 
 def read(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield the things in its export."""
+    """Yield the items in a Homebox export, or a `BadThing` for each unusable row."""
     for table in tables:
         named = {title: column for title, column in table.titles.items() if is_known(title)}
         parents: dict[str, _Inside] = {}
@@ -73,7 +75,10 @@ def _levels(place: str) -> tuple[str, ...]:
 
 
 def _place(own: tuple[str, ...], parent: str, parents: Mapping[str, _Inside]) -> tuple[str, ...]:
-    """Return where a thing lies: in another, too, if its row says so."""
+    """Return an item's location path, followed by the items that contain it, outermost first.
+
+    An item without a location inherits that of its nearest parent that has one.
+    """
     within: list[str] = []
     for __ in range(_PARENTS_MAX):
         if parent not in parents:
@@ -124,7 +129,7 @@ def _thing(row: OpenRow, parents: Mapping[str, _Inside]) -> ThingDraft | None:
 
 
 def _sold(row: OpenRow, amount: int) -> tuple[DraftEvent, ...]:
-    """Return that somebody else has the thing now, if the row says so."""
+    """Return a `HANDED_ON` event if the row marks the item as sold, or else an empty tuple."""
     is_sold = row.see("hb.sold_date", "hb.sold_time", "hb.sold_to")
     price = row.see("hb.sold_price")
     at_ms = row.day_ms("hb.sold_date", "hb.sold_time")

@@ -1,9 +1,12 @@
-"""InvenTree: its exports of stock and of parts as tables, and the answers of its API.
+"""Reader for InvenTree inventories: table exports of stock and parts, and API responses.
 
-Read in its code, API versions 180 to 385: `stock/serializers.py` and `part/serializers.py` have the
-fields, `data_exporter/mixins.py` writes their labels above the columns, the names of others with a
-point ("Part.Name"); `stock/admin.py` did so before ("Part Name"). A price is for one. A thing is
-what is in stock; a part is one where only parts are given.
+Based on InvenTree's source code for API versions 180 to 385. `stock/serializers.py` and
+`part/serializers.py` define the fields. `data_exporter/mixins.py` uses their labels as column
+headers, with a dot for fields of related objects ("Part.Name"). Older versions did this in
+`stock/admin.py`, with a space ("Part Name").
+
+Prices are per unit. Each stock entry becomes an item. Parts become items only if the export has no
+stock table.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ NAME: Final = "InvenTree"
 
 
 def _of(other: str, *fields: str) -> tuple[str, ...]:
-    """Return how a field of the part or the place of some stock may be called."""
+    """Return the possible column names for fields of a related object, such as "part"."""
     before = (f"{other}_detail.", f"{other}.", f"{other}_")
     return tuple(f"{prefix}{field}" for field in fields for prefix in before)
 
@@ -91,12 +94,12 @@ _TITLES: Final = frozenset(
 
 
 def is_known(title: str) -> bool:
-    """Tell whether it has a column with that title, as `title_key` has it."""
+    """Return whether a header, normalised by `title_key`, is one of InvenTree's column names."""
     return title in _TITLES
 
 
 def fits(tables: Sequence[ExportTable]) -> bool:
-    """Tell whether the tables are from it."""
+    """Return whether the tables were exported from InvenTree."""
     return any(not _MARKS.isdisjoint(table.titles) for table in tables)
 
 
@@ -107,7 +110,7 @@ def _has_stock(table: ExportTable) -> bool:
 def read(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield what is in stock, or the parts where nothing says what is."""
+    """Yield an item for each stock entry, or for each part if there is no stock table."""
     stocks = [table for table in tables if _has_stock(table)]
     parts: dict[str, Mapping[str, str]] = {}
     columns: dict[str, None] = {}
@@ -136,7 +139,7 @@ def read(
 
 def _stock(row: OpenRow) -> ThingDraft | None:
     number = row.count(*_COUNT)
-    # What was sent to a customer or built into something else is no longer there.
+    # Skip stock that was shipped to a customer or built into an assembly.
     if not number or row.see("in_stock").casefold() in ("false", "0"):
         return None
     return _thing(row, number, "stock")

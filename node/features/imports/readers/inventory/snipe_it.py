@@ -1,9 +1,11 @@
-"""Snipe-IT: its list of assets and its custom report as tables, and the answers of its API.
+"""Reader for Snipe-IT inventories: the asset list, the custom report and API responses.
 
-Read in its code at v8.1.15: `AssetPresenter.php` and `ReportsController.php` name the columns,
-`resources/lang` translates them (English and German are read), `AssetsTransformer.php` has the JSON
-of `GET /api/v1/hardware`. There all text is escaped as HTML, and a date comes twice, once as people
-read it. The report puts "`" before a cell that a spreadsheet would take for a formula.
+Based on the source code of Snipe-IT v8.1.15. `AssetPresenter.php` and `ReportsController.php`
+define the columns, and `resources/lang` translates them. English and German headers are supported.
+
+`AssetsTransformer.php` defines the JSON of `GET /api/v1/hardware`. In that JSON, all text is
+HTML-escaped and each date also appears formatted for display. The report prefixes "`" to any cell
+that a spreadsheet would treat as a formula.
 """
 
 from __future__ import annotations
@@ -64,27 +66,27 @@ _UNSAID: Final = re.compile(
     r"|alt_barcode|user_can_checkout|requestable|.*_counter|age|created_at\..*|updated_at\..*"
     r"|created_by\..*|status_label\.status_(?:type|meta)|actions|in/out|checkin/checkout"
 )
-"""Columns that say nothing of the thing, or the same as another."""
+"""Matches the names of columns that are irrelevant to the item or duplicate another column."""
 _CUSTOM: Final = re.compile(r"^custom_fields\.(.+?)\.value(?:\.date)?$")
 _ENDING: Final = re.compile(r" (?:name|date|datetime)$")
-"""What the JSON of a named thing or a date adds to its title."""
+"""Matches the suffix that flattening a JSON object or date adds to a column name."""
 _ESCAPED: Final = re.compile(r"^`(?=[-=+@])")
 
 
 def is_known(title: str) -> bool:
-    """Tell whether it has a column with that title, as `title_key` has it."""
+    """Return whether a header, normalised by `title_key`, is one of Snipe-IT's column names."""
     return title in _TITLES
 
 
 def fits(tables: Sequence[ExportTable]) -> bool:
-    """Tell whether the tables are from it."""
+    """Return whether the tables were exported from Snipe-IT."""
     return any(_TAG in table.titles for table in tables)
 
 
 def read(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
-    """Yield the assets in its export."""
+    """Yield an item for each asset in a Snipe-IT export, or a `BadThing` for an unusable row."""
     for table in tables:
         called = {
             title: _CUSTOM.sub(r"\1", title)
@@ -114,7 +116,7 @@ def _thing(row: OpenRow) -> ThingDraft | None:
     bought_ms = row.day_ms(*_BOUGHT)
     paid, currency = row.money(*_COST)
     tag = row.see(_TAG)
-    # Few assets have a name of their own; the others are called as their model.
+    # Few assets have a name of their own. The others are named after their model.
     is_named = bool(row.see(*_ASSET))
     name = row.name(*_ASSET, *_MODEL)
     model = row.words(WORD_MAX, *_MODEL) if is_named else row.words(WORD_MAX, *_NUMBER)

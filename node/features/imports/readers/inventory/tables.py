@@ -1,7 +1,7 @@
-"""The tables in an export, whatever file they come in: JSON, text or a spreadsheet.
+"""Conversion of inventory export files (JSON, delimited text or spreadsheets) to tables.
 
-Each cell is text, and an empty one is left out. What JSON nests has a name with points in it, as
-`location.name`, and is so the same as a column of that name.
+Every cell is a string, and empty cells are omitted. Nested JSON values get dotted names such as
+`location.name`, so that they can be read like a table column of that name.
 """
 
 from __future__ import annotations
@@ -28,11 +28,9 @@ from passby.node.parsing.numbers import mark_of
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
-# What was not understood of an export, a line for each column.
-
 
 class Doubts:
-    """Counts the cells that could not be read; the first of a column is told as its example."""
+    """Counts the unparsable cells of each column, keeping the first error as an example."""
 
     def __init__(self) -> None:
         self._found: dict[str, tuple[str, int]] = {}
@@ -42,7 +40,7 @@ class Doubts:
         self._found[column] = first, count + 1
 
     def lines(self) -> tuple[str, ...]:
-        """Return what was not understood, for people."""
+        """Return one warning line for the user per column that had unparsable cells."""
         return tuple(
             _("{column}: {why}", column=column, why=why)
             if count == 1
@@ -51,34 +49,40 @@ class Doubts:
         )
 
 
-# How much is read of one export, each bound with its reason.
+# Limits on one inventory export.
 
 EXPORT_ROWS_MAX: Final = 100_000
-"""Rows of all tables: a museum's worth of things. All are held in memory, 2 kB each."""
+"""Maximum number of rows in an export file, enough for a museum's collection.
+
+All rows are held in memory, at about 2 kB each.
+"""
 EXPORT_DEPTH_MAX: Final = 8
-"""Objects within objects that get columns of their own; the four programs have four."""
+"""Maximum depth to which nested JSON objects become columns. The supported programs need four."""
 EXPORT_FILES_MAX: Final = 64
-"""Files of one export: Grocy has a table for each of 30 kinds of things."""
+"""Maximum number of files in one export. Grocy has a table for each of its 30 entities."""
 EXPORT_SHOWN: Final = 5
-"""Things, and rows that cannot be read, that are shown before anything is kept."""
+"""Number of example items, and of unreadable rows, shown in the summary of an import."""
 EXPORT_NAME_MAX: Final = 200
-"""Characters of the name of a file, which says what is in it."""
+"""Maximum number of characters kept of an export's file name, which can identify its contents."""
 ASKED_WITHIN_S: Final = 60
-"""How long a program that runs may be silent: a small computer writes a large table."""
+"""Seconds to wait for a response from a Grocy or Homebox server.
+
+A small computer can take this long to produce a large export.
+"""
 
 
 _SAMPLE_ROWS: Final = 30
-"""Rows in which the titles are looked for; notes above a table are fewer."""
+"""Number of rows searched for the header row. Exceeds any notes above a table."""
 _PEEKED: Final = 4096
-"""Letters by which JSON is told from a table: its first that is no blank."""
+"""Number of characters searched for the first non-blank one, which shows whether a file is JSON."""
 _LISTS: Final = frozenset({"rows", "results", "items", "data"})
-"""How programs call the list that they were asked for, beside how many pages it has."""
+"""JSON keys under which paginated API responses hold their list of results."""
 _NUMBER: Final = re.compile(r"[0-9][0-9.,'’\u00a0\u202f ]*[0-9]")
 
 
 @lru_cache(maxsize=4096)
 def title_key(title: str) -> str:
-    """Return a title as it is compared: "Asset Tag" and "asset_tag" are one."""
+    """Normalise a column header for comparison: "Asset Tag" becomes "asset_tag"."""
     return _GAP.sub("_", unicodedata.normalize("NFC", title).casefold().strip())
 
 
@@ -86,22 +90,25 @@ _GAP: Final = re.compile(r"[\s_-]+")
 
 
 class ExportRow(NamedTuple):
-    """One row: its line in a table, from 1, or its place in JSON; and its cells by their titles."""
+    """One row of an export, with its non-empty cells keyed by column header.
+
+    `line` is the 1-based line number in a table, or the 1-based position in a JSON list.
+    """
 
     line: int
     cells: Mapping[str, str]
 
 
 class ExportTable(msgspec.Struct, frozen=True, dict=True):
-    """A table of an export.
+    """One table of an inventory export.
 
     Args:
-        name: of the file, or of the list within one.
-        columns: the titles, also of columns without a filled cell.
-        rows: below them.
-        bad: rows that are none, as behind an unclosed quote.
-        form: how it was saved, for people.
-        is_plain: numbers and dates have one meaning, as programs write them.
+        name: the file name without its suffix, or the JSON key of the list within the file.
+        columns: all column headers, including those of empty columns.
+        rows: the data rows.
+        bad: rows that could not be split into cells, for example after an unclosed quote.
+        form: a description of the file format for the user.
+        is_plain: whether numbers and dates are in an unambiguous, machine-written format.
     """
 
     name: str
@@ -113,7 +120,7 @@ class ExportTable(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def titles(self) -> dict[str, str]:
-        """Each title as `title_key` has it, and as it stands there."""
+        """A mapping from each header normalised by `title_key` to the header as written."""
         return {title_key(column): column for column in reversed(self.columns)}
 
     @cached_property
@@ -121,7 +128,7 @@ class ExportTable(msgspec.Struct, frozen=True, dict=True):
         return {}
 
     def mark(self, column: str) -> Mark | None:
-        """Return what stands before the decimals of a column; None where nothing shows it."""
+        """Return the decimal separator of a column, or None if the table's numbers do not show it."""
         if self.is_plain:
             return "."
         if column not in self._marks:
@@ -135,16 +142,19 @@ class ExportTable(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def month_first(self) -> bool | None:
-        """Whether it has dates such as 12/24/2026; None where none shows it."""
+        """Whether the table's dates put the month first, as in 12/24/2026.
+
+        None if no date shows it.
+        """
         return month_first_of({cell for row in self.rows for cell in row.cells.values()})
 
 
 def read_tables(path: Path, is_known: Callable[[str], bool]) -> list[ExportTable]:
-    """Return the tables in the file at `path`; only JSON has more than one.
+    """Return the tables in an export file. Only a JSON file can contain more than one.
 
     Args:
-        path: JSON, text with columns, .xlsx or .ods.
-        is_known: tells whether a program has a column with that title.
+        path: a JSON, delimited text, .xlsx or .ods file.
+        is_known: returns whether a column header is recognised. Used to find the header row.
     """
     with reading_of(path):
         check_size(path)
@@ -195,7 +205,7 @@ def _in_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
 
 
 def _below(source: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
-    """Yield the rows below the titles that say anything; printed pages repeat the titles."""
+    """Yield the non-blank rows below the header, skipping headers repeated on printed pages."""
     titles = [title.text for title in heading.titles]
     for row in source.rows():
         if isinstance(row, BadRow) or (
@@ -207,7 +217,10 @@ def _below(source: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
 
 
 def _unlike(titles: Sequence[str]) -> tuple[str, ...]:
-    """Return the titles, each once: Snipe-IT has "Address" twice for each place."""
+    """Make column headers unique by numbering duplicates and naming unnamed columns.
+
+    Snipe-IT, for example, has several columns called "Address".
+    """
     found: dict[str, None] = {}
     for place, title in enumerate(titles, 1):
         name, number = title or _("column {number}", number=place), 1
@@ -228,7 +241,7 @@ def _check_count(path: Path, count: int) -> None:
 
 def _in_json(path: Path, text: str) -> list[ExportTable]:
     try:
-        # As text, numbers keep the digits that they were written with.
+        # Parse numbers as strings, to preserve their exact digits.
         found = json.loads(text, parse_float=str, parse_int=str)
     except (ValueError, RecursionError) as error:
         raise UsageError(
@@ -241,7 +254,11 @@ def _in_json(path: Path, text: str) -> list[ExportTable]:
 
 
 def tables_in(found: Any, name: str) -> list[ExportTable]:
-    """Return the tables in a JSON value: a list, an answer with one, or several by their names."""
+    """Convert a decoded JSON value to tables.
+
+    `found` can be a list of rows or of result pages, an object that holds such lists under their
+    names, or a single row. `name` is used for a table that has no name of its own.
+    """
     if isinstance(found, list):
         pages = [page for page in found if isinstance(page, dict) and _LISTS & page.keys()]
         if pages and len(pages) == len(found):
@@ -260,7 +277,7 @@ def tables_in(found: Any, name: str) -> list[ExportTable]:
 
 
 def _plain(text: str) -> str:
-    """Return a cell without what nobody sees; its lines stay."""
+    """Strip a cell of control characters and invisible characters, but keep its line breaks."""
     if text.isascii() and text.isprintable():
         return text.strip()
     return _UNSEEN.sub("", unicodedata.normalize("NFC", text)).replace("\u00a0", " ").strip()
@@ -285,7 +302,7 @@ def _table(found: Sequence[Any], name: str) -> ExportTable:
 
 
 def _flat(value: Mapping[str, Any], before: str = "", depth: int = 1) -> Iterator[tuple[str, str]]:
-    """Yield the texts in an object, with names such as `location.name`."""
+    """Flatten a JSON object to `(column name, text)` pairs, with names like `location.name`."""
     for key, inner in value.items():
         name = f"{before}{key}"
         if isinstance(inner, dict) and inner and depth < EXPORT_DEPTH_MAX:
