@@ -59,7 +59,7 @@ class ImportsFeature(NodeFeature):
             participant.clock,
             OwnPlaces.of(home).cell_of,
             node.pictures.add,
-            self._tell_waiting,
+            self._notify_withheld,
         ).run
 
     @route("POST /v1/imports")
@@ -89,14 +89,14 @@ class ImportsFeature(NodeFeature):
             dry_run: report the result without changing anything.
         """
         if not whole:
-            found = await self._stock.begin(source, keys)
+            beginning = await self._stock.begin(source, keys)
             is_known, room = await self._stock.known(keys)
-            return {"rows": len(keys), **found._asdict(), "known": is_known, "room": room}
-        _is_noted()
-        gone = await self._stock.take(
+            return {"rows": len(keys), **beginning._asdict(), "known": is_known, "room": room}
+        _clear_idempotency_key()
+        results = await self._stock.take(
             source, [], whole=True, still=keys, follows=follows, run=run, is_dry=dry_run
         )
-        return {"rows": len(keys), "ended": sum("ended" in one for one in gone)}
+        return {"rows": len(keys), "ended": sum("ended" in result for result in results)}
 
     @route("POST /v1/imports/undo")
     async def undo(self, run: Run = "", dry_run: bool = False) -> Json:  # noqa: FBT001, FBT002
@@ -104,7 +104,7 @@ class ImportsFeature(NodeFeature):
 
         If `run` is given, the request is refused unless the most recent import has that ID.
         """
-        _is_noted()
+        _clear_idempotency_key()
         return await self._undo.take_back(run, is_dry=dry_run)
 
     @route("POST /v1/things/import")
@@ -123,7 +123,7 @@ class ImportsFeature(NodeFeature):
             self._service, export, name, is_dry=dry_run, currency=currency, dates=dates
         )
 
-    def _tell_waiting(self, file: Path, doubt: str) -> None:
+    def _notify_withheld(self, file: Path, doubt: str) -> None:
         """Notify the user that a watched file will not be published until they import it manually.
 
         `doubt` is the sentence that explains why the file does not look like a list of goods.
@@ -138,8 +138,8 @@ class ImportsFeature(NodeFeature):
                 doubt=_(doubt),
                 path=shlex.quote(str(file)),
             )
-        named = notice_id("file", os.fsencode(file), doubt)
-        self._service.notices.add(Notice(named, "rule", shortened(text), self._node.clock()))
+        identifier = notice_id("file", os.fsencode(file), doubt)
+        self._service.notices.add(Notice(identifier, "rule", shortened(text), self._node.clock()))
 
     async def _keep(self, source: str, body: LotsBody) -> Json:
         """Publish or update the listings for rows of a file, without creating duplicates.
@@ -153,24 +153,24 @@ class ImportsFeature(NodeFeature):
                     api_lots_max=API_LOTS_MAX,
                 )
             )
-        _is_noted()
+        _clear_idempotency_key()
         rows = list(zip(body.keys, body.lots, strict=True))
         take = partial(self._stock.take, source, rows, follows=body.follows, run=body.run)
         if self._service.offers_max:
             planned = await take(is_dry=True)
-            listed = sum(one.get("done") == "listed" for one in planned)
-            self._service.lots.check_count(listed - sum("ended" in one for one in planned))
+            new_count = sum(result.get("done") == "listed" for result in planned)
+            self._service.lots.check_count(new_count - sum("ended" in result for result in planned))
         results = await take(is_dry=body.dry_run)
-        for lot, shown in zip(body.lots, results, strict=True):
-            is_on = lot.get("amount") and shown.get("id") and not body.dry_run
-            if is_on and (low := lot.get("lowest")):
+        for lot, result in zip(body.lots, results, strict=True):
+            is_published = lot.get("amount") and result.get("id") and not body.dry_run
+            if is_published and (lowest_price := lot.get("lowest")):
                 self._node.lowest_prices.keep(
-                    bytes.fromhex(shown["id"]), low["minor"], low["per_amount"]
+                    bytes.fromhex(result["id"]), lowest_price["minor"], lowest_price["per_amount"]
                 )
         return {"results": results}
 
 
-def _is_noted() -> None:
+def _clear_idempotency_key() -> None:
     """Stop the current request's idempotency key from being stored with the entries it writes.
 
     Imports track their progress row by row, so a retried request can safely continue after a crash

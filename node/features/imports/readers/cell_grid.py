@@ -30,15 +30,15 @@ class GridRow(NamedTuple):
         return self.cells[place].strip() if place < len(self.cells) else ""
 
     def with_cell(self, place: int, text: str) -> GridRow:
-        before = [*self.cells[:place], *[""] * (place - len(self.cells))]
-        return GridRow(self.line, [*before, text, *self.cells[place + 1 :]])
+        leading_cells = [*self.cells[:place], *[""] * (place - len(self.cells))]
+        return GridRow(self.line, [*leading_cells, text, *self.cells[place + 1 :]])
 
     @property
     def is_blank(self) -> bool:
         """Whether every cell of the row is empty or part of a drawn rule such as "---"."""
         for cell in self.cells:
             if cell and not cell.isspace():
-                return cell.strip()[0] in _DRAWN and all(map(_LINE.fullmatch, self.cells))
+                return cell.strip()[0] in _RULE_CHARS and all(map(_RULE_CELL.fullmatch, self.cells))
         return True
 
 
@@ -50,8 +50,8 @@ def unquoted(cell: str) -> str:
     return cell[2:-1] if cell[:2] == '="' and cell[-1] == '"' else cell
 
 
-_DRAWN: Final = "-=_+:–—*`"
-_LINE: Final = re.compile(r"\s*(?:[-=_+:–—*]{2,}|`{3,}\w*)?\s*")
+_RULE_CHARS: Final = "-=_+:–—*`"
+_RULE_CELL: Final = re.compile(r"\s*(?:[-=_+:–—*]{2,}|`{3,}\w*)?\s*")
 """Matches a cell that is blank, part of a table rule (|:---|---:|) or a Markdown code fence."""
 
 
@@ -82,7 +82,7 @@ The separator that is rarest in ordinary text comes first, so that it wins a tie
 """
 _SAMPLE_ROWS: Final = 200
 """Number of lines sampled to detect the separator. Exceeds any titles and notes above a table."""
-_SAMPLE_LETTERS: Final = 1 << 18
+_SAMPLE_CHARS: Final = 1 << 18
 """Maximum number of characters to sample, so that a file without newlines is not read in full."""
 
 
@@ -98,23 +98,27 @@ def text_grid(path: Path, known: Callable[[Sequence[GridRow]], int]) -> TableSou
         check_size(path)
         encoding = encoding_of(path)
         with path.open(encoding=encoding.codec, errors="surrogateescape", newline="") as file:
-            sample = file.read(_SAMPLE_LETTERS).splitlines(keepends=True)
-    first = sample[0].strip() if sample else ""
-    named = first[4:] if len(first) == 5 and first.lower().startswith("sep=") else None
+            sample = file.read(_SAMPLE_CHARS).splitlines(keepends=True)
+    first_line = sample[0].strip() if sample else ""
+    declared_separator = (
+        first_line[4:] if len(first_line) == 5 and first_line.lower().startswith("sep=") else None
+    )
     is_wrapped = _is_wrapped(sample[:_SAMPLE_ROWS])
-    separator = "," if is_wrapped else named or _separator(sample[:_SAMPLE_ROWS], known)
+    separator = (
+        "," if is_wrapped else declared_separator or _detect_separator(sample[:_SAMPLE_ROWS], known)
+    )
 
     def rows() -> Iterator[GridRow | BadRow]:
         with path.open(encoding=encoding.codec, errors="surrogateescape", newline="") as file:
-            found = _parted(_unwrapped(file) if is_wrapped else file, separator)
-            yield from islice(found, 1, None) if named else found
+            parsed_rows = _parse_rows(_unwrap_lines(file) if is_wrapped else file, separator)
+            yield from islice(parsed_rows, 1, None) if declared_separator else parsed_rows
 
     def lines() -> Iterator[str]:
         with path.open(encoding=encoding.codec, errors="surrogateescape") as file:
             yield from file
 
-    parted = _SEPARATORS.get(separator, f'"{separator}"')
-    form = _("{letters}, {parted} between columns", letters=encoding.name, parted=parted)
+    separator_name = _SEPARATORS.get(separator, f'"{separator}"')
+    form = _("{letters}, {parted} between columns", letters=encoding.name, parted=separator_name)
     return TableSource(rows, form, lines=lines, letters=encoding.name)
 
 
@@ -124,20 +128,20 @@ def _is_wrapped(sample: Sequence[str]) -> bool:
     Such a spreadsheet program puts each whole line into its first column, and quotes the line if it
     contains quotes.
     """
-    if not sample or not _WRAPPED_TITLES.fullmatch(sample[0]):
+    if not sample or not _WRAPPED_HEADER.fullmatch(sample[0]):
         return False
-    firsts = [row.cell(0) for row in _rows(sample, ";") if not row.is_blank]
-    if sum(cell.count(",") > 1 for cell in firsts) * 2 <= len(firsts):
+    first_cells = [row.cell(0) for row in _rows(sample, ";") if not row.is_blank]
+    if sum(cell.count(",") > 1 for cell in first_cells) * 2 <= len(first_cells):
         return False  # just a title above a semicolon-separated table
-    return sample[0].rstrip().endswith(";") or any(map(_WRAPPED.fullmatch, sample))
+    return sample[0].rstrip().endswith(";") or any(map(_WRAPPED_LINE.fullmatch, sample))
 
 
-_WRAPPED_TITLES: Final = re.compile(r'(?:[^";]*|"(?:[^"]|"")*");*\s*')
-_WRAPPED: Final = re.compile(r'"(?=.*"")(?:[^"]|"")*";*\s*')
+_WRAPPED_HEADER: Final = re.compile(r'(?:[^";]*|"(?:[^"]|"")*");*\s*')
+_WRAPPED_LINE: Final = re.compile(r'"(?=.*"")(?:[^"]|"")*";*\s*')
 
 
-def _unwrapped(lines: Iterator[str]) -> Iterator[str]:
-    for row in _parted(lines, ";"):
+def _unwrap_lines(lines: Iterator[str]) -> Iterator[str]:
+    for row in _parse_rows(lines, ";"):
         yield ";".join(row.cells).rstrip(";") + "\n" if isinstance(row, GridRow) else "\n"
 
 
@@ -149,29 +153,31 @@ def too_many_rows(path: Path, most: int) -> UsageError:
     )
 
 
-def _separator(sample: Sequence[str], known: Callable[[Sequence[GridRow]], int]) -> str:
+def _detect_separator(
+    sample: Sequence[str], score_headers: Callable[[Sequence[GridRow]], int]
+) -> str:
     """Return the separator that gives the best header score, then the most uniform row width."""
 
-    def fits(separator: str) -> tuple[int, float, int]:
+    def score(separator: str) -> tuple[int, float, int]:
         rows = _rows(sample, separator)
         widths = Counter(len(row.cells) for row in rows if not row.is_blank)
-        width, same = max(widths.items(), key=lambda item: item[1], default=(1, 0))
-        even = same / widths.total() if width > 1 else 0.0
-        return known(rows), even, sum(len(row.cells) for row in rows)
+        width, count_at_width = max(widths.items(), key=lambda item: item[1], default=(1, 0))
+        uniformity = count_at_width / widths.total() if width > 1 else 0.0
+        return score_headers(rows), uniformity, sum(len(row.cells) for row in rows)
 
-    return max(_SEPARATORS, key=fits)
+    return max(_SEPARATORS, key=score)
 
 
 def _rows(sample: Sequence[str], separator: str) -> list[GridRow]:
-    return [row for row in _parted(iter(sample), separator) if isinstance(row, GridRow)]
+    return [row for row in _parse_rows(iter(sample), separator) if isinstance(row, GridRow)]
 
 
-def _parted(lines: Iterator[str], separator: str) -> Iterator[GridRow | BadRow]:
-    rows = csv.reader(lines, delimiter=separator)
+def _parse_rows(lines: Iterator[str], separator: str) -> Iterator[GridRow | BadRow]:
+    reader = csv.reader(lines, delimiter=separator)
     while True:
-        line = rows.line_num + 1
+        line = reader.line_num + 1
         try:
-            row = next(rows, None)
+            row = next(reader, None)
         except csv.Error as error:
             yield BadRow(line, f"not a row of a table: {error}", "look for an unclosed quote")
             continue

@@ -35,12 +35,16 @@ def _words(name: str) -> frozenset[str]:
     return folded_words(_TEXTS[name])
 
 
-def _each(name: str) -> dict[str, str]:
-    return {one.split()[1]: text for one, text in _TEXTS.items() if one.startswith(f"{name} ")}
+def _sections(prefix: str) -> dict[str, str]:
+    return {
+        section.split()[1]: text
+        for section, text in _TEXTS.items()
+        if section.startswith(f"{prefix} ")
+    }
 
 
-TITLES: Final = _each("TITLES")
-CONDITIONS: Final = {name: folded_words(text) for name, text in _each("CONDITIONS").items()}
+TITLES: Final = _sections("TITLES")
+CONDITIONS: Final = {name: folded_words(text) for name, text in _sections("CONDITIONS").items()}
 HAGGLING: Final = _TEXTS["HAGGLING"].split()
 COSTS: Final = _words("COSTS")
 PRICES: Final = _words("PRICES")
@@ -116,82 +120,88 @@ class Title(NamedTuple):
     @staticmethod
     def is_loose(rank: int) -> bool:
         """Return whether a rank denotes a loose match, where the header only contains a keyword."""
-        return rank >= _LOOSE
+        return rank >= _LOOSE_RANK
 
 
-def _ranked() -> dict[str, list[tuple[str, int]]]:
+def _build_ranks() -> dict[str, list[tuple[str, int]]]:
     """Map each known header phrase to its `(field, rank)` candidates.
 
     The rank is the 1-based position of the phrase in the field's list in `TITLES`.
     """
-    found: dict[str, list[tuple[str, int]]] = {}
+    candidates: dict[str, list[tuple[str, int]]] = {}
     for field, text in TITLES.items():
         for rank, phrase in enumerate(text.split("|"), 1):
-            found.setdefault(" ".join(folded(phrase)), []).append((field, rank))
-    return found
+            candidates.setdefault(" ".join(folded(phrase)), []).append((field, rank))
+    return candidates
 
 
-_RANKS: Final = _ranked()
-_NET: Final = 500
+_RANKS: Final = _build_ranks()
+_NET_PRICE_PENALTY: Final = 500
 """Rank penalty for a price column that excludes tax, so that one including tax is preferred."""
-_LOOSE: Final = 1000
+_LOOSE_RANK: Final = 1000
 """Rank of a loose match: a header that is not a known phrase but contains a field's keyword."""
 
 
 @lru_cache(maxsize=1024)
 def read_title(text: str) -> Title:
     """Parse a column header. The result has no `fields` if the header is not recognised."""
-    plain = " ".join(text.split())
-    own = re.sub("[- ]", "_", plain.casefold())
-    if own in FIELDS:
-        return Title(plain, ((own, 0), *(_RANKS.get(own.replace("_", " "), ()))))
-    words = folded(plain)
+    header = " ".join(text.split())
+    field_name = re.sub("[- ]", "_", header.casefold())
+    if field_name in FIELDS:
+        return Title(header, ((field_name, 0), *(_RANKS.get(field_name.replace("_", " "), ()))))
+    words = folded(header)
     is_reorder = any(word in REORDER for word in words)
-    words, currency = _without_currency(plain, words)
-    words, rented_for = _without_rent(words)
-    if rented_for is not None:
-        return Title(plain, (("price", _LOOSE),), currency, rented_for, is_rent=True)
-    words, per = _without_per(words)
-    words, is_net = _without_tax(words)
-    said = [word for word in words if word not in _SIGNS]
-    found, unit = _RANKS.get(" ".join(words), []), ""
-    if not found and not currency:
-        found, unit = _with_unit(said)
-    found = found or _without_remark(plain) or _roughly(plain, said, currency)
-    if not found and _is_least(said) and _has(said, COUNTS):
+    words, currency = _split_currency(header, words)
+    words, rental_period = _find_rental_period(words)
+    if rental_period is not None:
+        return Title(header, (("price", _LOOSE_RANK),), currency, rental_period, is_rent=True)
+    words, per = _split_price_unit(words)
+    words, is_net = _split_tax(words)
+    plain_words = [word for word in words if word not in _SYMBOLS]
+    candidates, unit = _RANKS.get(" ".join(words), []), ""
+    if not candidates and not currency:
+        candidates, unit = _match_with_unit(plain_words)
+    candidates = (
+        candidates
+        or _match_without_brackets(header)
+        or _guess_fields(header, plain_words, currency)
+    )
+    if not candidates and _mentions_minimum(plain_words) and _has_suffix(plain_words, COUNTS):
         is_reorder = True
-    if currency and found and found[0][0] == "amount":
-        found = [("price", _LOOSE)]
-    is_price = any(field == "price" for field, _ in found)
+    if currency and candidates and candidates[0][0] == "amount":
+        candidates = [("price", _LOOSE_RANK)]
+    is_price = any(field == "price" for field, _ in candidates)
     # A header such as "pieces per box" describes the packaging, not the amount in stock.
     if not is_price and (is_reorder or per):
-        found = []
+        candidates = []
     if is_net:
-        found = [(field, rank + _NET) for field, rank in found]
+        candidates = [(field, rank + _NET_PRICE_PENALTY) for field, rank in candidates]
     return Title(
-        plain,
-        tuple(found),
+        header,
+        tuple(candidates),
         currency,
         per,
         _share_of(words),
         unit,
         is_reorder=is_reorder,
-        is_state=any(word in STATES for word in said)
-        and not any(word in SETTINGS for word in said),
-        is_other=not found and any(word in OTHERS for word in said),
+        is_state=any(word in STATES for word in plain_words)
+        and not any(word in SETTINGS for word in plain_words),
+        is_other=not candidates and any(word in OTHERS for word in plain_words),
     )
 
 
-def _with_unit(said: list[str]) -> tuple[list[tuple[str, int]], str]:
+def _match_with_unit(words: list[str]) -> tuple[list[tuple[str, int]], str]:
     """Return the field candidates and the unit of a header such as "Menge (kg)" or "kg".
 
     Returns `([], "")` if the header has no unit or is not recognised without it.
     """
-    units = [word for word in said if word in _AMOUNT_UNITS]
-    rest = " ".join(word for word in said if word not in units)
-    if units and rest in _RANKS:
-        return _RANKS[rest], _UNITS[units[0]]
-    return ([("amount", _LOOSE)], _UNITS[said[0]]) if len(said) == len(units) == 1 else ([], "")
+    units = [word for word in words if word in _AMOUNT_UNITS]
+    phrase = " ".join(word for word in words if word not in units)
+    if units and phrase in _RANKS:
+        return _RANKS[phrase], _UNITS[units[0]]
+    return (
+        ([("amount", _LOOSE_RANK)], _UNITS[words[0]]) if len(words) == len(units) == 1 else ([], "")
+    )
 
 
 def _share_of(words: list[str]) -> Share:
@@ -201,40 +211,42 @@ def _share_of(words: list[str]) -> Share:
     return "one" if any(word in ONE_OF for word in words) else ""
 
 
-def _roughly(plain: str, said: list[str], currency: str) -> list[tuple[str, int]]:
+def _guess_fields(header: str, words: list[str], currency: str) -> list[tuple[str, int]]:
     """Guess the field candidates of a header that matches no known phrase as a whole."""
-    if currency and not said:
-        return [("price", _LOOSE)]
-    return _loosely(said) or ([("price", _LOOSE + 1)] if _asks_for_cost(plain, said) else [])
+    if currency and not words:
+        return [("price", _LOOSE_RANK)]
+    return _match_keyword(words) or (
+        [("price", _LOOSE_RANK + 1)] if _is_cost_header(header, words) else []
+    )
 
 
-def _without_remark(plain: str) -> list[tuple[str, int]]:
+def _match_without_brackets(header: str) -> list[tuple[str, int]]:
     """Return the field candidates of a header without its brackets: "Price [Main Street]".
 
     Returns an empty list if there are no brackets, or if their text marks the column as internal.
     """
-    remark = _BRACKETS.findall(plain)
-    if not remark or any(word in OTHERS for word in folded(" ".join(remark))):
+    remarks = _BRACKETS.findall(header)
+    if not remarks or any(word in OTHERS for word in folded(" ".join(remarks))):
         return []
-    return _RANKS.get(" ".join(folded(_BRACKETS.sub(" ", plain))), [])
+    return _RANKS.get(" ".join(folded(_BRACKETS.sub(" ", header))), [])
 
 
 _BRACKETS: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]")
 
 
-def _asks_for_cost(plain: str, words: list[str]) -> bool:
+def _is_cost_header(header: str, words: list[str]) -> bool:
     """Return whether a header is like "Cost", "cost each" or "What does it cost?".
 
     Such a column is the last choice for the price. If the table also has a price column, "cost"
     means what the owner paid.
     """
-    rest = [word for word in words if word not in COSTS]
-    return len(rest) < len(words) and (
-        plain.endswith("?") or all(word in IN_ALL or word in ONE_OF for word in rest)
+    other_words = [word for word in words if word not in COSTS]
+    return len(other_words) < len(words) and (
+        header.endswith("?") or all(word in IN_ALL or word in ONE_OF for word in other_words)
     )
 
 
-_SIGNS: Final = frozenset("/%$€£¥₹₺")
+_SYMBOLS: Final = frozenset("/%$€£¥₹₺")
 _UNITS: Final = {
     " ".join(folded(unit)): unit for unit in (*sorted(CONTAINERS), *reversed(UNITS.keys()))
 }
@@ -244,22 +256,29 @@ _WHOLE: Final = frozenset(" ".join(folded(phrase)) for phrase in WHOLE)
 _PER: Final = frozenset({"/", "per", "pro", "je", "par", "por", "la", "le", "au", "al"})
 
 
-def _without_currency(plain: str, words: list[str]) -> tuple[list[str], str]:
+def _split_currency(header: str, words: list[str]) -> tuple[list[str], str]:
     """Split the currency from a header such as "Cena (RSD)", "price in €" or "price_eur".
 
     Returns the remaining words and the currency, which is "" if the header names none.
     """
-    codes = [word for word in words if word.upper() in DECIMALS and word not in _COMMON]
-    for code in re.findall(r"(?<![^\W_])[A-Z]{3}(?![^\W_])", plain):
-        low = code.lower()
-        if len(words) > 1 and low in words and low not in _COMMON and _is_currency(code):
-            codes.append(low)
-    signs = [word for word in words if word in _MONEY_WORDS]
-    signs = [word for word in words if word in _CENT_WORDS] or signs
-    if not codes and not signs:
+    codes = [word for word in words if word.upper() in DECIMALS and word not in _COMMON_WORDS]
+    for code in re.findall(r"(?<![^\W_])[A-Z]{3}(?![^\W_])", header):
+        lower_code = code.lower()
+        if (
+            len(words) > 1
+            and lower_code in words
+            and lower_code not in _COMMON_WORDS
+            and _is_currency(code)
+        ):
+            codes.append(lower_code)
+    symbols = [word for word in words if word in _MONEY_WORDS]
+    symbols = [word for word in words if word in _CENT_WORDS] or symbols
+    if not codes and not symbols:
         return words, ""
-    rest = [word for word in words if word not in codes and word not in signs and word != "in"]
-    return rest, codes[0].upper() if codes else _MONEY_WORDS.get(signs[0], signs[0])
+    other_words = [
+        word for word in words if word not in codes and word not in symbols and word != "in"
+    ]
+    return other_words, codes[0].upper() if codes else _MONEY_WORDS.get(symbols[0], symbols[0])
 
 
 _MONEY_WORDS: Final = {
@@ -278,23 +297,26 @@ def _is_currency(code: str) -> bool:
     return True
 
 
-_COMMON: Final = frozenset(word for phrase in _RANKS for word in phrase.split()) | {"all", "try"}
+_COMMON_WORDS: Final = frozenset(word for phrase in _RANKS for word in phrase.split()) | {
+    "all",
+    "try",
+}
 """Ordinary header words, which must not be mistaken for currency codes even in capitals."""
 
 
-def _without_per(words: list[str]) -> tuple[list[str], str]:
+def _split_price_unit(words: list[str]) -> tuple[list[str], str]:
     """Split the unit of a price from a header such as "price per kg", "€/l" or "pro 100g".
 
     Returns the remaining words and the unit, which is "" if the header names none.
     """
-    for at, word in enumerate(words[:-1]):
+    for index, word in enumerate(words[:-1]):
         if word not in _PER:
             continue
-        for size in (2, 1):
-            counted = _COUNTED.fullmatch(" ".join(words[at + 1 : at + 1 + size]))
-            if counted and counted[2] in _UNITS:
-                per = f"{counted[1]} {_UNITS[counted[2]]}".strip()
-                return words[:at] + words[at + 1 + size :], per
+        for word_count in (2, 1):
+            match = _NUMBER_AND_UNIT.fullmatch(" ".join(words[index + 1 : index + 1 + word_count]))
+            if match and match[2] in _UNITS:
+                per = f"{match[1]} {_UNITS[match[2]]}".strip()
+                return words[:index] + words[index + 1 + word_count :], per
     for unit in ("kilo", "liter", "meter"):
         for price in PRICES:
             if f"{unit}{price}" in words:
@@ -302,68 +324,69 @@ def _without_per(words: list[str]) -> tuple[list[str], str]:
     return words, ""
 
 
-_COUNTED: Final = re.compile("([0-9]*) ?([^0-9 ]+)")
+_NUMBER_AND_UNIT: Final = re.compile("([0-9]*) ?([^0-9 ]+)")
 """Matches a unit with an optional number before it, such as "kg" or "100g"."""
 
 
-def _without_rent(words: list[str]) -> tuple[list[str], str | None]:
+def _find_rental_period(words: list[str]) -> tuple[list[str], str | None]:
     """Return a header's words unchanged, together with the rental period that they name.
 
     The period is None if the header is not about a rental price, and "" if it is but names no
     period.
     """
-    if not any(word in RENTS or word.endswith(_RENTS) for word in words) and not (
-        "location" in words and _has(words, PRICES)  # French for "rental" when next to a price
+    if not any(word in RENTS or word.endswith(_RENT_SUFFIXES) for word in words) and not (
+        "location" in words
+        and _has_suffix(words, PRICES)  # French for "rental" when next to a price
     ):
-        if _has(words, PRICES) and any(
-            word in _PER and after in TIMES for word, after in pairwise(words)
+        if _has_suffix(words, PRICES) and any(
+            word in _PER and next_word in TIMES for word, next_word in pairwise(words)
         ):
-            return words, next(after for word, after in pairwise(words) if word in _PER)
+            return words, next(next_word for word, next_word in pairwise(words) if word in _PER)
         return words, None
-    spans = [after for word, after in pairwise(words) if word in _PER]
-    return words, spans[0] if spans else ""
+    periods = [next_word for word, next_word in pairwise(words) if word in _PER]
+    return words, periods[0] if periods else ""
 
 
-_RENTS: Final = ("miete", "mietpreis", "leihgebuhr", "huurprijs")
+_RENT_SUFFIXES: Final = ("miete", "mietpreis", "leihgebuhr", "huurprijs")
 """Endings of German and Dutch compound words that mean rent, as in "Wochenmiete"."""
 
 
-def _without_tax(words: list[str]) -> tuple[list[str], bool]:
+def _split_tax(words: list[str]) -> tuple[list[str], bool]:
     """Return a header's words without those about tax, and whether the price excludes tax."""
-    rest = [word for word in words if word not in TAXES and word not in TAXES_ON_TOP]
-    if not rest or len(rest) == len(words):
+    other_words = [word for word in words if word not in TAXES and word not in TAXES_ON_TOP]
+    if not other_words or len(other_words) == len(words):
         return words, False
-    return rest, any(word in TAXES_ON_TOP for word in words)
+    return other_words, any(word in TAXES_ON_TOP for word in words)
 
 
-def _has(words: list[str], ends: frozenset[str]) -> bool:
-    return any(word.endswith(tuple(ends)) for word in words)
+def _has_suffix(words: list[str], suffixes: frozenset[str]) -> bool:
+    return any(word.endswith(tuple(suffixes)) for word in words)
 
 
-def _is_least(words: list[str]) -> bool:
+def _mentions_minimum(words: list[str]) -> bool:
     return any(word.startswith(tuple(LEAST)) for word in words)
 
 
-def _loosely(words: list[str]) -> list[tuple[str, int]]:
+def _match_keyword(words: list[str]) -> list[tuple[str, int]]:
     """Match a header to a field by a keyword or word ending. Returns at most one candidate."""
-    if any(word in SETTINGS for word in words) and not _has(words, PRICES):
+    if any(word in SETTINGS for word in words) and not _has_suffix(words, PRICES):
         return []
     if any(word in MONEYS for word in words):
-        return [("currency", _LOOSE)]
+        return [("currency", _LOOSE_RANK)]
     if any(word in CODES for word in words):
-        return [("gtin", _LOOSE)]
+        return [("gtin", _LOOSE_RANK)]
     if any(word.startswith(tuple(PERISHING)) for word in words):
-        return [("best_before", _LOOSE)]
+        return [("best_before", _LOOSE_RANK)]
     if any(word in ENDS for word in words):
-        return [("until", _LOOSE)]
-    if _is_least(words):
-        is_buyers = any(word.startswith(tuple(ORDERS)) for word in words)
-        return [("minimum", _LOOSE)] if is_buyers else []
+        return [("until", _LOOSE_RANK)]
+    if _mentions_minimum(words):
+        is_order_minimum = any(word.startswith(tuple(ORDERS)) for word in words)
+        return [("minimum", _LOOSE_RANK)] if is_order_minimum else []
     if any(word in OTHERS for word in words):
         return []
-    for field, ends in (("price", PRICES), ("amount", COUNTS), ("name", NAMES)):
-        if _has(words, ends):
-            return [(field, _LOOSE)]
+    for field, suffixes in (("price", PRICES), ("amount", COUNTS), ("name", NAMES)):
+        if _has_suffix(words, suffixes):
+            return [(field, _LOOSE_RANK)]
     return []
 
 
@@ -374,9 +397,9 @@ _VALUE: Final = re.compile(
     r"|[^\n]*[0-9]\s*(?:[€$£]|euros?|dollars?|pounds?)"
 )
 """Matches values that are common in data rows but rare in headers: "3.00 EUR", "2031-12-24"."""
-_MAPPED: Final = 4
+_MAPPED_POINTS: Final = 4
 """Points that a candidate header row scores for each column named by the user."""
-_KNOWN: Final = 2
+_EXACT_POINTS: Final = 2
 """Points that a candidate header row scores for an exact match. A loose match scores 1."""
 
 
@@ -397,8 +420,8 @@ class Heading(NamedTuple):
 
 def is_value(cell: str) -> bool:
     """Return whether a cell holds a number, a price or a date rather than ordinary text."""
-    plain = cell.strip()
-    return _VALUE.fullmatch(plain) is not None or plain.casefold() in GIFTS
+    text = cell.strip()
+    return _VALUE.fullmatch(text) is not None or text.casefold() in GIFTS
 
 
 def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> Heading | None:
@@ -410,82 +433,96 @@ def find_heading(rows: Sequence[GridRow], mapped: Collection[str] = ()) -> Headi
         rows: the first rows of the table.
         mapped: headers that are known to name columns, such as those given with `--map`.
     """
-    filled = [row for row in rows if not row.is_blank]
+    non_blank = [row for row in rows if not row.is_blank]
     best: Heading | None = None
-    for place, row in enumerate(filled):
-        found = _judged(row.cells, row.line, mapped)
-        if found.points >= _KNOWN and (best is None or found.points > best.points):
-            best = found
-        if place + 1 < len(filled):
-            below = filled[place + 1]
-            both = _judged(_joined(row.cells, below.cells), below.line, mapped)
-            one = _judged(below.cells, below.line, mapped)
+    for index, row in enumerate(non_blank):
+        this_row = _score_row(row.cells, row.line, mapped)
+        if this_row.points >= _EXACT_POINTS and (best is None or this_row.points > best.points):
+            best = this_row
+        if index + 1 < len(non_blank):
+            below = non_blank[index + 1]
+            both_rows = _score_row(_merge_header_lines(row.cells, below.cells), below.line, mapped)
+            next_row = _score_row(below.cells, below.line, mapped)
             if any(map(is_value, below.cells)):
                 continue
-            is_unit_row = found.points >= 2 * _KNOWN and _is_unnamed(found, below.cells)
-            if is_unit_row and both.points < found.points:
-                both = found._replace(line=below.line)
-            is_over_two = is_unit_row or both.points > max(found.points, one.points)
-            if is_over_two and (best is None or both.points >= best.points):
-                best = both
-    return best or _by_values(filled)
+            is_unit_row = this_row.points >= 2 * _EXACT_POINTS and _lacks_name(
+                this_row, below.cells
+            )
+            if is_unit_row and both_rows.points < this_row.points:
+                both_rows = this_row._replace(line=below.line)
+            spans_two_lines = is_unit_row or both_rows.points > max(
+                this_row.points, next_row.points
+            )
+            if spans_two_lines and (best is None or both_rows.points >= best.points):
+                best = both_rows
+    return best or _heading_from_values(non_blank)
 
 
-def _judged(cells: Sequence[str], line: int, mapped: Collection[str]) -> Heading:
+def _score_row(cells: Sequence[str], line: int, mapped: Collection[str]) -> Heading:
     titles = tuple(read_title(cell) for cell in cells)
-    fields: dict[str, int] = {}
+    points_by_field: dict[str, int] = {}
     points = 0
     for title in titles:
         if title.text in mapped:
-            points += _MAPPED
+            points += _MAPPED_POINTS
         elif title.fields:
             field, rank = title.fields[0]
-            fields[field] = max(fields.get(field, 0), 1 if title.is_loose(rank) else _KNOWN)
+            points_by_field[field] = max(
+                points_by_field.get(field, 0), 1 if title.is_loose(rank) else _EXACT_POINTS
+            )
         elif is_value(title.text):
-            points -= _KNOWN
-    return Heading(titles, line, points + sum(fields.values()))
+            points -= _EXACT_POINTS
+    return Heading(titles, line, points + sum(points_by_field.values()))
 
 
-def _joined(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
+def _merge_header_lines(upper: Sequence[str], lower: Sequence[str]) -> list[str]:
     """Merge two header lines into one header per column.
 
     An upper header that spans several columns is stored in the first of them, so it is carried over
     to the following columns.
     """
-    found, above = [], ""
-    for place in range(max(len(upper), len(lower))):
-        over = upper[place].strip() if place < len(upper) else ""
-        under = lower[place].strip() if place < len(lower) else ""
-        above = over or (above if under else "")
-        found.append(f"{above} {under}".strip())
-    return found
+    headers, spanning = [], ""
+    for index in range(max(len(upper), len(lower))):
+        upper_text = upper[index].strip() if index < len(upper) else ""
+        lower_text = lower[index].strip() if index < len(lower) else ""
+        spanning = upper_text or (spanning if lower_text else "")
+        headers.append(f"{spanning} {lower_text}".strip())
+    return headers
 
 
-def _is_unnamed(found: Heading, below: Sequence[str]) -> bool:
+def _lacks_name(heading: Heading, below: Sequence[str]) -> bool:
     """Return whether the row below the header has no name, which marks it as a row of units."""
-    places = [
-        place
-        for place, title in enumerate(found.titles)
+    name_columns = [
+        index
+        for index, title in enumerate(heading.titles)
         if title.fields and title.fields[0][0] == "name"
     ]
-    return bool(places) and all(place >= len(below) or not below[place].strip() for place in places)
+    return bool(name_columns) and all(
+        index >= len(below) or not below[index].strip() for index in name_columns
+    )
 
 
-def _by_values(filled: Sequence[GridRow]) -> Heading | None:
+def _heading_from_values(rows: Sequence[GridRow]) -> Heading | None:
     """Infer the header row from the cell contents when no header is recognised.
 
     The first row is the header if it has text above a column of mostly numbers. If the first row
     itself contains numbers, the table has no header row. Returns None if neither is clear.
     """
-    if not filled:
+    if not rows:
         return None
-    first, *rest = filled
+    first, *data_rows = rows
     if any(map(is_value, first.cells)):
         if len(first.cells) == 1:
             return None
         return Heading(tuple(Title("") for _ in first.cells), 0)
-    for place, cell in enumerate(first.cells):
-        below = [row.cells[place] for row in rest if place < len(row.cells) and row.cells[place]]
-        if cell.strip() and below and sum(map(is_value, below)) > len(below) // 2:
+    for index, cell in enumerate(first.cells):
+        column_cells = [
+            row.cells[index] for row in data_rows if index < len(row.cells) and row.cells[index]
+        ]
+        if (
+            cell.strip()
+            and column_cells
+            and sum(map(is_value, column_cells)) > len(column_cells) // 2
+        ):
             return Heading(tuple(map(read_title, first.cells)), first.line)
     return None

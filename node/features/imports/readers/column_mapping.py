@@ -101,124 +101,146 @@ def layout_of(
         UsageError: a mapped column does not exist, or no column holds the name or the price.
     """
     cells = columns_of(rows, len(heading.titles))
-    found = _named(heading.titles, names, path)
-    taken = {column.place for column in found.values()}
-    wanted = sorted(
+    columns = _mapped_columns(heading.titles, names, path)
+    assigned = {column.place for column in columns.values()}
+    candidates = sorted(
         # Shop exports often have price columns that are left empty.
-        (rank if cells[place] or field != "price" else max(rank, _UNFILLED), place, field)
-        for place, title in enumerate(heading.titles)
+        (rank if cells[index] or field != "price" else max(rank, _EMPTY_COLUMN_RANK), index, field)
+        for index, title in enumerate(heading.titles)
         for field, rank in title.fields
-        if place not in taken and field not in found
-        if rank == 0 or (field not in constants and _fits(field, cells[place]))
+        if index not in assigned and field not in columns
+        if rank == 0 or (field not in constants and _is_plausible(field, cells[index]))
     )
-    for rank, place, field in wanted:
-        if field not in found and place not in taken:
-            found[field] = Column(place, heading.titles[place], is_own=rank == 0)
-            taken.add(place)
+    for rank, index, field in candidates:
+        if field not in columns and index not in assigned:
+            columns[field] = Column(index, heading.titles[index], is_own=rank == 0)
+            assigned.add(index)
     if "minimum" not in names and any(title.is_reorder for title in heading.titles):
-        found.pop("minimum", None)  # probably a reorder level, not a minimum purchase
-    if "unit" in found and "unit" not in names and _is_of_content(found, heading.titles, cells):
-        del found["unit"]
-    if "name" not in found and "name" not in constants:
+        columns.pop("minimum", None)  # probably a reorder level, not a minimum purchase
+    if (
+        "unit" in columns
+        and "unit" not in names
+        and _is_content_unit(columns, heading.titles, cells)
+    ):
+        del columns["unit"]
+    if "name" not in columns and "name" not in constants:
         # Accept a name column without letters: a book or game may have a number as its title.
-        called = [
-            (rank, place)
-            for place, title in enumerate(heading.titles)
+        name_candidates = [
+            (rank, index)
+            for index, title in enumerate(heading.titles)
             for field, rank in title.fields
-            if field == "name" and place not in taken and not title.is_loose(rank) and cells[place]
+            if field == "name"
+            and index not in assigned
+            and not title.is_loose(rank)
+            and cells[index]
         ]
-        if called:
-            __, place = min(called)
-            found["name"] = Column(place, heading.titles[place])
-    _by_content(found, heading, cells, constants)
+        if name_candidates:
+            __, index = min(name_candidates)
+            columns["name"] = Column(index, heading.titles[index])
+    _detect_by_content(columns, heading, cells, constants)
     for field, example in (("name", "name=Chair"), ("price", "price=free")):
-        if field not in found and field not in constants:
+        if field not in columns and field not in constants:
             raise UsageError(
                 _("{file} has no column for the {field}", file=path.name, field=field),
-                _where_to_look(heading.titles, cells, field, example)
-                + ("\n" + _only_kept() if field == "price" else ""),
+                _missing_field_hint(heading.titles, cells, field, example)
+                + ("\n" + _inventory_hint() if field == "price" else ""),
             )
-    used = {column.place for column in found.values()}
+    used = {column.place for column in columns.values()}
     states = tuple(
-        Column(place, title)
-        for place, title in enumerate(heading.titles)
-        if (place not in used or ("availability" in found and found["availability"].place == place))
-        and _tells_state(title, cells[place])
+        Column(index, title)
+        for index, title in enumerate(heading.titles)
+        if (
+            index not in used
+            or ("availability" in columns and columns["availability"].place == index)
+        )
+        and _is_status_column(title, cells[index])
     )
     # If there is another status column, "on sale" means "discounted" rather than "available".
-    states = tuple(one for one in states if not said(one.title.text).startswith("onsale")) or states
+    states = (
+        tuple(column for column in states if not said(column.title.text).startswith("onsale"))
+        or states
+    )
     used |= {column.place for column in states}
-    free = [Column(place, title) for place, title in enumerate(heading.titles) if place not in used]
-    deposit = next((one for one in free if not DEPOSITS.isdisjoint(folded(one.title.text))), None)
-    cheaper = (one for one in free if not DISCOUNTS.isdisjoint(folded(one.title.text)))
-    discount = next((one for one in cheaper if any(map(_has_digits, cells[one.place]))), None)
+    free_columns = [
+        Column(index, title) for index, title in enumerate(heading.titles) if index not in used
+    ]
+    deposit = next(
+        (column for column in free_columns if not DEPOSITS.isdisjoint(folded(column.title.text))),
+        None,
+    )
+    discount_columns = (
+        column for column in free_columns if not DISCOUNTS.isdisjoint(folded(column.title.text))
+    )
+    discount = next(
+        (column for column in discount_columns if any(map(_has_digits, cells[column.place]))), None
+    )
     used |= {deposit.place} if deposit else set()
     unused = [
-        title.text or _("column {number}", number=place + 1)
-        for place, title in enumerate(heading.titles)
-        if place not in used and cells[place] and exported_id(cells[place]) is None
+        title.text or _("column {number}", number=index + 1)
+        for index, title in enumerate(heading.titles)
+        if index not in used and cells[index] and exported_id(cells[index]) is None
         if not _names_variant(folded(title.text))
     ]
-    varying = _varying(heading.titles, used)
+    varying = _variant_columns(heading.titles, used)
     variants = tuple(
-        place for place in varying if _names_variant(folded(heading.titles[place].text))
+        index for index in varying if _names_variant(folded(heading.titles[index].text))
     )
     width = len(heading.titles)
-    return Layout(found, tuple(unused), width, states, varying, variants, deposit, discount)
+    return Layout(columns, tuple(unused), width, states, varying, variants, deposit, discount)
 
 
-_UNFILLED: Final = 999
+_EMPTY_COLUMN_RANK: Final = 999
 """Rank of an empty price column: after all exact header matches, but before loose ones."""
 
 
-def _is_of_content(
-    found: Mapping[str, Column], titles: Sequence[Title], cells: Sequence[Sequence[str]]
+def _is_content_unit(
+    columns: Mapping[str, Column], titles: Sequence[Title], cells: Sequence[Sequence[str]]
 ) -> bool:
     """Return whether the unit column describes each piece's content rather than the stock."""
-    before, amount = found["unit"].place - 1, found.get("amount")
-    if before < 0 or amount is None or amount.place in (before, before + 2):
+    left_index, amount = columns["unit"].place - 1, columns.get("amount")
+    if left_index < 0 or amount is None or amount.place in (left_index, left_index + 2):
         return False
-    is_used = any(column.place == before for column in found.values())
-    words = folded(titles[before].text)
-    return not is_used and bool(cells[before]) and bool(words) and words[0] in CONTENTS
+    is_used = any(column.place == left_index for column in columns.values())
+    words = folded(titles[left_index].text)
+    return not is_used and bool(cells[left_index]) and bool(words) and words[0] in CONTENTS
 
 
-def _tells_state(title: Title, cells: Sequence[str]) -> bool:
+def _is_status_column(title: Title, cells: Sequence[str]) -> bool:
     """Return whether a column shows the availability of each product."""
     if cells and asks_for_whom(title.text):
         return True
-    if not cells or not _fits("availability", cells):
+    if not cells or not _is_plausible("availability", cells):
         return False
     if any(field == "availability" for field, _ in title.fields):
         return True
     return title.is_state and not any(map(_has_digits, cells))  # "Sold quantity" is a count
 
 
-def _varying(titles: Sequence[Title], used: set[int]) -> tuple[int, ...]:
+def _variant_columns(titles: Sequence[Title], used: set[int]) -> tuple[int, ...]:
     """Return the indexes of the columns that distinguish the variants of an article.
 
     Shops use pairs such as "Option 1 Name" (size) and "Option 1 Value" (M). Only the value column
     of such a pair is returned.
     """
-    found = {
-        place: folded(title.text)
-        for place, title in enumerate(titles)
-        if place not in used and any(word in VARYING for word in folded(title.text))
+    header_words = {
+        index: folded(title.text)
+        for index, title in enumerate(titles)
+        if index not in used and any(word in VARYING for word in folded(title.text))
     }
-    valued = {
+    with_value_column = {
         word
-        for words in found.values()
+        for words in header_words.values()
         if any(word in VALUES for word in words)
         for word in words
         if word in VARYING
     }
-    if not valued:
-        return tuple(found)
+    if not with_value_column:
+        return tuple(header_words)
     return tuple(
-        place
-        for place, words in found.items()
+        index
+        for index, words in header_words.items()
         if any(word in VALUES for word in words)
-        or (valued.isdisjoint(words) and _names_variant(words))
+        or (with_value_column.isdisjoint(words) and _names_variant(words))
     )
 
 
@@ -234,60 +256,70 @@ def columns_of(rows: Sequence[GridRow], width: int) -> list[list[str]]:
     return [[cell for row in rows if (cell := unquoted(row.cell(place)))] for place in range(width)]
 
 
-def _listed(titles: Sequence[Title]) -> str:
+def _join_headers(titles: Sequence[Title]) -> str:
     return ", ".join(shown(title.text) for title in titles if title.text) or "the columns"
 
 
-def _only_kept() -> str:
+def _inventory_hint() -> str:
     return _("If they are not for sale: `passby thing import` writes down what you have.")
 
 
-def _where_to_look(
+def _missing_field_hint(
     titles: Sequence[Title], cells: Sequence[Sequence[str]], field: str, example: str
 ) -> str:
     """Return a hint on how to supply a missing field with `--map` or `--set`.
 
     The hint lists the table's columns and suggests a likely one.
     """
-    filled = [title for title, below in zip(titles, cells, strict=True) if title.text and below]
-    if not filled:
+    non_empty = [
+        title
+        for title, column_cells in zip(titles, cells, strict=True)
+        if title.text and column_cells
+    ]
+    if not non_empty:
         return _("give one for all: --set {example}", example=example)
-    fits = (title for title, below in zip(titles, cells, strict=True) if _fits(field, below))
-    likely = next((title for title in fits if title in filled), filled[0])
+    plausible = (
+        title
+        for title, column_cells in zip(titles, cells, strict=True)
+        if _is_plausible(field, column_cells)
+    )
+    likely = next((title for title in plausible if title in non_empty), non_empty[0])
     return _(
         'say which of {titles} it is, as in --map "{field}={column}", or one for all: '
         "--set {example}",
-        titles=_listed(filled[:_NAMED_MAX]),
+        titles=_join_headers(non_empty[:_HINT_COLUMNS_MAX]),
         field=field,
         column=shown(likely.text),
         example=example,
     )
 
 
-_NAMED_MAX: Final = 8
+_HINT_COLUMNS_MAX: Final = 8
 """Maximum number of column headers to list in the hint about a missing field."""
 
 
-def _named(titles: Sequence[Title], names: Mapping[str, str], path: Path) -> dict[str, Column]:
-    found: dict[str, Column] = {}
+def _mapped_columns(
+    titles: Sequence[Title], names: Mapping[str, str], path: Path
+) -> dict[str, Column]:
+    columns: dict[str, Column] = {}
     texts = [title.text for title in titles]
-    low = [text.casefold() for text in texts]
+    folded_texts = [text.casefold() for text in texts]
     for field, name in names.items():
-        plain = " ".join(name.split())
-        if plain in texts:
-            place = texts.index(plain)
-        elif plain.casefold() in low:
-            place = low.index(plain.casefold())
+        header = " ".join(name.split())
+        if header in texts:
+            index = texts.index(header)
+        elif header.casefold() in folded_texts:
+            index = folded_texts.index(header.casefold())
         else:
             raise UsageError(
                 _('{file} has no column "{name}"', file=path.name, name=name),
-                _("its columns are {titles}", titles=_listed(titles)),
+                _("its columns are {titles}", titles=_join_headers(titles)),
             )
-        found[field] = Column(place, titles[place], is_own=True)
-    return found
+        columns[field] = Column(index, titles[index], is_own=True)
+    return columns
 
 
-def _fits(field: str, cells: Sequence[str]) -> bool:
+def _is_plausible(field: str, cells: Sequence[str]) -> bool:
     """Return whether most of a column's cells are plausible for `field`. True if it is empty."""
     if not cells:
         return True
@@ -318,17 +350,17 @@ _CROSSES: Final = frozenset({"✗", "✘", "✖", "❌", "☒"})
 @lru_cache(maxsize=4096)
 def is_gone(cell: str) -> bool:
     """Return whether a cell marks a product as unavailable: "sold out", "verkauft an Anna"."""
-    found = folded(cell.rpartition("/")[2] if "://" in cell else cell)
-    return "".join(found) in GONE or bool(found and found[0] in TAKEN) or cell in _CROSSES
+    words = folded(cell.rpartition("/")[2] if "://" in cell else cell)
+    return "".join(words) in GONE or bool(words and words[0] in TAKEN) or cell in _CROSSES
 
 
 @lru_cache(maxsize=4096)
 def condition_in(cell: str) -> str | None:
     """Return the schema.org name of the item condition in a cell, or None if there is none."""
-    found = folded(cell)
-    for meant in ("".join(found), found[0] if found else ""):
-        for condition, known in CONDITIONS.items():
-            if meant in known:
+    words = folded(cell)
+    for candidate in ("".join(words), words[0] if words else ""):
+        for condition, synonyms in CONDITIONS.items():
+            if candidate in synonyms:
                 return condition
     return None
 
@@ -339,7 +371,7 @@ def side_in(cell: str) -> SideName | None:
     return "offer" if word in OFFERED else "request" if word in WANTED else None
 
 
-def _is_state(cell: str) -> bool:
+def _is_status(cell: str) -> bool:
     return (
         is_gone(cell)
         or said(cell) in THERE
@@ -350,8 +382,8 @@ def _is_state(cell: str) -> bool:
 
 def _is_unit(cell: str) -> bool:
     """Return whether a cell names a unit or a container, such as "kg" or "Bottle 1 l"."""
-    low = [word.casefold() for word in re.findall(r"[^\W\d_]+[³3]?", cell)]
-    return cell in TO_BASE or any(word in UNITS or word in CONTAINERS for word in low)
+    words = [word.casefold() for word in re.findall(r"[^\W\d_]+[³3]?", cell)]
+    return cell in TO_BASE or any(word in UNITS or word in CONTAINERS for word in words)
 
 
 def _has_digits(cell: str) -> bool:
@@ -382,7 +414,7 @@ _CHECKS: Final = {
     "best_before": _has_digits,
     "until": _has_digits,
     "minimum": _has_digits,
-    "availability": _is_state,
+    "availability": _is_status,
     "lat": _has_digits,
     "lon": _has_digits,
     "cell": lambda cell: re.fullmatch("8[0-9a-f]{14}", cell) is not None,
@@ -391,8 +423,8 @@ _CHECKS: Final = {
 """Plausibility check for one cell of each field, to confirm what a column's header suggests."""
 
 
-def _by_content(
-    found: dict[str, Column],
+def _detect_by_content(
+    columns: dict[str, Column],
     heading: Heading,
     cells: Sequence[Sequence[str]],
     constants: Mapping[str, str],
@@ -401,65 +433,81 @@ def _by_content(
 
     Adds the detected columns to `found` in place.
     """
-    if "side" not in found and "side" not in constants:
+    if "side" not in columns and "side" not in constants:
         # A wanted item must never be published as an offer, so ignore the column's header here.
-        taken = {column.place for column in found.values()}
-        for place, title in enumerate(heading.titles):
-            sides = {side_in(cell) for cell in cells[place]}
-            if place not in taken and ("request" in sides or sides == {"offer"}):
-                found["side"] = Column(place, title)
+        assigned = {column.place for column in columns.values()}
+        for index, title in enumerate(heading.titles):
+            sides = {side_in(cell) for cell in cells[index]}
+            if index not in assigned and ("request" in sides or sides == {"offer"}):
+                columns["side"] = Column(index, title)
                 break
-    text = found.get("text")
-    if "name" not in found and "name" not in constants and text and not text.is_own:
-        found["name"] = found.pop("text")
-    used = {column.place for column in found.values()}
-    free = [
-        place
-        for place, title in enumerate(heading.titles)
-        if place not in used and cells[place] and not title.fields and not title.is_other
+    text_column = columns.get("text")
+    if "name" not in columns and "name" not in constants and text_column and not text_column.is_own:
+        columns["name"] = columns.pop("text")
+    used = {column.place for column in columns.values()}
+    free_indexes = [
+        index
+        for index, title in enumerate(heading.titles)
+        if index not in used and cells[index] and not title.fields and not title.is_other
     ]
-    if not heading.line and "price" not in found and "price" not in constants:
-        priced = _bare_price(free, cells)
-        if priced is not None:
-            found["price"] = Column(priced, heading.titles[priced])
-            free.remove(priced)
-    for field, check in (("price", _MONEY), ("amount", _COUNTED)):
-        fitting = [place for place in free if all(map(check.fullmatch, cells[place]))]
-        if field not in found and field not in constants and len(fitting) == 1:
-            found[field] = Column(fitting[0], heading.titles[fitting[0]])
-            free.remove(fitting[0])
-    if not heading.line and "amount" not in found:
+    if not heading.line and "price" not in columns and "price" not in constants:
+        price_index = _headerless_price_column(free_indexes, cells)
+        if price_index is not None:
+            columns["price"] = Column(price_index, heading.titles[price_index])
+            free_indexes.remove(price_index)
+    for field, pattern in (("price", _MONEY), ("amount", _AMOUNT)):
+        matching = [index for index in free_indexes if all(map(pattern.fullmatch, cells[index]))]
+        if field not in columns and field not in constants and len(matching) == 1:
+            columns[field] = Column(matching[0], heading.titles[matching[0]])
+            free_indexes.remove(matching[0])
+    if not heading.line and "amount" not in columns:
         # Without headers, a single column of integers is the amount. With headers it could be a
         # shelf number, so it is reported to the user as unused instead.
-        whole = [place for place in free if all(cell.isdecimal() for cell in cells[place])]
-        if len(whole) == 1 and "price" in found:
-            found["amount"] = Column(whole[0], heading.titles[whole[0]])
-    if "name" not in found and "name" not in constants:
-        named = [place for place in free if _fits("name", cells[place])]
-        if named:
-            differing = [one for one in named if len(set(cells[one])) * 2 > len(cells[one])]
-            place = min(differing or named)
-            found["name"] = Column(place, heading.titles[place])
+        integer_indexes = [
+            index for index in free_indexes if all(cell.isdecimal() for cell in cells[index])
+        ]
+        if len(integer_indexes) == 1 and "price" in columns:
+            columns["amount"] = Column(integer_indexes[0], heading.titles[integer_indexes[0]])
+    if "name" not in columns and "name" not in constants:
+        name_indexes = [index for index in free_indexes if _is_plausible("name", cells[index])]
+        if name_indexes:
+            mostly_unique = [
+                candidate
+                for candidate in name_indexes
+                if len(set(cells[candidate])) * 2 > len(cells[candidate])
+            ]
+            index = min(mostly_unique or name_indexes)
+            columns["name"] = Column(index, heading.titles[index])
 
 
-def _bare_price(free: Sequence[int], cells: Sequence[Sequence[str]]) -> int | None:
+def _headerless_price_column(
+    free_indexes: Sequence[int], cells: Sequence[Sequence[str]]
+) -> int | None:
     """Return the index of the price column in a table without headers, or None if unclear.
 
     Only prices have cents. If all numeric columns hold integers, the last one is the price, because
     people write the quantity first.
     """
-    numbers = [place for place in free if all(map(_NUMBER.fullmatch, cells[place]))]
-    if len(numbers) < len(free) and any(all(map(_MONEY.fullmatch, cells[place])) for place in free):
+    numeric = [index for index in free_indexes if all(map(_NUMBER.fullmatch, cells[index]))]
+    if len(numeric) < len(free_indexes) and any(
+        all(map(_MONEY.fullmatch, cells[index])) for index in free_indexes
+    ):
         return None
-    cents = [place for place in numbers if any(map(_CENTS.search, cells[place]))]
-    return cents[0] if len(cents) == 1 else numbers[-1] if numbers and not cents else None
+    with_cents = [index for index in numeric if any(map(_CENTS.search, cells[index]))]
+    return (
+        with_cents[0]
+        if len(with_cents) == 1
+        else numeric[-1]
+        if numeric and not with_cents
+        else None
+    )
 
 
 _NUMBER: Final = re.compile("[0-9]+(?:[.,][0-9]{1,2})?(?:[.,]?[-–])?")
 _CENTS: Final = re.compile("[.,][0-9]{2}$|[-–]$")
-_SIGN: Final = r"(?:[$€£¥₹₺]|[A-Z]{3}|[Ee]uros?|kr|zł)"
+_CURRENCY: Final = r"(?:[$€£¥₹₺]|[A-Z]{3}|[Ee]uros?|kr|zł)"
 _MONEY: Final = re.compile(
-    rf"(?:{_SIGN}\s*[0-9][0-9.,'’\s]*(?:[-–])?|[0-9][0-9.,'’\s]*(?:[-–])?\s*{_SIGN}"
+    rf"(?:{_CURRENCY}\s*[0-9][0-9.,'’\s]*(?:[-–])?|[0-9][0-9.,'’\s]*(?:[-–])?\s*{_CURRENCY}"
     r"|[0-9][0-9.,'’\s]*[.,][0-9]{2})(?:\s*/\s*[^\W\d_]+\.?)?"
 )
 """Matches a cell that looks like money because it has a currency or cents, such as "2 €/kg"."""
@@ -468,5 +516,5 @@ _MEASURES: Final = "|".join(unit for unit, code in UNITS.items() if code not in 
 MEASURED: Final = re.compile(rf"(?<![^\W\d_])(?:{_MEASURES})\.?$", re.IGNORECASE)
 """Matches text that ends in a unit of weight, volume, length or time."""
 _UNIT: Final = "|".join(map(re.escape, sorted(UNITS.keys() | CONTAINERS, key=len, reverse=True)))
-_COUNTED: Final = re.compile(rf"[0-9]+(?:[.,][0-9]+)?\s*(?:{_UNIT})\.?", re.IGNORECASE)
+_AMOUNT: Final = re.compile(rf"[0-9]+(?:[.,][0-9]+)?\s*(?:{_UNIT})\.?", re.IGNORECASE)
 """Matches a cell that looks like an amount: a number followed by a unit or container."""

@@ -21,7 +21,7 @@ from passby.node.parsing.charset import DAMAGED_ZIP
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
-_MAIN: Final = "xl/workbook.xml"
+_WORKBOOK_PART: Final = "xl/workbook.xml"
 _DATE_FORMATS: Final = frozenset({*range(14, 23), *range(27, 37), *range(45, 48), *range(50, 59)})
 """IDs of Excel's built-in number formats for dates and times."""
 # wall clock
@@ -48,7 +48,7 @@ class Workbook(NamedTuple):
     zero: datetime
 
 
-_TEXTS_PART: Final = "xl/sharedStrings.xml"
+_STRINGS_PART: Final = "xl/sharedStrings.xml"
 _MANY_TEXTS: Final = 1 << 20
 """Size in bytes from which a shared string table is so slow to read that rows are counted first."""
 
@@ -61,24 +61,31 @@ def has_more_rows(packed: zipfile.ZipFile, most: int) -> bool:
     sheet and a large string table.
     """
     parts = [part for part in packed.infolist() if part.filename.startswith("xl/worksheets/sheet")]
-    texts = next((part for part in packed.infolist() if part.filename == _TEXTS_PART), None)
-    if len(parts) != 1 or texts is None or texts.file_size < _MANY_TEXTS:
+    strings_part = next(
+        (part for part in packed.infolist() if part.filename == _STRINGS_PART), None
+    )
+    if len(parts) != 1 or strings_part is None or strings_part.file_size < _MANY_TEXTS:
         return False
-    reader = _Counter()
+    reader = _RowCounter()
     return any(reader.rows > most for _ in parse_part(packed, parts[0].filename, reader))
 
 
 def read_workbook(packed: zipfile.ZipFile) -> Workbook:
     """Read the sheet list, shared strings, styles and date epoch of an .xlsx archive."""
-    book, links, texts, styles = _BookPart(), _Links(), _Texts(), _Styles()
+    book, links, strings, styles = (
+        _WorkbookReader(),
+        _RelationshipsReader(),
+        _SharedStringsReader(),
+        _StylesReader(),
+    )
     names = set(packed.namelist())
     for part, reader in (
-        (_MAIN, book),
+        (_WORKBOOK_PART, book),
         ("xl/_rels/workbook.xml.rels", links),
-        (_TEXTS_PART, texts),
+        (_STRINGS_PART, strings),
         ("xl/styles.xml", styles),
     ):
-        if part in names or part == _MAIN:
+        if part in names or part == _WORKBOOK_PART:
             for _ in parse_part(packed, part, reader):
                 pass
     sheets = [
@@ -86,12 +93,12 @@ def read_workbook(packed: zipfile.ZipFile) -> Workbook:
         for name, link in book.sheets
         if (part := links.parts.get(link, "")) in names
     ]
-    return Workbook(sheets, texts.found, styles.found(), book.zero)
+    return Workbook(sheets, strings.found, styles.found(), book.zero)
 
 
 def sheet_rows(packed: zipfile.ZipFile, book: Workbook, part: str) -> Iterator[GridRow]:
     """Yield the non-empty rows of the worksheet at the path `part` in the archive."""
-    reader = _Cells(book)
+    reader = _SheetReader(book)
     for __ in parse_part(packed, part, reader):
         yield from reader.rows
         reader.rows.clear()
@@ -110,7 +117,7 @@ class _PartReader:
         """Ignore character data."""
 
 
-class _Counter(_PartReader):
+class _RowCounter(_PartReader):
     """Counts the worksheet rows that contain at least one value."""
 
     def __init__(self) -> None:
@@ -126,7 +133,7 @@ class _Counter(_PartReader):
             self._is_filled = False
 
 
-class _BookPart(_PartReader):
+class _WorkbookReader(_PartReader):
     def __init__(self) -> None:
         self.sheets: list[tuple[str, str]] = []
         self.zero = _DAY_ZERO["0"]
@@ -139,7 +146,7 @@ class _BookPart(_PartReader):
             self.sheets.append((said.get("name", ""), link))
 
 
-class _Links(_PartReader):
+class _RelationshipsReader(_PartReader):
     def __init__(self) -> None:
         self.parts: dict[str, str] = {}
 
@@ -150,22 +157,22 @@ class _Links(_PartReader):
             self.parts[said.get("Id", "")] = part
 
 
-class _Texts(_PartReader):
+class _SharedStringsReader(_PartReader):
     """Collects the shared string table, joining rich-text runs and skipping phonetic hints."""
 
     def __init__(self) -> None:
         self.found: list[str] = []
         self._runs: list[str] = []
-        self._in_text = self._in_aid = False
+        self._in_text = self._in_phonetic = False
 
     def start(self, name: str, said: Mapping[str, str]) -> None:  # noqa: ARG002 - base signature
-        self._in_aid = self._in_aid or name == "rPh"
-        self._in_text = name == "t" and not self._in_aid
+        self._in_phonetic = self._in_phonetic or name == "rPh"
+        self._in_text = name == "t" and not self._in_phonetic
 
     def end(self, name: str) -> None:
         self._in_text = False
         if name == "rPh":
-            self._in_aid = False
+            self._in_phonetic = False
         elif name == "si":
             self.found.append("".join(self._runs))
             self._runs.clear()
@@ -175,10 +182,10 @@ class _Texts(_PartReader):
             self._runs.append(data)
 
 
-class _Styles(_PartReader):
+class _StylesReader(_PartReader):
     def __init__(self) -> None:
         self._formats: dict[str, str] = {}
-        self._used: list[str] = []
+        self._format_ids: list[str] = []
         self._in_cells = False
 
     def start(self, name: str, said: Mapping[str, str]) -> None:
@@ -187,7 +194,7 @@ class _Styles(_PartReader):
         elif name == "numFmt":
             self._formats[said.get("numFmtId", "")] = said.get("formatCode", "")
         elif name == "xf" and self._in_cells:
-            self._used.append(said.get("numFmtId", "0"))
+            self._format_ids.append(said.get("numFmtId", "0"))
 
     def end(self, name: str) -> None:
         if name == "cellXfs":
@@ -196,10 +203,10 @@ class _Styles(_PartReader):
     def found(self) -> list[tuple[bool, str]]:
         """Return `(is_date, unit text)` for each cell style, in the order of the style indexes."""
         return [
-            shown_with(self._formats[number])
-            if number in self._formats
-            else (number.isdecimal() and int(number) in _DATE_FORMATS, "")
-            for number in self._used
+            shown_with(self._formats[format_id])
+            if format_id in self._formats
+            else (format_id.isdecimal() and int(format_id) in _DATE_FORMATS, "")
+            for format_id in self._format_ids
         ]
 
 
@@ -211,14 +218,21 @@ def shown_with(code: str) -> tuple[bool, str]:
 
     For example, '#,##0.00 "kg"' gives `(False, "kg")`.
     """
-    first = code.partition(";")[0]
-    said = "".join(" ".join(filter(None, found)) for found in _LITERAL.findall(first)).strip()
-    plain = _LITERAL.sub("", first)
-    is_date = re.search("[ymdhs]", plain, re.IGNORECASE) is not None and "eneral" not in plain
-    return is_date, "" if is_date or not re.search(r"[^\W\d_]|[$€£¥]", said) else said
+    first_section = code.partition(";")[0]
+    literal_text = "".join(
+        " ".join(filter(None, groups)) for groups in _LITERAL.findall(first_section)
+    ).strip()
+    placeholders = _LITERAL.sub("", first_section)
+    is_date = (
+        re.search("[ymdhs]", placeholders, re.IGNORECASE) is not None
+        and "eneral" not in placeholders
+    )
+    return is_date, "" if is_date or not re.search(
+        r"[^\W\d_]|[$€£¥]", literal_text
+    ) else literal_text
 
 
-class _Cells(_PartReader):
+class _SheetReader(_PartReader):
     """Collects a worksheet's rows. A cell without a reference follows the previous cell."""
 
     def __init__(self, book: Workbook) -> None:
@@ -227,30 +241,30 @@ class _Cells(_PartReader):
         self._line = 0
         self._row: list[str] = []
         self._column = 0
-        self._kind = self._style = ""
+        self._cell_type = self._style = ""
         self._value: list[str] = []
-        self._in_value = self._in_aid = False
+        self._in_value = self._in_phonetic = False
 
     def start(self, name: str, said: Mapping[str, str]) -> None:
         if name == "c":
-            place = said.get("r", "").rstrip("0123456789")
-            self._column = _column(place) if place else len(self._row)
-            self._kind, self._style = said.get("t", "n"), said.get("s", "")
+            column_name = said.get("r", "").rstrip("0123456789")
+            self._column = _column(column_name) if column_name else len(self._row)
+            self._cell_type, self._style = said.get("t", "n"), said.get("s", "")
             self._value.clear()
         elif name == "row":
             number = said.get("r", "")
             self._line = int(number) if number.isdecimal() else self._line + 1
             self._row = []
         elif name == "rPh":
-            self._in_aid = True
-        self._in_value = name in ("v", "t") and not self._in_aid
+            self._in_phonetic = True
+        self._in_value = name in ("v", "t") and not self._in_phonetic
 
     def end(self, name: str) -> None:
         self._in_value = False
         if name == "rPh":
-            self._in_aid = False
+            self._in_phonetic = False
         elif name == "c" and self._value and self._column < SHEET_COLUMNS_MAX:
-            text = self._text("".join(self._value))
+            text = self._display_text("".join(self._value))
             self._row += [""] * (self._column - len(self._row))
             self._row[self._column :] = [text]
         elif name == "row" and self._row:
@@ -260,21 +274,23 @@ class _Cells(_PartReader):
         if self._in_value:
             self._value.append(data)
 
-    def _text(self, value: str) -> str:
+    def _display_text(self, value: str) -> str:
         """Convert the raw value of the current cell to text, according to its type and style."""
-        match self._kind:
+        match self._cell_type:
             case "s":
                 return self._book.texts[int(value)]
             case "b":
                 return "yes" if value.strip() == "1" else "no"
             case "n" | "":
-                number = int(self._style) if self._style.isdecimal() else -1
+                style_index = int(self._style) if self._style.isdecimal() else -1
                 styles = self._book.styles
-                is_date, said = styles[number] if 0 <= number < len(styles) else (False, "")
+                is_date, unit_text = (
+                    styles[style_index] if 0 <= style_index < len(styles) else (False, "")
+                )
                 zero = self._book.zero
                 if is_date and 0 <= float(value) <= (date.max - zero.date()).days:
-                    return _moment(zero, float(value))
-                return f"{plain_number(value)} {said}".strip()
+                    return _format_serial_date(zero, float(value))
+                return f"{plain_number(value)} {unit_text}".strip()
             case _:
                 return value
 
@@ -290,15 +306,19 @@ def _column(letters: str) -> int:
     return max(index - 1, 0)
 
 
-def _moment(zero: datetime, days: float) -> str:
+def _format_serial_date(zero: datetime, days: float) -> str:
     """Format a serial date (days since `zero`) as an ISO date, with the time if it has one.
 
     A value below 1 is formatted as a time of day only.
     """
-    at = zero + timedelta(minutes=round(days * 24 * 60))
+    moment = zero + timedelta(minutes=round(days * 24 * 60))
     if days < 1:
-        return f"{at:%H:%M}"
-    return f"{at:%Y-%m-%d}" if not at.hour and not at.minute else f"{at:%Y-%m-%dT%H:%M}"
+        return f"{moment:%H:%M}"
+    return (
+        f"{moment:%Y-%m-%d}"
+        if not moment.hour and not moment.minute
+        else f"{moment:%Y-%m-%dT%H:%M}"
+    )
 
 
 # Incremental, size-limited parsing of the XML files in a spreadsheet's ZIP archive.
@@ -369,14 +389,14 @@ def parse_part(packed: zipfile.ZipFile, name: str, reader: XmlReader) -> Iterato
     parser = expat.ParserCreate(namespace_separator=" ")
     parser.buffer_text = True
 
-    def start(full: str, said: Mapping[str, str]) -> None:
-        reader.start(full.rpartition(" ")[2], said)
+    def start(qualified_name: str, said: Mapping[str, str]) -> None:
+        reader.start(qualified_name.rpartition(" ")[2], said)
 
     def refuse(*_: object) -> None:
         raise ValueError("it defines its own entities")
 
     parser.StartElementHandler = start
-    parser.EndElementHandler = _short(reader.end)
+    parser.EndElementHandler = _without_namespace(reader.end)
     parser.CharacterDataHandler = reader.text
     # Reject DTDs: a few lines of entity definitions can expand to gigabytes.
     parser.StartDoctypeDeclHandler = refuse
@@ -388,8 +408,8 @@ def parse_part(packed: zipfile.ZipFile, name: str, reader: XmlReader) -> Iterato
         yield
 
 
-def _short(take: Callable[[str], None]) -> Callable[[str], None]:
-    return lambda full: take(full.rpartition(" ")[2])
+def _without_namespace(handler: Callable[[str], None]) -> Callable[[str], None]:
+    return lambda qualified_name: handler(qualified_name.rpartition(" ")[2])
 
 
 def plain_number(text: str) -> str:
@@ -400,13 +420,13 @@ def plain_number(text: str) -> str:
     mistaken for a thousands separator.
     """
     value = float(text)
-    if not abs(value) < _LARGEST:
+    if not abs(value) < _EXACT_LIMIT:
         return text
-    found = f"{value:.15g}"
-    if "e" in found:
-        found = f"{value:.15f}".rstrip("0").rstrip(".")
-    return f"{found}0" if found[-4:-3] == "." else found
+    formatted = f"{value:.15g}"
+    if "e" in formatted:
+        formatted = f"{value:.15f}".rstrip("0").rstrip(".")
+    return f"{formatted}0" if formatted[-4:-3] == "." else formatted
 
 
-_LARGEST: Final = 1e17
+_EXACT_LIMIT: Final = 1e17
 """Magnitude from which a spreadsheet number is left as written, because its digits are inexact."""

@@ -57,38 +57,41 @@ from passby.protocol.product_description import Product
 
 # The generic reader for inventory tables. It recognises column headers in five languages.
 
-_OWN: Final = tables(__file__)
+_INVENTORY_HEADERS: Final = tables(__file__)
 """Header phrases for the fields that occur in household inventories but not in shop lists."""
-_SHARED: Final = (
+_SHARED_FIELDS: Final = (
     "name", "amount", "unit", "best_before", "gtin", "brand", "category", "photo", "text",
     "currency",
 )  # fmt: skip
 
 
-def _ranks() -> dict[str, list[tuple[str, int]]]:
+def _build_ranks() -> dict[str, list[tuple[str, int]]]:
     """Map each known header phrase to its `(field, rank)` candidates.
 
     The rank is the 0-based position of the phrase in the field's list.
     """
-    found: dict[str, list[tuple[str, int]]] = {}
-    for field, phrases in {**_OWN, **{field: TITLES[field] for field in _SHARED}}.items():
+    candidates: dict[str, list[tuple[str, int]]] = {}
+    for field, phrases in {
+        **_INVENTORY_HEADERS,
+        **{field: TITLES[field] for field in _SHARED_FIELDS},
+    }.items():
         for rank, phrase in enumerate(phrases.split("|")):
-            found.setdefault(" ".join(folded(phrase)), []).append((field, rank))
-    return found
+            candidates.setdefault(" ".join(folded(phrase)), []).append((field, rank))
+    return candidates
 
 
-_RANKS: Final = _ranks()
-_BESIDE: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]|(?<=\S)\s+(?:in|en)\s+\S{1,4}$")
+_RANKS: Final = _build_ranks()
+_QUALIFIER: Final = re.compile(r"\([^()]*\)|\[[^\[\]]*\]|(?<=\S)\s+(?:in|en)\s+\S{1,4}$")
 """Matches a qualifier in a column header, as in "Price (EUR)" or "Preis in €"."""
 
 
 @lru_cache(maxsize=1024)
 def _fields(title: str) -> tuple[tuple[str, int], ...]:
     """Return the `(field, rank)` candidates for a column header, or () if it is unknown."""
-    plain = unicodedata.normalize("NFKC", title)
-    for text in (plain, _BESIDE.sub(" ", plain)):
-        if found := _RANKS.get(" ".join(folded(text))):
-            return tuple(found)
+    normalised = unicodedata.normalize("NFKC", title)
+    for text in (normalised, _QUALIFIER.sub(" ", normalised)):
+        if candidates := _RANKS.get(" ".join(folded(text))):
+            return tuple(candidates)
     return ()
 
 
@@ -97,21 +100,21 @@ def is_known(title: str) -> bool:
     return bool(_fields(title))
 
 
-def _layout(table: ExportTable) -> Mapping[str, str]:
+def _map_columns(table: ExportTable) -> Mapping[str, str]:
     """Map item fields to the headers of their columns, using each column at most once."""
-    order = list(_OWN) + list(_SHARED)
-    wanted = sorted(
+    order = list(_INVENTORY_HEADERS) + list(_SHARED_FIELDS)
+    candidates = sorted(
         # "model" comes last, because such a column may be the only source of names.
-        (field == "model", rank, order.index(field), place, field)
-        for place, title in enumerate(table.columns)
+        (field == "model", rank, order.index(field), index, field)
+        for index, title in enumerate(table.columns)
         for field, rank in _fields(title)
     )
-    found: dict[str, str] = {}
-    for *__, place, field in wanted:
-        title = table.columns[place]
-        if field not in found and title not in found.values():
-            found[field] = title
-    return found
+    columns: dict[str, str] = {}
+    for *__, index, field in candidates:
+        title = table.columns[index]
+        if field not in columns and title not in columns.values():
+            columns[field] = title
+    return columns
 
 
 def read_any_table(
@@ -123,7 +126,7 @@ def read_any_table(
         UsageError: a table has no name column.
     """
     for table in tables:
-        columns = _layout(table)
+        columns = _map_columns(table)
         if "name" not in columns:
             raise UsageError(
                 _("{file} has no column that says what the things are called", file=table.name),
@@ -131,48 +134,50 @@ def read_any_table(
             )
         currency = read_title(columns.get("paid", "")).currency
         yield from read_rows(
-            table, reading, doubts, partial(_thing, columns=columns, currency=currency)
+            table, reading, doubts, partial(_read_item, columns=columns, currency=currency)
         )
 
 
-def _thing(row: OpenRow, columns: Mapping[str, str], currency: str) -> ThingDraft | None:
-    def of(field: str) -> str:
+def _read_item(row: OpenRow, columns: Mapping[str, str], currency: str) -> ThingDraft | None:
+    def header_of(field: str) -> str:
         return columns.get(field, "")
 
-    called = row.see(of("name"))
-    if called and all(word in TOTALS for word in folded(called)):
-        raise UsageError(_('"{text}" is the sum below the table, and no thing', text=shown(called)))
-    amount = _amount(row, of("amount"), of("unit"))
+    name = row.see(header_of("name"))
+    if name and all(word in TOTALS for word in folded(name)):
+        raise UsageError(_('"{text}" is the sum below the table, and no thing', text=shown(name)))
+    amount = _amount(row, header_of("amount"), header_of("unit"))
     if amount is None:
         return None
-    bought_ms, opened_ms = row.day_ms(of("bought")), row.day_ms(of("opened"))
-    paid, currency = row.money(of("paid"), currency=row.take(of("currency")) or currency)
+    bought_ms, opened_ms = row.day_ms(header_of("bought")), row.day_ms(header_of("opened"))
+    paid, currency = row.money(
+        header_of("paid"), currency=row.take(header_of("currency")) or currency
+    )
     opened = DraftEvent(kind=Happened.OPENED, at_ms=opened_ms or row.now_ms)
-    text = "\n".join(filter(None, (row.take(of("text")), row.take(of("notes")))))
+    text = "\n".join(filter(None, (row.take(header_of("text")), row.take(header_of("notes")))))
     return ThingDraft(
         product=Product(
-            name=row.name(of("name")),
+            name=row.name(header_of("name")),
             unit=amount.unit,
-            brand=row.words(WORD_MAX, of("brand")),
-            model=row.words(WORD_MAX, of("model")),
-            gtin=row.gtin(of("gtin")),
-            batch=row.words(WORD_MAX, of("batch")),
-            serial=row.words(WORD_MAX, of("serial")),
-            best_before_ms=row.day_ms(of("best_before"), is_end=True),
-            warranty_until_ms=row.day_ms(of("warranty"), is_end=True),
+            brand=row.words(WORD_MAX, header_of("brand")),
+            model=row.words(WORD_MAX, header_of("model")),
+            gtin=row.gtin(header_of("gtin")),
+            batch=row.words(WORD_MAX, header_of("batch")),
+            serial=row.words(WORD_MAX, header_of("serial")),
+            best_before_ms=row.day_ms(header_of("best_before"), is_end=True),
+            warranty_until_ms=row.day_ms(header_of("warranty"), is_end=True),
         ),
         amount=amount.value,
         at_ms=bought_ms,
-        events=(opened,) if opened_ms is not None or row.says_yes(of("opened")) else (),
+        events=(opened,) if opened_ms is not None or row.says_yes(header_of("opened")) else (),
         notes=ThingNotes(
-            place=row.parts(r"[/>]", of("place")),
+            place=row.parts(r"[/>]", header_of("place")),
             text=text,
-            tags=(*row.parts("[;,]", of("category")), *row.parts("[;,]", of("tags"))),
+            tags=(*row.parts("[;,]", header_of("category")), *row.parts("[;,]", header_of("tags"))),
             paid_minor=paid or None,
             currency=currency,
             bought_ms=bought_ms,
-            bought_at=row.take(of("shop")),
-            pictures=row.pictures(of("photo")),
+            bought_at=row.take(header_of("shop")),
+            pictures=row.pictures(header_of("photo")),
             fields=row.rest(),
         ),
     )
@@ -190,8 +195,8 @@ def _amount(row: OpenRow, column: str, unit: str) -> TypedAmount | None:
 
 # ZIP archives that hold several files of one export, as created by other programs and by the CLI.
 
-_READ: Final = frozenset({".json", ".csv", ".tsv", ".txt", ".xlsx", ".ods"})
-_SHEET: Final = frozenset({"[Content_Types].xml", "content.xml"})
+_TABLE_SUFFIXES: Final = frozenset({".json", ".csv", ".tsv", ".txt", ".xlsx", ".ods"})
+_SPREADSHEET_MEMBERS: Final = frozenset({"[Content_Types].xml", "content.xml"})
 """Archive members that identify a ZIP file as a spreadsheet (.xlsx or .ods)."""
 
 
@@ -206,36 +211,36 @@ def unpacked_files(path: Path, folder: Path) -> list[Path]:
     if not zipfile.is_zipfile(path):
         return [path]
     try:
-        with zipfile.ZipFile(path) as packed:
-            if _SHEET & set(packed.namelist()):
+        with zipfile.ZipFile(path) as archive:
+            if _SPREADSHEET_MEMBERS & set(archive.namelist()):
                 return [path]
-            parts = [
-                part
-                for part in packed.infolist()
-                if Path(part.filename).suffix.casefold() in _READ
-                and not Path(part.filename).name.startswith(".")
+            members = [
+                member
+                for member in archive.infolist()
+                if Path(member.filename).suffix.casefold() in _TABLE_SUFFIXES
+                and not Path(member.filename).name.startswith(".")
             ]
-            whole = sum(part.file_size for part in parts)
-            if len(parts) > EXPORT_FILES_MAX or whole > IMPORT_FILE_MAX:
+            total_bytes = sum(member.file_size for member in members)
+            if len(members) > EXPORT_FILES_MAX or total_bytes > IMPORT_FILE_MAX:
                 raise UsageError(
                     _("{file} has too many files, or too large ones", file=path.name),
                     "pack only the tables of one program",
                 )
-            found = []
-            for number, part in enumerate(parts):
+            files = []
+            for number, member in enumerate(members):
                 # Use only the base name, to prevent path traversal out of the folder.
-                file = folder / f"{number}" / Path(part.filename).name
+                file = folder / f"{number}" / Path(member.filename).name
                 file.parent.mkdir()
-                with packed.open(part) as source:
+                with archive.open(member) as source:
                     file.write_bytes(source.read(IMPORT_FILE_MAX))
-                found.append(file)
+                files.append(file)
     except DAMAGED_ZIP as error:
         raise UsageError(
             _("{file} cannot be unpacked: {why}", file=path.name, why=error), "pack it again"
         ) from None
-    if not found:
+    if not files:
         raise UsageError(_("There is no table in {file}.", file=path.name))
-    return found
+    return files
 
 
 class Program(NamedTuple):
@@ -259,7 +264,7 @@ _PROGRAMS: Final = (
     Program(grocy.NAME, grocy.fits, grocy.read),
     Program("", lambda _: True, read_any_table),
 )
-_KNOWN: Final = (homebox.is_known, snipe_it.is_known, inventree.is_known, grocy.is_known)
+_HEADER_CHECKS: Final = (homebox.is_known, snipe_it.is_known, inventree.is_known, grocy.is_known)
 
 
 class ThingsRead(NamedTuple):
@@ -292,56 +297,58 @@ def read_things(paths: Sequence[Path], reading: Reading) -> ThingsRead:
     tables = [table for path in paths for table in read_tables(path, _is_known)]
     program = next(program for program in _PROGRAMS if program.fits(tables))
     doubts = Doubts()
-    found = list(program.read(tables, reading, doubts))
-    things = tuple(one for one in found if isinstance(one, ThingDraft))
+    results = list(program.read(tables, reading, doubts))
+    things = tuple(result for result in results if isinstance(result, ThingDraft))
     unread = tuple(
-        one for one in found if isinstance(one, BadThing) and not isinstance(one, NothingThere)
+        result
+        for result in results
+        if isinstance(result, BadThing) and not isinstance(result, NothingThere)
     )
-    if not found:
+    if not results:
         raise UsageError("There are no things in it.", "Export them with at least their names.")
     return ThingsRead(
         program.name,
         tables[0].form,
-        _each_once(things, program.name),
+        _with_unique_sources(things, program.name),
         unread,
-        len(found) - len(things) - len(unread),
+        len(results) - len(things) - len(unread),
         doubts.lines(),
     )
 
 
 def _is_known(title: str) -> bool:
     key = title_key(title)
-    return any(known(key) for known in _KNOWN) or is_known(title)
+    return any(recognises(key) for recognises in _HEADER_CHECKS) or is_known(title)
 
 
-def _each_once(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, ...]:
+def _with_unique_sources(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, ...]:
     """Give each item a unique `source` ID, by which a later import recognises it.
 
     An item without an acquisition time is also given the time of its earliest event.
     """
-    seen: Counter[str] = Counter()
-    named = []
+    source_counts: Counter[str] = Counter()
+    identified = []
     for thing in things:
         product, notes = thing.product, thing.notes
         source = notes.source
         if not source:
-            said = "\x1f".join(
+            identity = "\x1f".join(
                 (product.name, product.brand or "", product.model or "", product.serial or "")
             )
-            source = f"{program.lower() or 'table'}:{sha256(said.encode()).hexdigest()[:16]}"
-        seen[source] += 1
-        if seen[source] > 1:
-            source = f"{source} ({seen[source]})"
-        since = min((event.at_ms for event in thing.events), default=None)
-        named.append(
+            source = f"{program.lower() or 'table'}:{sha256(identity.encode()).hexdigest()[:16]}"
+        source_counts[source] += 1
+        if source_counts[source] > 1:
+            source = f"{source} ({source_counts[source]})"
+        first_event_ms = min((event.at_ms for event in thing.events), default=None)
+        identified.append(
             msgspec.structs.replace(
                 thing,
                 # An item must have been owned by the time it was opened or sold.
-                at_ms=since if thing.at_ms is None else thing.at_ms,
+                at_ms=first_event_ms if thing.at_ms is None else thing.at_ms,
                 notes=msgspec.structs.replace(notes, source=source),
             )
         )
-    return tuple(named)
+    return tuple(identified)
 
 
 # Download of an export from a running Grocy or Homebox server.
@@ -353,9 +360,9 @@ def _each_once(things: Sequence[ThingDraft], program: str) -> tuple[ThingDraft, 
 # GROCY-API-KEY) and Homebox v0.26.2 (`routes.go`: `/api/v1/status` needs no key and returns the
 # program's name, and other routes need a bearer token).
 
-_EXPORT: Final = "/api/v1/entities/export"
+_HOMEBOX_EXPORT: Final = "/api/v1/entities/export"
 """URL path of Homebox's CSV export."""
-_FORMER_EXPORT: Final = "/api/v1/items/export"
+_OLD_HOMEBOX_EXPORT: Final = "/api/v1/items/export"
 """URL path of Homebox's CSV export before version 0.26."""
 
 
@@ -374,19 +381,19 @@ def ask_program(program: HttpEndpoint, key: str) -> tuple[str, bytes]:
     """
     if _is_homebox(program):
         headers = {"Authorization": f"Bearer {key}"}
-        status, data = _get(program, _EXPORT, headers)
-        if status == _MISSING:
-            status, data = _get(program, _FORMER_EXPORT, headers)
-        return "homebox.csv", _checked(status, data)
+        status, data = _get(program, _HOMEBOX_EXPORT, headers)
+        if status == _NOT_FOUND:
+            status, data = _get(program, _OLD_HOMEBOX_EXPORT, headers)
+        return "homebox.csv", _check_response(status, data)
     headers = {"GROCY-API-KEY": key}
-    answers: dict[str, Any] = {"config": _json(program, "/api/system/config", headers)}
+    responses: dict[str, Any] = {"config": _get_json(program, "/api/system/config", headers)}
     for entity in ENTITIES:
-        answers[entity] = _json(program, f"/api/objects/{entity}", headers)
-    return "grocy.json", json.dumps(answers).encode()
+        responses[entity] = _get_json(program, f"/api/objects/{entity}", headers)
+    return "grocy.json", json.dumps(responses).encode()
 
 
-_MISSING: Final = 404
-_REFUSED: Final = (401, 403)
+_NOT_FOUND: Final = 404
+_UNAUTHORISED: Final = (401, 403)
 _OK: Final = 200
 
 
@@ -399,8 +406,8 @@ def _is_homebox(program: HttpEndpoint) -> bool:
         return False
 
 
-def _json(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> Any:
-    data = _checked(*_get(program, path, headers))
+def _get_json(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> Any:
+    data = _check_response(*_get(program, path, headers))
     try:
         return json.loads(data)
     except (ValueError, RecursionError):
@@ -409,8 +416,8 @@ def _json(program: HttpEndpoint, path: str, headers: Mapping[str, str]) -> Any:
         ) from None
 
 
-def _checked(status: int, data: bytes) -> bytes:
-    if status in _REFUSED:
+def _check_response(status: int, data: bytes) -> bytes:
+    if status in _UNAUTHORISED:
         raise LocalError(
             "The program refuses this key.",
             "Make one in its settings: an API key that may read everything.",

@@ -47,7 +47,7 @@ _YES: Final = words("1 true yes y ja x wahr on oui si sí ✓ ✔")
 _NO: Final = words("0 0.0 0.00 0,00 false no n nein off non falsch")
 _PIECES: Final = {"H87": 1, "PR": 2, "DZN": 12}
 """Maps the UN/CEFACT codes of counting units to the number of pieces in each."""
-_TIMES: Final = frozenset({"MIN", "HUR", "DAY", "IE"})
+_NON_MEASURES: Final = frozenset({"MIN", "HUR", "DAY", "IE"})
 """Codes of units that do not measure an item (time and seats): "2 places" is just a count of two.
 """
 
@@ -78,11 +78,11 @@ class OpenRow:
 
     def see(self, *titles: str) -> str:
         """Return the first non-empty cell in the columns `titles`, or "", without consuming it."""
-        return self._found(titles)[1]
+        return self._first_filled(titles)[1]
 
     def take(self, *titles: str) -> str:
         """Consume and return the first non-empty cell in the columns `titles`, or return ""."""
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         self._cells.pop(column, None)
         return text
 
@@ -101,47 +101,47 @@ class OpenRow:
         Column names are made readable: the program-specific `prefixes` are removed, and underscores
         and dots become spaces.
         """
-        found: dict[str, str] = {}
+        fields: dict[str, str] = {}
         for column, text in self._cells.items():
-            plain = column
+            label = column
             for prefix in prefixes:
-                if plain.casefold().startswith(prefix.casefold()):
-                    plain = plain[len(prefix) :]
-            plain = re.sub("[_.]+", " ", plain).strip() if " " not in plain else plain
+                if label.casefold().startswith(prefix.casefold()):
+                    label = label[len(prefix) :]
+            label = re.sub("[_.]+", " ", label).strip() if " " not in label else label
             if text.casefold() not in _NO:
-                found[column if plain in found else plain or column] = text
-        return found
+                fields[column if label in fields else label or column] = text
+        return fields
 
     def words(self, longest: int, *titles: str) -> str | None:
         """Return a cell as one line of at most `longest` characters, or None if it is empty.
 
         A cell that reaches the limit is not consumed, so its full text ends up in the item's notes.
         """
-        column, text = self._found(titles)
-        found = clean(text, longest)
-        if len(found) < longest:
+        column, text = self._first_filled(titles)
+        cleaned = clean(text, longest)
+        if len(cleaned) < longest:
             self._cells.pop(column, None)
-        return found or None
+        return cleaned or None
 
     def name(self, *titles: str) -> str:
         return self.words(NAME_MAX, *titles) or name_of("")
 
     def gtin(self, *titles: str) -> str | None:
         """Consume and return the GTIN in a cell. Any other value gives None and stays in the notes."""
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         if not text.strip("0123456789 -"):
             try:
-                found = product_gtin(text, padded=True) if text else None
+                code = product_gtin(text, padded=True) if text else None
             except UsageError as error:
                 self._doubts.add(column, error.message)
                 return None
-            if found:
+            if code:
                 self._cells.pop(column, None)
-            return found
+            return code
         return None
 
     def link(self, *titles: str) -> str | None:
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         if not _LINK.fullmatch(text):
             return None
         self._cells.pop(column, None)
@@ -149,13 +149,13 @@ class OpenRow:
 
     def parts(self, between: str, *titles: str) -> tuple[str, ...]:
         """Consume a cell and split it at the regex `between`, into location levels or tags."""
-        found = (clean(part, NAME_MAX) for part in re.split(between, self.take(*titles)))
-        return tuple(part for part in found if part)
+        cleaned = (clean(part, NAME_MAX) for part in re.split(between, self.take(*titles)))
+        return tuple(part for part in cleaned if part)
 
     def pictures(self, *titles: str) -> tuple[str, ...]:
         """Consume a cell of photo paths or URLs, and return their file names without directories."""
-        named = self.parts("[;|]", *titles)
-        return tuple(re.split(r"[/\\]", name.split("?")[0])[-1] for name in named)
+        paths = self.parts("[;|]", *titles)
+        return tuple(re.split(r"[/\\]", path.split("?")[0])[-1] for path in paths)
 
     def says_yes(self, *titles: str) -> bool:
         """Consume a cell and return whether it means "yes", such as "1", "true" or "ja"."""
@@ -168,54 +168,54 @@ class OpenRow:
         empty, cannot be parsed, holds a date before Unix time, or holds a placeholder for "no date"
         or "never".
         """
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         if not text:
             return None
         month_first = self._table.month_first
         if month_first is None:
             month_first = self._reading.habits.month_first
         try:
-            found = _day(text, month_first)
+            day = _parse_date(text, month_first)
         except UsageError as error:
             self._doubts.add(column, error.message)
             return None
-        if found.year > _NO_YEAR and found < _EARLIEST:
+        if day.year > _NO_YEAR and day < _EARLIEST:
             return None
         self._cells.pop(column, None)
-        if not _NO_YEAR < found.year < _NEVER:
+        if not _NO_YEAR < day.year < _NEVER_YEAR:
             return None
-        at = datetime.combine(found + timedelta(days=is_end), time(), self._reading.tz)
-        return (at - _EPOCH) // timedelta(milliseconds=1) - is_end
+        midnight = datetime.combine(day + timedelta(days=is_end), time(), self._reading.tz)
+        return (midnight - _EPOCH) // timedelta(milliseconds=1) - is_end
 
     def number(self, *titles: str) -> Fraction | None:
         """Consume and return the number in a cell, or return None if it is empty or invalid."""
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         if not text:
             return None
         try:
-            found = parse_number(typed_number(text.lstrip("'")), self._table.mark(column))
+            value = parse_number(typed_number(text.lstrip("'")), self._table.mark(column))
         except UsageError as error:
             self._doubts.add(column, error.message)
             return None
         self._cells.pop(column, None)
-        return found
+        return value
 
     def count(self, *titles: str) -> Fraction:
         """Return the quantity in a cell, or 1 if the cell is empty or is not a number."""
-        found = self.number(*titles)
-        return ONE if found is None else found
+        quantity = self.number(*titles)
+        return ONE if quantity is None else quantity
 
     def typed_amount(self, *titles: str) -> TypedAmount | None:
         """Parse a cell with an amount such as "3 jars" or "500 ml". Returns None if it is invalid."""
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         try:
-            found = parse_amount(text, self._reading.measure, self._table.mark(column))
+            amount = parse_amount(text, self._reading.measure, self._table.mark(column))
         except UsageError as error:
             self._doubts.add(column, error.message)
             return None
-        if not isinstance(found, Counted):
+        if not isinstance(amount, Counted):
             self._cells.pop(column, None)
-        return TypedAmount(*found)
+        return TypedAmount(*amount)
 
     def money(self, *titles: str, currency: str = "", times: Fraction = ONE) -> tuple[int, str]:
         """Return a price cell as `(minor units, currency code)`, or `(0, "")` if it has no price.
@@ -226,25 +226,25 @@ class OpenRow:
                 is used.
             times: the quantity by which to multiply the price.
         """
-        column, text = self._found(titles)
+        column, text = self._first_filled(titles)
         text = typed_number(text)
         if not text:
             return 0, ""
         mark = self._table.mark(column)
         try:
-            known = _code(currency, self._reading.currency or "EUR")
-            if _BARE.fullmatch(text):
+            code = _currency_code(currency, self._reading.currency or "EUR")
+            if _BARE_NUMBER.fullmatch(text):
                 # Programs may store unit prices with more decimals than the currency has.
-                minor = parse_number(text, mark) * 10 ** decimals_of(known)
+                minor = parse_number(text, mark) * 10 ** decimals_of(code)
             else:
-                typed = parse_price(text, known, self._reading.measure, mark)
-                minor, known = Fraction(typed.minor), typed.currency
+                price = parse_price(text, code, self._reading.measure, mark)
+                minor, code = Fraction(price.minor), price.currency
         except UsageError as error:
             self._doubts.add(column, error.message)
             return 0, ""
         self._cells.pop(column, None)
-        paid = round(minor * times)
-        return (paid, known) if 0 < paid <= AMOUNT_MAX else (0, "")
+        total_minor = round(minor * times)
+        return (total_minor, code) if 0 < total_minor <= AMOUNT_MAX else (0, "")
 
     def amount(self, number: Fraction, unit: str = "") -> TypedAmount:
         """Convert a quantity in `unit` to a whole number of base units, such as grams or pieces.
@@ -253,7 +253,7 @@ class OpenRow:
         the exact quantity are then recorded in the item's notes.
         """
         code = unit_code(unit)
-        if unit and code not in _PIECES and code not in _TIMES:
+        if unit and code not in _PIECES and code not in _NON_MEASURES:
             try:
                 if code in TO_BASE:
                     base, value = to_base(code, number.numerator, number.denominator)
@@ -273,7 +273,7 @@ class OpenRow:
             self.note(_("exact amount"), f"{float(number):.15g}")
         return TypedAmount(min(ceil(number), AMOUNT_MAX), Unit.PIECE)
 
-    def _found(self, titles: tuple[str, ...]) -> tuple[str, str]:
+    def _first_filled(self, titles: tuple[str, ...]) -> tuple[str, str]:
         for title in titles:
             column = self._table.titles.get(title_key(title), "")
             if text := self._cells.get(column):
@@ -281,7 +281,7 @@ class OpenRow:
         return "", ""
 
 
-def _code(currency: str, home: str) -> str:
+def _currency_code(currency: str, home: str) -> str:
     """Return the ISO 4217 code for a currency name or symbol.
 
     `home` is the user's own currency. It is used if `currency` is empty, and preferred if the
@@ -294,16 +294,16 @@ def _code(currency: str, home: str) -> str:
 def is_measured(unit: str) -> bool:
     """Return whether a unit is a physical measure, such as grams or litres, and not a count."""
     code = unit_code(unit)
-    return bool(code) and code not in _PIECES and code not in _TIMES
+    return bool(code) and code not in _PIECES and code not in _NON_MEASURES
 
 
 _LINK: Final = re.compile(r"https?://[^\s<>\"]{1,500}")
 _NOT_UTF_8: Final = re.compile("[\ud800-\udfff]")
-_BARE: Final = re.compile(r"[0-9][0-9.,'’\u00a0\u202f ]*")
+_BARE_NUMBER: Final = re.compile(r"[0-9][0-9.,'’\u00a0\u202f ]*")
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _EARLIEST: Final = date(1970, 1, 2)
 """Earliest date that can be stored as Unix milliseconds. Older dates stay in the item's notes."""
-_NEVER: Final = 2200
+_NEVER_YEAR: Final = 2200
 """First year that is treated as a placeholder for "never". Grocy writes 2999-12-31."""
 _NO_YEAR: Final = 1
 """The year that databases use as a placeholder for a missing date."""
@@ -311,7 +311,7 @@ _NO_DAY: Final = date(1, 1, 1)
 _ISO: Final = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2})(?:[T ][0-9]{2}:.*)?")
 _TIME: Final = re.compile(r"(?<=[0-9])[T ]+[0-9]{1,2}:[0-9]{2}(?::[0-9]{2})?(?: ?[AP]M)?$", re.I)
 _YEAR: Final = re.compile(r"[0-9]{4}|[0-9]{1,2}([-/.])[0-9]{1,2}\1[0-9]{2}|[-/. ][0-9]{2}$")
-_LATER: Final = date(9000, 1, 1)
+_FAR_FUTURE: Final = date(9000, 1, 1)
 """A far-future date that is passed to the date parser as "today".
 
 It puts every real date in the past, so the parser cannot resolve an ambiguous date such as
@@ -320,14 +320,14 @@ It puts every real date in the past, so the parser cannot resolve an ambiguous d
 
 
 @lru_cache(maxsize=8192)
-def _day(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - positional for the cache
+def _parse_date(text: str, month_first: bool | None) -> date:  # noqa: FBT001 - positional for the cache
     iso = _ISO.fullmatch(text)
     try:
         if iso:
             return _NO_DAY if iso[1] == "0000-00-00" else date.fromisoformat(iso[1])
         if _YEAR.search(text):
             plain = plain_date(_TIME.sub("", text), is_day=True).casefold()
-            days = read_days(plain, _LATER, month_first=month_first)
+            days = read_days(plain, _FAR_FUTURE, month_first=month_first)
             if days is not None and days.first == days.last:
                 return days.first
     except ValueError:
@@ -353,15 +353,15 @@ def read_rows(
     for bad in table.bad:
         yield BadThing(bad.line, bad.reason)
     for row in table.rows:
-        broken = next((cell for cell in row.cells.values() if _NOT_UTF_8.search(cell)), None)
-        if broken is not None:
+        undecodable = next((cell for cell in row.cells.values() if _NOT_UTF_8.search(cell)), None)
+        if undecodable is not None:
             yield BadThing(
-                row.line, _('"{text}" holds bytes that are not UTF-8', text=shown(broken))
+                row.line, _('"{text}" holds bytes that are not UTF-8', text=shown(undecodable))
             )
             continue
         try:
-            found = read(OpenRow(row, table, reading, doubts))
+            draft = read(OpenRow(row, table, reading, doubts))
         except UsageError as error:
             yield BadThing(row.line, error.message, dict(row.cells))
             continue
-        yield found or NothingThere(row.line, _("nothing is left of it"), dict(row.cells))
+        yield draft or NothingThere(row.line, _("nothing is left of it"), dict(row.cells))

@@ -52,11 +52,11 @@ _DAY_S: Final = 86_400
 
 _TITLES: Final = words(_TABLES["titles"])
 _SETTINGS: Final = words(_TABLES["settings"])
-_PASSED_OVER: Final = (
+_IGNORED_COLUMNS: Final = (
     "id", "product_id", "row_created_timestamp", "amount_aggregated", "amount_opened_aggregated",
     "is_aggregated_amount", "due_type", *(f"product.{title}" for title in _SETTINGS),
 )  # fmt: skip
-_MARKS: Final = {
+_UNIQUE_COLUMNS: Final = {
     "stock": "stock_id",
     "products": "qu_id_stock",
     "quantity_units": "name_plural",
@@ -88,8 +88,8 @@ def read(
     Raises:
         UsageError: none of the tables contains the stock.
     """
-    known = _Entities(tables)
-    stock = known.tables.get("stock")
+    entities = _Entities(tables)
+    stock = entities.tables.get("stock")
     if stock is None:
         stock = next((table for table in tables if "amount" in table.titles), None)
     if stock is None:
@@ -98,7 +98,7 @@ def read(
             "Give its stock with it: the answer of /api/objects/stock.",
         )
     yield from read_rows(
-        known.with_products(stock), reading, doubts, lambda row: _thing(row, known)
+        entities.with_products(stock), reading, doubts, lambda row: _read_item(row, entities)
     )
 
 
@@ -114,11 +114,13 @@ class _Entities:
         self.barcodes: dict[str, list[str]] = {}
         for row in self._rows("product_barcodes"):
             self.barcodes.setdefault(row.get("product_id", ""), []).append(row.get("barcode", ""))
-        self._sizes: dict[tuple[str, str], list[tuple[str, str]]] = {}
+        self._conversions: dict[tuple[str, str], list[tuple[str, str]]] = {}
         for row in self._rows("quantity_unit_conversions"):
-            unit = row.get("product_id", ""), row.get("from_qu_id", "")
-            other = self.name("quantity_units", row.get("to_qu_id", ""))
-            self._sizes.setdefault(unit, []).append((row.get("factor", ""), other))
+            conversion_key = row.get("product_id", ""), row.get("from_qu_id", "")
+            target_unit = self.name("quantity_units", row.get("to_qu_id", ""))
+            self._conversions.setdefault(conversion_key, []).append(
+                (row.get("factor", ""), target_unit)
+            )
         config = self._rows("config")
         self.currency = config[0].get("CURRENCY", "") if config else ""
 
@@ -135,19 +137,19 @@ class _Entities:
 
         `product` and `unit` are Grocy IDs. Product-specific conversions come before general ones.
         """
-        return [*self._sizes.get((product, unit), ()), *self._sizes.get(("", unit), ())]
+        return [*self._conversions.get((product, unit), ()), *self._conversions.get(("", unit), ())]
 
     def with_products(self, stock: ExportTable) -> ExportTable:
         """Join the stock table with the products, adding `product.*` columns like `GET /api/stock`."""
-        table, found = self.tables.get("products"), self._by_id.get("products", {})
-        columns = [f"product.{column}" for column in table.columns] if table else []
+        products, products_by_id = self.tables.get("products"), self._by_id.get("products", {})
+        columns = [f"product.{column}" for column in products.columns] if products else []
         rows = (
             ExportRow(
                 row.line,
                 {f"product.{title}": text for title, text in product.items()} | dict(row.cells),
             )
             for row in stock.rows
-            for product in (found.get(row.cells.get("product_id", ""), {}),)
+            for product in (products_by_id.get(row.cells.get("product_id", ""), {}),)
         )
         return msgspec.structs.replace(
             stock, columns=tuple(dict.fromkeys([*stock.columns, *columns])), rows=tuple(rows)
@@ -156,38 +158,38 @@ class _Entities:
 
 def _entity(table: ExportTable) -> str:
     """Return which Grocy entity a table holds, judging by its columns or else by its name."""
-    for entity, mark in _MARKS.items():
-        if mark in table.titles:
+    for entity, unique_column in _UNIQUE_COLUMNS.items():
+        if unique_column in table.titles:
             return entity
-    named = table.name.casefold().replace("-", "_").replace(" ", "_")
+    table_name = table.name.casefold().replace("-", "_").replace(" ", "_")
     # Try longer names first, because "shopping_locations" contains "locations".
-    longest = sorted(ENTITIES, key=len, reverse=True)
-    return next((entity for entity in longest if entity in named), named)
+    longest_first = sorted(ENTITIES, key=len, reverse=True)
+    return next((entity for entity in longest_first if entity in table_name), table_name)
 
 
-def _thing(row: OpenRow, known: _Entities) -> ThingDraft | None:
-    number = row.count("amount")
-    if not number:
+def _read_item(row: OpenRow, entities: _Entities) -> ThingDraft | None:
+    quantity = row.count("amount")
+    if not quantity:
         return None
-    product, unit_id = row.see("product_id"), row.see("product.qu_id_stock")
-    unit = known.name("quantity_units", unit_id)
-    amount = _amount(row, number, unit, known.sizes(product, unit_id))
+    product_id, unit_id = row.see("product_id"), row.see("product.qu_id_stock")
+    unit = entities.name("quantity_units", unit_id)
+    amount = _amount(row, quantity, unit, entities.sizes(product_id, unit_id))
     stock_id = row.take("stock_id")
     bought_ms = row.day_ms("purchased_date")
-    paid, currency = row.money("price", currency=known.currency, times=number)
-    lies_in = known.name("locations", row.see("location_id", "product.location_id"))
-    least = row.number("product.min_stock_amount")
+    paid, currency = row.money("price", currency=entities.currency, times=quantity)
+    location = entities.name("locations", row.see("location_id", "product.location_id"))
+    minimum_stock = row.number("product.min_stock_amount")
     open_days = row.number("product.default_best_before_days_after_open")
     text = "\n".join(filter(None, (row.take("note"), row.take("product.description"))))
-    gtin = _gtin(row, known.barcodes.get(product, ()))
-    events = _opened(row)
-    group = known.name("product_groups", row.see("product.product_group_id"))
-    bought_at = known.name("shopping_locations", row.see("shopping_location_id"))
+    gtin = _gtin(row, entities.barcodes.get(product_id, ()))
+    events = _opened_events(row)
+    group = entities.name("product_groups", row.see("product.product_group_id"))
+    bought_at = entities.name("shopping_locations", row.see("shopping_location_id"))
     name = row.name("product.name", "product_name")
     best_before_ms = row.day_ms("best_before_date", is_end=True)
     pictures = row.pictures("product.picture_file_name")
-    row.drop(*_PASSED_OVER)
-    if lies_in:
+    row.drop(*_IGNORED_COLUMNS)
+    if location:
         row.drop("location_id")
     if bought_at:
         row.drop("shopping_location_id")
@@ -203,45 +205,47 @@ def _thing(row: OpenRow, known: _Entities) -> ThingDraft | None:
         at_ms=bought_ms,
         events=events,
         notes=ThingNotes(
-            place=(lies_in,) if lies_in else (),
+            place=(location,) if location else (),
             text=without_markup(text).strip(),
             tags=(group,) if group else (),
             paid_minor=paid or None,
             currency=currency,
             bought_ms=bought_ms,
             bought_at=bought_at,
-            least=_least(row, least, unit, amount),
+            least=_minimum_stock(row, minimum_stock, unit, amount),
             pictures=pictures,
             fields=row.rest("product.userfields.", "userfields.", "product."),
-            source=f"grocy:{stock_id}" if stock_id else f"grocy:product {product}",
+            source=f"grocy:{stock_id}" if stock_id else f"grocy:product {product_id}",
         ),
     )
 
 
 def _amount(
-    row: OpenRow, number: Fraction, unit: str, sizes: Sequence[tuple[str, str]]
+    row: OpenRow, quantity: Fraction, unit: str, conversions: Sequence[tuple[str, str]]
 ) -> TypedAmount:
     """Return the amount of a stock entry.
 
     A fractional number of packs is converted to a weight or volume if `sizes` has such a
     conversion. Otherwise the conversions are recorded in the item's notes.
     """
-    for factor, other in sizes:
-        if number.denominator != 1 and is_measured(other) and not is_measured(unit):
-            return row.amount(number * parse_number(factor, "."), other)
-    for factor, other in sizes:
-        if other:
-            row.note(f"1 {unit}", f"{factor} {other}")
-    return row.amount(number, unit)
+    for factor, target_unit in conversions:
+        if quantity.denominator != 1 and is_measured(target_unit) and not is_measured(unit):
+            return row.amount(quantity * parse_number(factor, "."), target_unit)
+    for factor, target_unit in conversions:
+        if target_unit:
+            row.note(f"1 {unit}", f"{factor} {target_unit}")
+    return row.amount(quantity, unit)
 
 
-def _least(row: OpenRow, least: Fraction | None, unit: str, amount: TypedAmount) -> int:
+def _minimum_stock(
+    row: OpenRow, minimum_stock: Fraction | None, unit: str, amount: TypedAmount
+) -> int:
     """Return the minimum stock in the base unit of `amount`, or 0 if unset or in another unit."""
-    found = row.amount(least, unit) if least else None
-    return found.value if found and found.unit is amount.unit else 0
+    minimum = row.amount(minimum_stock, unit) if minimum_stock else None
+    return minimum.value if minimum and minimum.unit is amount.unit else 0
 
 
-def _opened(row: OpenRow) -> tuple[DraftEvent, ...]:
+def _opened_events(row: OpenRow) -> tuple[DraftEvent, ...]:
     at_ms = row.day_ms("opened_date")
     if not row.says_yes("open"):
         return ()
@@ -250,14 +254,14 @@ def _opened(row: OpenRow) -> tuple[DraftEvent, ...]:
 
 def _gtin(row: OpenRow, barcodes: Iterable[str]) -> str | None:
     """Return the first barcode that is a valid GTIN, and add the others to the item's notes."""
-    found, others = None, []
+    first_gtin, other_codes = None, []
     for code in barcodes:
         gtin = None
         with suppress(UsageError):
             gtin = product_gtin(code, padded=True)
-        if gtin and found is None:
-            found = gtin
+        if gtin and first_gtin is None:
+            first_gtin = gtin
         elif code:
-            others.append(code)
-    row.note(_("other bar codes"), "; ".join(others))
-    return found
+            other_codes.append(code)
+    row.note(_("other bar codes"), "; ".join(other_codes))
+    return first_gtin

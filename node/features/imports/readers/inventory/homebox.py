@@ -35,7 +35,7 @@ _PARENTS_MAX: Final = 8
 """
 
 
-class _Inside(NamedTuple):
+class _Container(NamedTuple):
     """An item that may contain others: its name, its location and its parent's import reference."""
 
     name: str
@@ -58,50 +58,52 @@ def read(
 ) -> Iterator[ThingDraft | BadThing]:
     """Yield the items in a Homebox export, or a `BadThing` for each unusable row."""
     for table in tables:
-        named = {title: column for title, column in table.titles.items() if is_known(title)}
-        parents: dict[str, _Inside] = {}
+        columns = {title: column for title, column in table.titles.items() if is_known(title)}
+        parents: dict[str, _Container] = {}
         for row in table.rows:
-            ref, name, place, parent = (
-                row.cells.get(named.get(f"hb.{title}", ""), "")
+            ref, name, location, parent = (
+                row.cells.get(columns.get(f"hb.{title}", ""), "")
                 for title in ("import_ref", "name", "location", "parent_import_ref")
             )
             if ref:
-                parents[ref] = _Inside(name, _levels(place), parent)
-        yield from read_rows(table, reading, doubts, partial(_thing, parents=parents))
+                parents[ref] = _Container(name, _split_location(location), parent)
+        yield from read_rows(table, reading, doubts, partial(_read_item, parents=parents))
 
 
-def _levels(place: str) -> tuple[str, ...]:
-    return tuple(level.strip() for level in place.split("/") if level.strip())
+def _split_location(location: str) -> tuple[str, ...]:
+    return tuple(level.strip() for level in location.split("/") if level.strip())
 
 
-def _place(own: tuple[str, ...], parent: str, parents: Mapping[str, _Inside]) -> tuple[str, ...]:
+def _location_path(
+    location: tuple[str, ...], parent: str, parents: Mapping[str, _Container]
+) -> tuple[str, ...]:
     """Return an item's location path, followed by the items that contain it, outermost first.
 
     An item without a location inherits that of its nearest parent that has one.
     """
-    within: list[str] = []
+    containers: list[str] = []
     for __ in range(_PARENTS_MAX):
         if parent not in parents:
             break
-        found = parents[parent]
-        within.insert(0, found.name)
-        own, parent = own or found.place, found.parent
-    return (*own, *within)
+        container = parents[parent]
+        containers.insert(0, container.name)
+        location, parent = location or container.place, container.parent
+    return (*location, *containers)
 
 
-def _thing(row: OpenRow, parents: Mapping[str, _Inside]) -> ThingDraft | None:
-    number = row.count("hb.quantity")
-    if not number:
+def _read_item(row: OpenRow, parents: Mapping[str, _Container]) -> ThingDraft | None:
+    quantity = row.count("hb.quantity")
+    if not quantity:
         return None
-    amount = row.amount(number)
+    amount = row.amount(quantity)
     url = _ID.search(row.see("hb.url"))
     source = url[1] if url else row.see("hb.import_ref") or row.see("hb.asset_id")
     row.drop("hb.import_ref")
     bought_ms = row.day_ms("hb.purchase_date", "hb.purchase_time")
-    paid, currency = row.money("hb.purchase_price", times=number)
-    place = row.parts("/", "hb.location")
+    paid, currency = row.money("hb.purchase_price", times=quantity)
+    location = row.parts("/", "hb.location")
     text = "\n".join(filter(None, (row.take("hb.description"), row.take("hb.notes"))))
-    events = _sold(row, amount.value)
+    events = _sale_events(row, amount.value)
     return ThingDraft(
         product=Product(
             name=row.name("hb.name"),
@@ -115,7 +117,7 @@ def _thing(row: OpenRow, parents: Mapping[str, _Inside]) -> ThingDraft | None:
         at_ms=bought_ms,
         events=events,
         notes=ThingNotes(
-            place=_place(place, row.take("hb.parent_import_ref"), parents),
+            place=_location_path(location, row.take("hb.parent_import_ref"), parents),
             text=text,
             tags=row.parts(";", "hb.tags", "hb.labels", "hb.label"),
             paid_minor=paid or None,
@@ -128,15 +130,15 @@ def _thing(row: OpenRow, parents: Mapping[str, _Inside]) -> ThingDraft | None:
     )
 
 
-def _sold(row: OpenRow, amount: int) -> tuple[DraftEvent, ...]:
+def _sale_events(row: OpenRow, amount: int) -> tuple[DraftEvent, ...]:
     """Return a `HANDED_ON` event if the row marks the item as sold, or else an empty tuple."""
     is_sold = row.see("hb.sold_date", "hb.sold_time", "hb.sold_to")
     price = row.see("hb.sold_price")
     at_ms = row.day_ms("hb.sold_date", "hb.sold_time")
     if not is_sold:
         return ()
-    said = [row.take("hb.sold_to"), price.strip("0.") and row.take("hb.sold_price")]
-    text = ", ".join(filter(None, (*said, row.take("hb.sold_notes"))))[:TEXT_MAX]
+    details = [row.take("hb.sold_to"), price.strip("0.") and row.take("hb.sold_price")]
+    text = ", ".join(filter(None, (*details, row.take("hb.sold_notes"))))[:TEXT_MAX]
     return (
         DraftEvent(
             kind=Happened.HANDED_ON,

@@ -43,21 +43,21 @@ NAME: Final = "InvenTree"
 
 def _of(other: str, *fields: str) -> tuple[str, ...]:
     """Return the possible column names for fields of a related object, such as "part"."""
-    before = (f"{other}_detail.", f"{other}.", f"{other}_")
-    return tuple(f"{prefix}{field}" for field in fields for prefix in before)
+    prefixes = (f"{other}_detail.", f"{other}.", f"{other}_")
+    return tuple(f"{prefix}{field}" for field in fields for prefix in prefixes)
 
 
 _ID: Final = ("pk", "id", "stock_item_id")
 _PART: Final = ("part", "part_id", "base_part")
 _NAME: Final = (*_of("part", "name", "full_name"), "name", "full_name")
-_NUMBER: Final = (*_of("part", "ipn"), "ipn")
-_ABOUT: Final = (*_of("part", "description"), "description")
+_PART_NUMBER: Final = (*_of("part", "ipn"), "ipn")
+_DESCRIPTION: Final = (*_of("part", "description"), "description")
 _COUNT: Final = ("quantity", "stock_quantity")
 _PARTS_COUNT: Final = ("total_in_stock", "in_stock", "total_stock", "stock")
 _UNIT: Final = (*_of("part", "units"), "units")
 _SERIAL: Final = ("serial", "serial_number")
 _BATCH: Final = ("batch", "batch_code")
-_PLACE: Final = (
+_LOCATION: Final = (
     *_of("location", "pathstring", "path", "name"),
     *_of("default_location", "pathstring", "name"),
 )
@@ -69,15 +69,15 @@ _CURRENCY: Final = (
     "purchase_currency",
     "pricing_detail.unit_cost_currency",
 )
-_SHOP: Final = ("supplier_part_detail.supplier_detail.name", "supplier_name")
+_SUPPLIER: Final = ("supplier_part_detail.supplier_detail.name", "supplier_name")
 _LINK: Final = ("link", "external_link", *_of("part", "link"))
-_STATE: Final = ("status_text", "status")
-_LEAST: Final = (*_of("part", "minimum_stock"), "minimum_stock")
-_GROUP: Final = (*_of("category", "name"), *_of("part", "category_name"))
+_STATUS: Final = ("status_text", "status")
+_MINIMUM_STOCK: Final = (*_of("part", "minimum_stock"), "minimum_stock")
+_CATEGORY: Final = (*_of("category", "name"), *_of("part", "category_name"))
 _TAGS: Final = ("tags", "keywords", *_of("part", "keywords"))
 _PICTURE: Final = (*_of("part", "image", "thumbnail"), "image", "thumbnail")
-_MARKS: Final = words(_TABLES["marks"])
-_UNSAID: Final = (
+_UNIQUE_COLUMNS: Final = words(_TABLES["marks"])
+_IGNORED_COLUMNS: Final = (
     *words(_TABLES["unsaid"]),
     *_of("location", "pk", "name"),
     *_of("category", "pk"),
@@ -86,9 +86,9 @@ _UNSAID: Final = (
 )
 _TITLES: Final = frozenset(
     {
-        *_ID, *_PART, *_NAME, *_NUMBER, *_ABOUT, *_COUNT, *_PARTS_COUNT, *_UNIT, *_SERIAL, *_BATCH,
-        *_PLACE, *_EXPIRES, *_PRICE, *_CURRENCY, *_SHOP, *_LINK, *_STATE, *_LEAST, *_GROUP, *_TAGS,
-        *_MARKS, *_UNSAID, "notes", "packaging", "sku", "mpn", "installed_in", "review_needed",
+        *_ID, *_PART, *_NAME, *_PART_NUMBER, *_DESCRIPTION, *_COUNT, *_PARTS_COUNT, *_UNIT, *_SERIAL, *_BATCH,
+        *_LOCATION, *_EXPIRES, *_PRICE, *_CURRENCY, *_SUPPLIER, *_LINK, *_STATUS, *_MINIMUM_STOCK, *_CATEGORY, *_TAGS,
+        *_UNIQUE_COLUMNS, *_IGNORED_COLUMNS, "notes", "packaging", "sku", "mpn", "installed_in", "review_needed",
     }
 )  # fmt: skip
 
@@ -100,7 +100,7 @@ def is_known(title: str) -> bool:
 
 def fits(tables: Sequence[ExportTable]) -> bool:
     """Return whether the tables were exported from InvenTree."""
-    return any(not _MARKS.isdisjoint(table.titles) for table in tables)
+    return any(not _UNIQUE_COLUMNS.isdisjoint(table.titles) for table in tables)
 
 
 def _has_stock(table: ExportTable) -> bool:
@@ -111,64 +111,64 @@ def read(
     tables: Sequence[ExportTable], reading: Reading, doubts: Doubts
 ) -> Iterator[ThingDraft | BadThing]:
     """Yield an item for each stock entry, or for each part if there is no stock table."""
-    stocks = [table for table in tables if _has_stock(table)]
+    stock_tables = [table for table in tables if _has_stock(table)]
     parts: dict[str, Mapping[str, str]] = {}
-    columns: dict[str, None] = {}
+    part_columns: dict[str, None] = {}
     for table in tables:
-        if not stocks:
-            yield from read_rows(table, reading, doubts, _part)
+        if not stock_tables:
+            yield from read_rows(table, reading, doubts, _read_part_row)
         elif not _has_stock(table):
-            columns |= dict.fromkeys(f"part_detail.{title}" for title in table.titles)
+            part_columns |= dict.fromkeys(f"part_detail.{title}" for title in table.titles)
             for row in table.rows:
-                number = next(
+                part_id = next(
                     (text for key, text in row.cells.items() if title_key(key) in _ID), ""
                 )
-                parts[number] = {
+                parts[part_id] = {
                     f"part_detail.{title_key(key)}": text for key, text in row.cells.items()
                 }
-    for table in stocks:
-        part = next((table.titles[title] for title in _PART if title in table.titles), "")
+    for table in stock_tables:
+        part_column = next((table.titles[title] for title in _PART if title in table.titles), "")
         rows = tuple(
-            ExportRow(row.line, {**parts.get(row.cells.get(part, ""), {}), **row.cells})
+            ExportRow(row.line, {**parts.get(row.cells.get(part_column, ""), {}), **row.cells})
             for row in table.rows
         )
-        told = tuple(dict.fromkeys([*table.columns, *columns]))
-        whole = msgspec.structs.replace(table, columns=told, rows=rows)
-        yield from read_rows(whole, reading, doubts, _stock)
+        all_columns = tuple(dict.fromkeys([*table.columns, *part_columns]))
+        joined = msgspec.structs.replace(table, columns=all_columns, rows=rows)
+        yield from read_rows(joined, reading, doubts, _stock)
 
 
 def _stock(row: OpenRow) -> ThingDraft | None:
-    number = row.count(*_COUNT)
+    quantity = row.count(*_COUNT)
     # Skip stock that was shipped to a customer or built into an assembly.
-    if not number or row.see("in_stock").casefold() in ("false", "0"):
+    if not quantity or row.see("in_stock").casefold() in ("false", "0"):
         return None
-    return _thing(row, number, "stock")
+    return _read_item(row, quantity, "stock")
 
 
-def _part(row: OpenRow) -> ThingDraft | None:
-    number = row.number(*_PARTS_COUNT)
-    return _thing(row, number, "part") if number else None
+def _read_part_row(row: OpenRow) -> ThingDraft | None:
+    quantity = row.number(*_PARTS_COUNT)
+    return _read_item(row, quantity, "part") if quantity else None
 
 
-def _thing(row: OpenRow, number: Fraction, kind: str) -> ThingDraft:
+def _read_item(row: OpenRow, quantity: Fraction, kind: str) -> ThingDraft:
     unit = row.take(*_UNIT)
-    amount = row.amount(number, unit)
-    least = row.number(*_LEAST)
+    amount = row.amount(quantity, unit)
+    minimum_stock = row.number(*_MINIMUM_STOCK)
     source = row.see(*_ID)
     currency = row.take(*_CURRENCY)
-    paid, currency = row.money(*_PRICE, currency=currency, times=number)
-    state = row.take(*_STATE)
-    about = "\n".join(filter(None, (row.take(*_ABOUT), row.take("notes"))))
+    paid, currency = row.money(*_PRICE, currency=currency, times=quantity)
+    status = row.take(*_STATUS)
+    description = "\n".join(filter(None, (row.take(*_DESCRIPTION), row.take("notes"))))
     name = row.name(*_NAME)
-    place, pictures = row.parts("/", *_PLACE), row.pictures(*_PICTURE)
-    row.drop(*_UNSAID)
-    if state.isalpha() and state.upper() != "OK":
-        row.note("status", state)
+    place, pictures = row.parts("/", *_LOCATION), row.pictures(*_PICTURE)
+    row.drop(*_IGNORED_COLUMNS)
+    if status.isalpha() and status.upper() != "OK":
+        row.note("status", status)
     return ThingDraft(
         product=Product(
             name=name,
             unit=amount.unit,
-            model=row.words(WORD_MAX, *_NUMBER),
+            model=row.words(WORD_MAX, *_PART_NUMBER),
             serial=row.words(WORD_MAX, *_SERIAL),
             batch=row.words(WORD_MAX, *_BATCH),
             best_before_ms=row.day_ms(*_EXPIRES, is_end=True),
@@ -176,16 +176,16 @@ def _thing(row: OpenRow, number: Fraction, kind: str) -> ThingDraft:
         ),
         amount=amount.value,
         events=(DraftEvent(kind=Happened.LOST, at_ms=row.now_ms),)
-        if state.casefold() == "lost"
+        if status.casefold() == "lost"
         else (),
         notes=ThingNotes(
             place=place,
-            text=about,
-            tags=(*row.parts(";", *_GROUP), *row.parts("[;,]", *_TAGS)),
+            text=description,
+            tags=(*row.parts(";", *_CATEGORY), *row.parts("[;,]", *_TAGS)),
             paid_minor=paid or None,
             currency=currency,
-            bought_at=row.take(*_SHOP),
-            least=row.amount(least, unit).value if least else 0,
+            bought_at=row.take(*_SUPPLIER),
+            least=row.amount(minimum_stock, unit).value if minimum_stock else 0,
             pictures=tuple(name.replace(".thumbnail.", ".") for name in pictures),
             fields=row.rest("part_detail.", "Part.", "supplier_part_detail.", "Supplier Part."),
             source=f"inventree:{kind} {source}" if source else "",

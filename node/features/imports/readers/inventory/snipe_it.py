@@ -39,38 +39,38 @@ NAME: Final = "Snipe-IT"
 _TAG: Final = "asset_tag"
 _ASSET: Final = ("name", "asset_name", "item_name")
 _MODEL: Final = ("model.name", "model", "model_name", "modell")
-_NUMBER: Final = ("model_number", "model_no.", "modellnummer", "modellnr.")
+_MODEL_NUMBER: Final = ("model_number", "model_no.", "modellnummer", "modellnr.")
 _SERIAL: Final = ("serial", "serial_number", "seriennummer")
 _MAKER: Final = ("manufacturer.name", "manufacturer", "hersteller")
 _CATEGORY: Final = ("category.name", "category", "kategorie")
-_PLACE: Final = ("location.name", "location", "standort")
-_USUAL_PLACE: Final = ("rtd_location.name", "default_location", "standard_standort")
-_SHOP: Final = ("supplier.name", "supplier", "lieferant")
+_LOCATION: Final = ("location.name", "location", "standort")
+_DEFAULT_LOCATION: Final = ("rtd_location.name", "default_location", "standard_standort")
+_SUPPLIER: Final = ("supplier.name", "supplier", "lieferant")
 _BOUGHT: Final = ("purchase_date.date", "purchase_date", "purchased", "kaufdatum")
 _COST: Final = ("purchase_cost", "cost", "kaufpreis", "kosten")
 _WARRANTY: Final = ("warranty_expires.date", "warranty_expires", "garantie_ablaufdatum")
 _NOTES: Final = ("notes", "notizen")
 _PICTURE: Final = ("image", "device_image", "geräte_bild")
-_STATE: Final = ("status_label.name", "status")
+_STATUS: Final = ("status_label.name", "status")
 _COUNT: Final = ("qty", "quantity", "total", "menge")
 _DELETED: Final = ("deleted_at.datetime", "deleted", "gelöscht")
 _TITLES: Final = frozenset(
     {
-        _TAG, *_ASSET, *_MODEL, *_NUMBER, *_SERIAL, *_MAKER, *_CATEGORY, *_PLACE, *_USUAL_PLACE,
-        *_SHOP, *_BOUGHT, *_COST, *_WARRANTY, *_NOTES, *_PICTURE, *_STATE, "company", "checked_out",
+        _TAG, *_ASSET, *_MODEL, *_MODEL_NUMBER, *_SERIAL, *_MAKER, *_CATEGORY, *_LOCATION, *_DEFAULT_LOCATION,
+        *_SUPPLIER, *_BOUGHT, *_COST, *_WARRANTY, *_NOTES, *_PICTURE, *_STATUS, "company", "checked_out",
         "checked_out_to", "order_number", "eol", "eol_date", "current_value", "book_value", "diff",
     }
 )  # fmt: skip
-_UNSAID: Final = re.compile(
+_IGNORED_COLUMNS: Final = re.compile(
     r".*(?:\.formatted|\.id|\.field|\.field_format|\.element)|available_actions\..*|id|qr"
     r"|alt_barcode|user_can_checkout|requestable|.*_counter|age|created_at\..*|updated_at\..*"
     r"|created_by\..*|status_label\.status_(?:type|meta)|actions|in/out|checkin/checkout"
 )
 """Matches the names of columns that are irrelevant to the item or duplicate another column."""
 _CUSTOM: Final = re.compile(r"^custom_fields\.(.+?)\.value(?:\.date)?$")
-_ENDING: Final = re.compile(r" (?:name|date|datetime)$")
+_JSON_SUFFIX: Final = re.compile(r" (?:name|date|datetime)$")
 """Matches the suffix that flattening a JSON object or date adds to a column name."""
-_ESCAPED: Final = re.compile(r"^`(?=[-=+@])")
+_FORMULA_ESCAPE: Final = re.compile(r"^`(?=[-=+@])")
 
 
 def is_known(title: str) -> bool:
@@ -88,40 +88,40 @@ def read(
 ) -> Iterator[ThingDraft | BadThing]:
     """Yield an item for each asset in a Snipe-IT export, or a `BadThing` for an unusable row."""
     for table in tables:
-        called = {
+        column_names = {
             title: _CUSTOM.sub(r"\1", title)
             for title in table.columns
-            if not _UNSAID.fullmatch(title_key(title))
+            if not _IGNORED_COLUMNS.fullmatch(title_key(title))
         }
         rows = tuple(
             ExportRow(
                 row.line,
                 {
-                    called[title]: _ESCAPED.sub("", without_markup(text)).strip()
+                    column_names[title]: _FORMULA_ESCAPE.sub("", without_markup(text)).strip()
                     for title, text in row.cells.items()
-                    if title in called
+                    if title in column_names
                 },
             )
             for row in table.rows
         )
-        plain = msgspec.structs.replace(table, columns=tuple(called.values()), rows=rows)
-        yield from read_rows(plain, reading, doubts, _thing)
+        cleaned = msgspec.structs.replace(table, columns=tuple(column_names.values()), rows=rows)
+        yield from read_rows(cleaned, reading, doubts, _read_item)
 
 
-def _thing(row: OpenRow) -> ThingDraft | None:
-    number = row.count(*_COUNT)
-    if not number or row.see(*_DELETED):
+def _read_item(row: OpenRow) -> ThingDraft | None:
+    quantity = row.count(*_COUNT)
+    if not quantity or row.see(*_DELETED):
         return None
-    amount = row.amount(number)
+    amount = row.amount(quantity)
     bought_ms = row.day_ms(*_BOUGHT)
     paid, currency = row.money(*_COST)
     tag = row.see(_TAG)
     # Few assets have a name of their own. The others are named after their model.
     is_named = bool(row.see(*_ASSET))
     name = row.name(*_ASSET, *_MODEL)
-    model = row.words(WORD_MAX, *_MODEL) if is_named else row.words(WORD_MAX, *_NUMBER)
-    place = row.parts("[>/]", *_PLACE) or row.parts("[>/]", *_USUAL_PLACE)
-    is_lost = "lost" in row.see(*_STATE).casefold()
+    model = row.words(WORD_MAX, *_MODEL) if is_named else row.words(WORD_MAX, *_MODEL_NUMBER)
+    place = row.parts("[>/]", *_LOCATION) or row.parts("[>/]", *_DEFAULT_LOCATION)
+    is_lost = "lost" in row.see(*_STATUS).casefold()
     return ThingDraft(
         product=Product(
             name=name,
@@ -141,9 +141,9 @@ def _thing(row: OpenRow) -> ThingDraft | None:
             paid_minor=paid or None,
             currency=currency,
             bought_ms=bought_ms,
-            bought_at=row.take(*_SHOP),
+            bought_at=row.take(*_SUPPLIER),
             pictures=row.pictures(*_PICTURE),
-            fields={_ENDING.sub("", name): text for name, text in row.rest().items()},
+            fields={_JSON_SUFFIX.sub("", name): text for name, text in row.rest().items()},
             source=f"snipe-it:{tag}" if tag else "",
         ),
     )

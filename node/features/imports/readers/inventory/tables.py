@@ -33,11 +33,11 @@ class Doubts:
     """Counts the unparsable cells of each column, keeping the first error as an example."""
 
     def __init__(self) -> None:
-        self._found: dict[str, tuple[str, int]] = {}
+        self._by_column: dict[str, tuple[str, int]] = {}
 
     def add(self, column: str, why: str) -> None:
-        first, count = self._found.get(column, (why, 0))
-        self._found[column] = first, count + 1
+        first_reason, count = self._by_column.get(column, (why, 0))
+        self._by_column[column] = first_reason, count + 1
 
     def lines(self) -> tuple[str, ...]:
         """Return one warning line for the user per column that had unparsable cells."""
@@ -45,7 +45,7 @@ class Doubts:
             _("{column}: {why}", column=column, why=why)
             if count == 1
             else _("{column}: {why}, and {more} more", column=column, why=why, more=count - 1)
-            for column, (why, count) in self._found.items()
+            for column, (why, count) in self._by_column.items()
         )
 
 
@@ -73,9 +73,9 @@ A small computer can take this long to produce a large export.
 
 _SAMPLE_ROWS: Final = 30
 """Number of rows searched for the header row. Exceeds any notes above a table."""
-_PEEKED: Final = 4096
+_PEEK_CHARS: Final = 4096
 """Number of characters searched for the first non-blank one, which shows whether a file is JSON."""
-_LISTS: Final = frozenset({"rows", "results", "items", "data"})
+_RESULT_KEYS: Final = frozenset({"rows", "results", "items", "data"})
 """JSON keys under which paginated API responses hold their list of results."""
 _NUMBER: Final = re.compile(r"[0-9][0-9.,'’\u00a0\u202f ]*[0-9]")
 
@@ -83,10 +83,10 @@ _NUMBER: Final = re.compile(r"[0-9][0-9.,'’\u00a0\u202f ]*[0-9]")
 @lru_cache(maxsize=4096)
 def title_key(title: str) -> str:
     """Normalise a column header for comparison: "Asset Tag" becomes "asset_tag"."""
-    return _GAP.sub("_", unicodedata.normalize("NFC", title).casefold().strip())
+    return _SEPARATORS.sub("_", unicodedata.normalize("NFC", title).casefold().strip())
 
 
-_GAP: Final = re.compile(r"[\s_-]+")
+_SEPARATORS: Final = re.compile(r"[\s_-]+")
 
 
 class ExportRow(NamedTuple):
@@ -132,13 +132,13 @@ class ExportTable(msgspec.Struct, frozen=True, dict=True):
         if self.is_plain:
             return "."
         if column not in self._marks:
-            own = mark_of(self._numbers((column,)))
-            self._marks[column] = own or mark_of(self._numbers(self.columns))
+            column_mark = mark_of(self._numbers((column,)))
+            self._marks[column] = column_mark or mark_of(self._numbers(self.columns))
         return self._marks[column]
 
     def _numbers(self, columns: Collection[str]) -> set[str]:
-        found = {row.cells.get(column, "") for row in self.rows for column in columns}
-        return {cell for cell in found if _NUMBER.fullmatch(cell)}
+        cells = {row.cells.get(column, "") for row in self.rows for column in columns}
+        return {cell for cell in cells if _NUMBER.fullmatch(cell)}
 
     @cached_property
     def month_first(self) -> bool | None:
@@ -160,42 +160,42 @@ def read_tables(path: Path, is_known: Callable[[str], bool]) -> list[ExportTable
         check_size(path)
         encoding = encoding_of(path)
         with path.open(encoding=encoding.codec, errors="surrogateescape") as file:
-            is_json = file.read(_PEEKED).lstrip()[:1] in ("{", "[")
+            is_json = file.read(_PEEK_CHARS).lstrip()[:1] in ("{", "[")
             if is_json or path.suffix.casefold() == ".json":
                 file.seek(0)
-                return _in_json(path, file.read())
-    return [_in_grid(path, is_known)]
+                return _read_json(path, file.read())
+    return [_read_grid(path, is_known)]
 
 
-def _in_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
-    def heading_in(rows: Sequence[GridRow]) -> Heading | None:
-        first = rows[:_SAMPLE_ROWS]
-        cells = {" ".join(cell.split()) for row in first for cell in row.cells}
-        return find_heading(first, {cell for cell in cells if is_known(cell)})
+def _read_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
+    def find_header(rows: Sequence[GridRow]) -> Heading | None:
+        first_rows = rows[:_SAMPLE_ROWS]
+        cells = {" ".join(cell.split()) for row in first_rows for cell in row.cells}
+        return find_heading(first_rows, {cell for cell in cells if is_known(cell)})
 
-    def points(rows: Sequence[GridRow]) -> int:
-        heading = heading_in(rows)
+    def score_headers(rows: Sequence[GridRow]) -> int:
+        heading = find_header(rows)
         return heading.points if heading else 0
 
-    source = find_table(path, points, EXPORT_ROWS_MAX)
+    source = find_table(path, score_headers, EXPORT_ROWS_MAX)
     sample = [row for row in islice(source.rows(), _SAMPLE_ROWS) if isinstance(row, GridRow)]
-    heading = heading_in(sample)
+    heading = find_header(sample)
     if heading is None or not heading.line:
         raise UsageError(
             _("{file} has no line with the names of its columns", file=path.name),
             _("write one above the first thing, as in {example}", example="name,amount,place"),
         )
-    columns = _unlike([title.text for title in heading.titles])
+    columns = _unique_headers([title.text for title in heading.titles])
     rows: list[ExportRow] = []
     bad: list[BadRow] = []
-    for row in _below(source, heading):
+    for row in _data_rows(source, heading):
         if isinstance(row, BadRow):
             bad.append(row)
             continue
         cells = {
             column: cell
             for column, text in zip(columns, row.cells, strict=False)
-            if (cell := _plain(unquoted(text.strip())))
+            if (cell := _clean_cell(unquoted(text.strip())))
         }
         rows.append(ExportRow(row.line, cells))
         _check_count(path, len(rows) + len(bad))
@@ -204,7 +204,7 @@ def _in_grid(path: Path, is_known: Callable[[str], bool]) -> ExportTable:
     )
 
 
-def _below(source: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
+def _data_rows(source: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
     """Yield the non-blank rows below the header, skipping headers repeated on printed pages."""
     titles = [title.text for title in heading.titles]
     for row in source.rows():
@@ -216,19 +216,19 @@ def _below(source: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
             yield row
 
 
-def _unlike(titles: Sequence[str]) -> tuple[str, ...]:
+def _unique_headers(titles: Sequence[str]) -> tuple[str, ...]:
     """Make column headers unique by numbering duplicates and naming unnamed columns.
 
     Snipe-IT, for example, has several columns called "Address".
     """
-    found: dict[str, None] = {}
-    for place, title in enumerate(titles, 1):
-        name, number = title or _("column {number}", number=place), 1
-        while name in found:
+    unique_names: dict[str, None] = {}
+    for position, title in enumerate(titles, 1):
+        name, number = title or _("column {number}", number=position), 1
+        while name in unique_names:
             number += 1
             name = f"{title} {number}"
-        found[name] = None
-    return tuple(found)
+        unique_names[name] = None
+    return tuple(unique_names)
 
 
 def _check_count(path: Path, count: int) -> None:
@@ -239,16 +239,16 @@ def _check_count(path: Path, count: int) -> None:
         )
 
 
-def _in_json(path: Path, text: str) -> list[ExportTable]:
+def _read_json(path: Path, text: str) -> list[ExportTable]:
     try:
         # Parse numbers as strings, to preserve their exact digits.
-        found = json.loads(text, parse_float=str, parse_int=str)
+        document = json.loads(text, parse_float=str, parse_int=str)
     except (ValueError, RecursionError) as error:
         raise UsageError(
             _("{file} is not JSON that can be read: {why}", file=path.name, why=error),
             "save the whole answer of the program",
         ) from None
-    tables = tables_in(found, path.stem)
+    tables = tables_in(document, path.stem)
     _check_count(path, sum(len(table.rows) for table in tables))
     return tables
 
@@ -260,30 +260,30 @@ def tables_in(found: Any, name: str) -> list[ExportTable]:
     names, or a single row. `name` is used for a table that has no name of its own.
     """
     if isinstance(found, list):
-        pages = [page for page in found if isinstance(page, dict) and _LISTS & page.keys()]
+        pages = [page for page in found if isinstance(page, dict) and _RESULT_KEYS & page.keys()]
         if pages and len(pages) == len(found):
-            found = [row for page in pages for row in page[next(iter(_LISTS & page.keys()))]]
+            found = [row for page in pages for row in page[next(iter(_RESULT_KEYS & page.keys()))]]
         return [_table(found, name)]
     if not isinstance(found, dict):
         return []
     lists = {key: value for key, value in found.items() if _is_table(value)}
     if not lists:
         return [_table([found], name)]
-    whole = {key: value for key, value in found.items() if isinstance(value, dict)}
+    objects = {key: value for key, value in found.items() if isinstance(value, dict)}
     return [
-        *(_table(rows, name if key in _LISTS else key) for key, rows in lists.items()),
-        *(_table([row], key) for key, row in whole.items()),
+        *(_table(rows, name if key in _RESULT_KEYS else key) for key, rows in lists.items()),
+        *(_table([row], key) for key, row in objects.items()),
     ]
 
 
-def _plain(text: str) -> str:
+def _clean_cell(text: str) -> str:
     """Strip a cell of control characters and invisible characters, but keep its line breaks."""
     if text.isascii() and text.isprintable():
         return text.strip()
-    return _UNSEEN.sub("", unicodedata.normalize("NFC", text)).replace("\u00a0", " ").strip()
+    return _INVISIBLE.sub("", unicodedata.normalize("NFC", text)).replace("\u00a0", " ").strip()
 
 
-_UNSEEN: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\u200b\ufeff]")
+_INVISIBLE: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\u200b\ufeff]")
 
 
 def _is_table(value: Any) -> bool:
@@ -293,27 +293,29 @@ def _is_table(value: Any) -> bool:
 def _table(found: Sequence[Any], name: str) -> ExportTable:
     columns: dict[str, None] = {}
     rows = []
-    for place, value in enumerate(found, 1):
+    for position, value in enumerate(found, 1):
         if isinstance(value, dict):
-            cells = dict(_flat(value))
+            cells = dict(_flatten(value))
             columns |= dict.fromkeys(cells)
-            rows.append(ExportRow(place, {title: cell for title, cell in cells.items() if cell}))
+            rows.append(ExportRow(position, {title: cell for title, cell in cells.items() if cell}))
     return ExportTable(name, tuple(columns), tuple(rows))
 
 
-def _flat(value: Mapping[str, Any], before: str = "", depth: int = 1) -> Iterator[tuple[str, str]]:
+def _flatten(
+    value: Mapping[str, Any], prefix: str = "", depth: int = 1
+) -> Iterator[tuple[str, str]]:
     """Flatten a JSON object to `(column name, text)` pairs, with names like `location.name`."""
     for key, inner in value.items():
-        name = f"{before}{key}"
+        name = f"{prefix}{key}"
         if isinstance(inner, dict) and inner and depth < EXPORT_DEPTH_MAX:
-            yield from _flat(inner, f"{name}.", depth + 1)
+            yield from _flatten(inner, f"{name}.", depth + 1)
         elif isinstance(inner, str):
-            yield name, _plain(inner)
+            yield name, _clean_cell(inner)
         elif isinstance(inner, bool):
             yield name, "true" if inner else "false"
         elif inner is None or inner in ([], {}):
             yield name, ""
-        elif isinstance(inner, list) and all(isinstance(one, str) for one in inner):
+        elif isinstance(inner, list) and all(isinstance(element, str) for element in inner):
             yield name, "; ".join(inner)
         else:
             yield name, json.dumps(inner, ensure_ascii=False)
