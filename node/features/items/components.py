@@ -1,4 +1,9 @@
-"""The parts of keeping things, joined with the node."""
+"""Wiring of the items feature into the node, and the links between items and trades.
+
+`KeepingParts` creates the feature's components. The rest of the module resolves item names,
+suggests adding purchased goods to the inventory, records handovers in item histories, and keeps the
+item references of the user's offers up to date.
+"""
 
 from __future__ import annotations
 
@@ -41,13 +46,13 @@ from passby.protocol.trade_parties import uint_fact
 from passby.protocol.units import Unit
 
 KEEP_TOLD_S: Final = 7 * 86_400
-"""For how long after a trade its taker is told how to keep the history of what came."""
+"""Seconds after receiving goods during which the buyer is prompted to add them to the inventory."""
 NEW_GOODS_MAX: Final = 20
-"""The newest trades among which one is looked for of which no history is kept."""
+"""Maximum number of recent trades that are tracked for goods not yet in the inventory."""
 
 
 class KeepingParts:
-    """What keeps things, and what it fills of the node."""
+    """Creates the items feature's components and registers their tasks and hooks with the node."""
 
     def __init__(self, service: Service, recalls: Recalls) -> None:
         node, home = service.participant, Home(service.home)
@@ -71,11 +76,15 @@ class KeepingParts:
         self.codes = ProductCodes(self.documents, facts, service.pictures, home.config)
 
 
-# Which of the things that somebody has may be meant: known by name, maker, numbers and place.
+# Name resolution: the user can refer to an item by its name, brand, numbers or location.
 
 
 def owned(things: OwnThings, *, gone: bool = False, lost: bool = False) -> list[Candidate]:
-    """Return the things that are here, the oldest first; or those that were, or are lost."""
+    """Return the user's items as candidates for name resolution, oldest first.
+
+    By default these are the items in the inventory. `gone` selects the items of which nothing is
+    left instead, and `lost` selects only lost items.
+    """
     return [
         _own_thing(one)
         for one in things.every()
@@ -103,17 +112,19 @@ def _own_thing(one: OwnThing) -> Candidate:
     )
 
 
-# What came by a trade lately: where its history is kept, or how to begin one.
+# Recently purchased goods: where to find their history, or how to start one.
 
 _GOODS: Final = frozenset({Unit.PIECE, Unit.MILLILITRE, Unit.GRAM, Unit.METRE})
 _NOT_KEPT: Final = frozenset({"food", "services", "rides", "carriage", "plants", "party"})
-"""Categories of which nobody wants to know the history."""
+"""Listing categories whose goods are not worth suggesting for the inventory."""
 
 
 def goods_to_keep(node: Participant, things: OwnThings, trade: Trade) -> Json | None:
-    """Return what a trade has brought this person lately, and the command for its history.
+    """Describe the goods that the user recently received in a trade, or return None.
 
-    `thing` is its id if it is written down here: with its history if the giver had one.
+    The result has the goods' `name` and the `command` that shows their history or starts one.
+    `thing` is the item's id if it is in the inventory, which happens automatically if the seller
+    had a history for it. Loans, returned goods and categories such as food are ignored.
     """
     if trade.taker != node.chains.author:
         return None
@@ -136,7 +147,7 @@ def goods_to_keep(node: Participant, things: OwnThings, trade: Trade) -> Json | 
 
 
 class NewGoods:
-    """What has come by trades lately, as the desk tells of them."""
+    """Tracks recent trades that brought goods, in order to suggest adding them to the inventory."""
 
     def __init__(self, node: Participant, things: OwnThings) -> None:
         self._find = partial(goods_to_keep, node, things)
@@ -151,7 +162,10 @@ class NewGoods:
                 del self._trades[next(iter(self._trades))]
 
     def to_keep(self) -> Json | None:
-        """Return the newest of which nothing is written down yet, as `goods_to_keep` does."""
+        """Return the newest received goods that are not in the inventory yet, or None.
+
+        The result has the same form as that of `goods_to_keep`.
+        """
         for trade in reversed(list(self._trades.values())):
             found = self._find(trade)
             if found is not None and found["thing"] is None:
@@ -164,7 +178,7 @@ def _is_kept(offer: Offer) -> bool:
 
 
 def _thing_of(things: OwnThings, trade: Trade, leg: Leg) -> bytes | None:
-    """Return the thing here that a lot has become."""
+    """Return the id of the inventory item that a leg of a trade brought, or None."""
     source = f"trade {trade.id.hex()}"
     came_by = leg.handover.id if leg.handover is not None else b""
     brought = things.brought_by(came_by) if came_by else []
@@ -172,20 +186,20 @@ def _thing_of(things: OwnThings, trade: Trade, leg: Leg) -> bytes | None:
     return None if found is None else found.id
 
 
-# Title moves with the trade: what a hand-over does to things, at the giver's home and the taker's.
+# Ownership transfer: how a handover changes the inventories of the seller and the buyer.
 #
-# Nobody does anything for it. The giver's node writes down that so much has left. The taker's node
-# gets the history that the offer named, checks it, and goes on with it. A crash in between is safe:
-# all trades are looked at again after the start, and each hand-over is written down once.
+# The transfer is automatic. The seller's node records the amount that has left. The buyer's node
+# fetches the history to which the offer refers, verifies it and continues it. A crash in between is
+# safe, because all trades are processed again at startup and each handover is recorded only once.
 
 HISTORY_ASKED_AGAIN_S: Final = 60
-"""Until the history of something that came is asked for again, while its giver is away."""
+"""Seconds between attempts to fetch a received item's history while the seller is offline."""
 
 log = logging.getLogger(__name__)
 
 
 class ChangingHands:
-    """Writes down what trades do to own things, and has offers name these as they are."""
+    """Records trade handovers in the inventory, and keeps the item references of offers current."""
 
     def __init__(self, things: OwnThings, node: Participant) -> None:
         self._things = things
@@ -198,13 +212,13 @@ class ChangingHands:
         node.desk.on_trade(self.see_trade)
 
     def see_trade(self, trade: Trade) -> None:
-        """Take note of a trade of this device that has moved on."""
+        """Queue an updated trade for processing if one of its handovers involves an item."""
         if any(leg.handover is not None and _names_a_thing(leg) for leg in trade.legs):
             self._waiting[trade.id] = trade
             self._news.set()
 
     async def run(self) -> None:
-        """Write down what has changed hands, until cancelled."""
+        """Record the handovers of queued trades, retrying unfinished ones, until cancelled."""
         while True:
             self._news = trio.Event()
             for trade in list(self._waiting.values()):
@@ -213,15 +227,15 @@ class ChangingHands:
                         del self._waiting[trade.id]
                 except LocalError as error:
                     log.warning("a hand-over is not written down yet: %s", error)
-                except Exception:  # logged whole
-                    # Strangers wrote the entries and histories: one must not stop the others.
+                except Exception:
+                    # Entries and histories are untrusted, so one bad trade must not block the rest.
                     log.exception("a bug in what trade %s has brought", trade.id.hex())
                     self._waiting.pop(trade.id, None)
             with trio.move_on_after(HISTORY_ASKED_AGAIN_S if self._waiting else float("inf")):
                 await self._news.wait()
 
     async def _settle(self, trade: Trade) -> bool:
-        """Write down what a trade has done; return False if something is still to come."""
+        """Record a trade's handovers and returns. Return False if a history is still missing."""
         me, is_done = self._chains.author, True
         for leg in trade.legs:
             if leg.offer is None or leg.handover is None or not _names_a_thing(leg):
@@ -245,11 +259,14 @@ class ChangingHands:
         await self._leave(lives, handover)
 
     async def _went_back(self, came_by: Entry, handover: Entry) -> None:
-        """Write down that what came by a hand-over was returned."""
+        """Record that the items received by the handover `came_by` have been given back."""
         await self._leave(self._things.brought_by(came_by.id), handover)
 
     async def _leave(self, lives: Sequence[OwnThing], handover: Entry) -> None:
-        """Write down once that a hand-over has taken so much of these, as far as it is here."""
+        """Deduct a handover's amount from the given items, as far as their quantities allow.
+
+        Does nothing if the handover is already recorded in the history of one of the items.
+        """
         for one in lives:
             steps = await self._things.steps_of(one.number)
             if any(handover.id in step.event.refs for step in steps):
@@ -268,12 +285,16 @@ class ChangingHands:
                 left -= amount
 
     async def _came(self, offer: Entry, handover: Entry, amount: int) -> bool:
-        """Keep a thing that came, with its history; return False if nobody gives that now."""
+        """Add a received item to the inventory with its history. Return False to retry later.
+
+        A retry is needed if no peer supplies the history now. An item whose history is invalid, or
+        that the user has deleted, is not added.
+        """
         if self._things.was_erased(handover.id):
             return True
         brought = {one.number for one in self._things.brought_by(handover.id)}
         if brought and (named := self._chains.reader.record(offer.body.refs[0])) is not None:
-            # A carrier can bring several things at once.
+            # One handover by a carrier can deliver several items.
             brought &= {one.number for one in await self._things.named_by(named.entry)}
         if brought:
             return True
@@ -305,13 +326,13 @@ class ChangingHands:
         return True
 
     def _seen(self, offer: Entry) -> ThingNotes:
-        """Return notes with the photos by which this person has chosen a thing."""
+        """Return the initial notes for a purchased item, which hold the photos from its offer."""
         said = said_in(self._chains.reader.record(offer.id))
         pictures = said.pictures if isinstance(said, Offer) else ()
         return ThingNotes(pictures=tuple(picture.hex() for picture in pictures))
 
     def _evidence(self, handover: Entry) -> Iterator[Entry]:
-        """Yield the entries that show how a thing came here by a hand-over."""
+        """Yield the ledger entries that prove that a handover delivered an item to the user."""
         reader = self._chains.reader
 
         def held(entry: bytes) -> Entry | None:
@@ -326,12 +347,12 @@ class ChangingHands:
 
 
 def _names_a_thing(leg: Leg) -> bool:
-    """Tell whether a lot's goods are a thing whose title passes with them."""
+    """Return whether a leg's offer refers to an item, whose ownership passes with the goods."""
     return leg.offer is not None and bool(leg.offer.body.refs)
 
 
 def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
-    """Return the lot by whose hand-over a lot's goods come to the taker, through carriers."""
+    """Follow a leg through any carriers and return the leg that delivers to the buyer."""
     for __ in trade.legs:
         if leg.to == TAKER:
             return leg
@@ -339,18 +360,22 @@ def _last_leg(trade: Trade, leg: Leg) -> Leg | None:
     return None
 
 
-# Which entry an own offer names for its thing: one that says how the thing is here now.
+# Keeping offers consistent: an offer must refer to an item entry that matches the item's state.
 #
-# An offer is changed, comes again every week, or is listed anew years later. If it then named a
-# thing that is sold, or as it was before it came back, its next hand-over would prove that its
-# owner has sold one thing twice.
+# An offer can be edited, repeated weekly or relisted years later. If it then referred to an item
+# that has been sold, or to the item as it was before it was returned, its next handover would prove
+# that the owner has sold the same item twice.
 
 
 async def name_things(drafts: Sequence[Draft], things: OwnThings, chains: Chains) -> list[Draft]:
-    """Return drafts whose offers name things as they are here now.
+    """Return the drafts with each offer's item reference updated to the item's current state.
 
-    An offer goes on without its thing where nothing, or not so much, is left of that.
+    An offer loses its item reference if the item is gone or less of it is left than is offered. A
+    new item entry is published if the existing one is out of date.
 
+    Raises:
+        RefusedError: an offer refers to another person's item.
+        UsageError: an offer uses a different unit than its item.
     """
     return [
         await _name(draft, things, chains)
@@ -381,7 +406,7 @@ async def _name(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
         return replace(draft, refs=())
     if record.entry.author == chains.author and record.entry.body.refs == things.origin(thing.life):
         return draft
-    # The call that is answered is about the offer, and is not over with this entry.
+    # Clear the idempotency key: it belongs to the offer, which this entry does not complete.
     token = CALL.set("")
     try:
         return replace(draft, refs=(await things.publish(thing),))

@@ -1,12 +1,12 @@
-"""The things that a person has: written down at home, and published with an offer.
+"""The user's inventory: the items that they own, each with its event history.
 
-    add          a thing is written down; nobody else hears of it
-    happened     it was opened, used, mended ...
-    publish      an entry names the head of its life: from then on its history can be shown
-    give, come   a hand-over has taken some of it away, or has brought it (see `parts`)
+    add          register items, which stay private
+    happened     record an event such as opened, used or repaired
+    publish      sign the head of a history in the ledger, after which peers can fetch the history
+    keep         store an item that a trade has brought (see `components`)
 
-What is written is on disk before anything else happens. A thing is known by the id of its life; a
-part that somebody got is another thing.
+Every change is written to disk before it appears in memory or subscribers are notified. An item's
+id is the id of the event with which it began, so a portion that is split off or sold is a new item.
 """
 
 from __future__ import annotations
@@ -44,16 +44,15 @@ from passby.protocol.picture import HASH_BYTES
 from passby.protocol.product_description import Detail, Product
 
 THINGS_ADDED_MAX: Final = 10_000
-"""Things written down in one go: an export of everything that a household has."""
+"""Maximum number of items added in one call: enough to import a whole household's inventory."""
 THINGS_AT_ONCE: Final = 256
-"""Things written down or told of before others get their turn: each takes a tenth of a
-millisecond."""
+"""Number of items added or serialised before yielding to other tasks. Each takes about 0.1 ms."""
 THINGS_MAX: Final = 100_000
-"""Things of one home, 1 kB of memory each: a shop's, or all that ten families have."""
+"""Maximum number of items in an inventory, at 1 kB of memory each: a shop, or ten households."""
 
 __all__ = ["BY_PERSON", "OwnThing", "OwnThings", "lived"]
 _PICTURE: Final = re.compile(r"[0-9a-f]{88}")
-"""A photo that this node keeps: its hash and its sketch."""
+"""Matches the reference to a photo stored on this node: its hash and sketch, in hex."""
 _ID: Final = re.compile(r"[0-9a-f]{64}")
 T = TypeVar("T")
 _pack: Final = msgspec.msgpack.Encoder().encode
@@ -69,22 +68,22 @@ BY_PERSON: Final = frozenset(Happened) - {
     Happened.MERGED,
     Happened.MERGED_INTO,
 }
-"""What people write down themselves; the node does the rest, and what a hand-over proves."""
+"""Event kinds that the user can record directly. The node records all other kinds itself."""
 
 
 class OwnThings:
-    """The things of this home."""
+    """The user's inventory: an in-memory index of items, backed by a database of their histories."""
 
     def __init__(self, path: Path | None, chains: Chains) -> None:
         self._store, things = open_lives(path, _own)
         self._use = StoreAccess(path).do
         self._chains = chains
         self._writing = trio.Lock()
-        """Held from a look at a thing until what has happened to it is written."""
+        """Lock held from reading an item's state until the resulting change is on disk."""
         self._things = ThingIndex(things)
         self._erased = self._store.erased()
         self.on_changed = Callbacks[Callable[[OwnThing], None]]()
-        """Called with each thing that is new here, or to which something has happened."""
+        """Callbacks that are called with each added or changed item, once it is on disk."""
 
     def close(self) -> None:
         self._store.close()
@@ -92,11 +91,11 @@ class OwnThings:
     # --- reading ---------------------------------------------------------------------------
 
     def every(self) -> Iterator[OwnThing]:
-        """Yield all things that are or were here, the oldest first."""
+        """Return an iterator over all items, including those that are gone, oldest first."""
         return iter(list(self._things))
 
     def by_source(self) -> Mapping[str, OwnThing]:
-        """Return the things that came from another program, by what they are called there."""
+        """Return the items that have a source id, such as imported items, keyed by that id."""
         return {one.source: one for one in self._things if one.source}
 
     def photos(self) -> set[bytes]:
@@ -105,28 +104,37 @@ class OwnThings:
             for one in self._things
             if one.is_here
             for named in one.notes.pictures
-            if _PICTURE.fullmatch(named)  # a file name is none of the node's photos
+            # Imported notes can hold file names, which are not stored photos.
+            if _PICTURE.fullmatch(named)
         }
 
     def get(self, thing: bytes) -> OwnThing | None:
-        """Return a thing by its id, as it is here now; None if it never was."""
+        """Return the item with the given id, or None if there is none.
+
+        An item that left and came back is stored several times. The copy that is still in the
+        inventory is preferred, then the newest.
+        """
         found = [one for one in self._things.led_to_by(thing) if one.id == thing]
         return max(found, key=lambda one: (one.is_here, one.number), default=None)
 
     def brought_by(self, handover: bytes) -> list[OwnThing]:
-        """Return the things that a hand-over has brought, with what was put by itself since."""
+        """Return the items received by a handover, including portions split off them since."""
         return [one for one in self._things.led_to_by(handover) if one.life.came_by == handover]
 
     def from_source(self, source: str) -> OwnThing | None:
-        """Return the thing that was written down from a source; None if there is none."""
+        """Return the item with the given source id, or None if there is none."""
         return next((one for one in self._things.led_to_by(source) if source), None)
 
     def was_erased(self, handover: bytes) -> bool:
-        """Tell whether the person has erased what a hand-over had brought."""
+        """Return whether the user has deleted an item that was received by this handover."""
         return handover in self._erased
 
     def find(self, text: str) -> OwnThing:
-        """Return the thing whose id begins with `text`."""
+        """Return the item whose hex id starts with `text`.
+
+        Raises:
+            RefusedError: no item matches, or more than one does.
+        """
         known = self.get(bytes.fromhex(text)) if _ID.fullmatch(text) else None
         found = (
             {known.id}
@@ -144,24 +152,24 @@ class OwnThings:
         return one
 
     async def steps(self, thing: OwnThing) -> list[LifeStep]:
-        """Return what has happened to a thing, the first event first."""
+        """Return the events of an item's history, in the order in which they were recorded."""
         return await self.steps_of(thing.number)
 
     async def steps_of(self, number: int) -> list[LifeStep]:
         return await self._use(lambda: self._store.steps(number))
 
     async def shown(self, thing: OwnThing) -> list[Entry]:
-        """Return the entries that bear out how a thing came, and its serial number."""
+        """Return the ledger entries that prove an item's ownership and its serial number."""
         kept = await self._use(lambda: self._store.whole(thing.number))
         entries = {entry.id: entry for entry in kept.shown}
         self._add_mint(thing, entries)
         return list(entries.values())
 
     async def proven(self, thing: OwnThing) -> list[tuple[bytes, int]]:
-        """Return the events up to which owners have named this life, each with its date.
+        """Return the history heads that an item's owners have published, oldest first.
 
-        All before such an event has been so by then, Unix milliseconds. The oldest date is first.
-
+        Each is an event id with the time of publication in Unix milliseconds. It proves that the
+        event and all earlier events existed by that time.
         """
         found = await self.shown(thing)
         own = self._chains.reader.record(thing.published) if thing.published else None
@@ -176,11 +184,19 @@ class OwnThings:
         things: Sequence[OwnThing],
         work: Callable[[Iterator[tuple[OwnThing, list[LifeStep]]]], T],
     ) -> T:
-        """Return what `work` makes of things with their lives, which are read one by one."""
+        """Call `work` with an iterator over the items and their events, and return its result.
+
+        The histories are loaded one at a time. For an on-disk store, `work` runs in a worker
+        thread.
+        """
         return await self._use(lambda: work((one, self._store.steps(one.number)) for one in things))
 
     async def history(self, entry: bytes) -> bytes | None:
-        """Return the history behind an own entry about a thing; None if it is none."""
+        """Return the encoded item history for one of the user's item entries, to send to peers.
+
+        The history ends at the head that the entry published. Returns None if `entry` is not the id
+        of an item entry by the user, or if the item has been deleted.
+        """
         record = self._chains.reader.record(entry)
         person_of = self._chains.reader.person_of
         if record is None or person_of(record.entry.author) != person_of(self._chains.author):
@@ -194,12 +210,12 @@ class OwnThings:
             upto = next((at for at, step in enumerate(kept.steps, 1) if step.id == head), 0)
             thing = self._things.get(number)
             if thing is None or not upto:
-                continue  # it was erased meanwhile
+                continue  # deleted in the meantime
             entries = {entry.id: entry for entry in kept.shown}
             openings = [*kept.openings, *self._own_devices(said, entries)]
             self._add_mint(thing, entries)
             shown = list(entries.values())
-            # To whom the rest went, and for how much, is nobody's business who gets this part.
+            # Withhold who got other portions, and for how much, from the recipient of this one.
             steps = [
                 step.withheld() if step.event.kind is Happened.HANDED_ON else step
                 for step in kept.steps[:upto]
@@ -208,23 +224,26 @@ class OwnThings:
         return None
 
     async def named_by(self, entry: Entry) -> list[OwnThing]:
-        """Return the lives here that go on from the head that an entry names, the oldest first.
+        """Return the items whose history contains the head in an item entry, oldest first.
 
-        Several do where it was handed on and came back, or some of it was put by itself.
-
+        There are several if the item was passed on and came back, or if a portion was split off.
         """
         numbers = await self._use(lambda: self._store.with_event(thing_head(entry)))
         return [one for number in numbers if (one := self._things.get(number)) is not None]
 
     def _add_mint(self, thing: OwnThing, entries: dict[bytes, Entry]) -> None:
-        """Add the entry that bears out the thing's serial number, if it is here."""
+        """Add the mint entry that proves an item's serial number to `entries`, if it is stored."""
         minted = thing.life.product.minted if thing.life.product else None
         record = None if minted is None else self._chains.reader.record(minted.mint)
         if record is not None:
             entries.setdefault(record.entry.id, record.entry)
 
     def _own_devices(self, thing: Entry, entries: dict[bytes, Entry]) -> Iterator[bytes]:
-        """Show whose devices they are, if a former one of this person's was handed the thing."""
+        """Yield certificate openings that link this device to the one that received an item.
+
+        They are needed only if another of the user's devices received the item. The genesis entries
+        of both devices are added to `entries`.
+        """
         came_by = entries.get(thing.body.refs[0]) if thing.body.refs else None
         if came_by is None or came_by.body.type != EntryType.HANDOVER:
             return
@@ -241,7 +260,13 @@ class OwnThings:
     # --- writing ---------------------------------------------------------------------------
 
     async def add(self, drafts: Sequence[ThingDraft]) -> list[OwnThing]:
-        """Write things down; return them in this order. All are on disk then, or none."""
+        """Add items atomically and return them in the order of `drafts`. Durable on return.
+
+        Raises:
+            UsageError: there are more than `THINGS_ADDED_MAX` drafts, or a draft is invalid.
+            RefusedError: the inventory would exceed `THINGS_MAX` items, or a draft has too many
+                events.
+        """
         if len(drafts) > THINGS_ADDED_MAX:
             raise UsageError(
                 _("At most {most} things are added at once.", most=THINGS_ADDED_MAX),
@@ -288,22 +313,22 @@ class OwnThings:
         at_ms: int | None = None,
         refs: Sequence[bytes] = (),
     ) -> OwnThing:
-        """Write down what has happened to a thing; return it as it is now.
+        """Record an event in an item's history and return the updated item.
 
         Args:
-            thing: one that is here.
-            kind: what has happened.
-            said: a new description for DESCRIBED, else the words that go with it.
-            amount: how much of it this is about; 0 is all of it where something leaves.
-            at_ms: when; None: now.
-            refs: entries and things that this names.
-
+            thing: an item in the inventory.
+            kind: the kind of event.
+            said: the new description for `DESCRIBED`, otherwise the details of the event.
+            amount: the quantity affected. For an event that reduces the quantity, 0 means all of
+                it, except for `USED`, where it means an unspecified use.
+            at_ms: the time of the event in Unix milliseconds, or None for now.
+            refs: the ids of related ledger entries and items.
         """
         async with self._writing:
             now = self._now(thing)
             if kind in LEAVING and not amount and kind is not Happened.USED:
                 amount = now.life.amount
-            # What ends a life, and what a hand-over proves, always has room.
+            # The event limit does not apply to final events or to those that record a handover.
             if kind in BY_PERSON and not refs and amount != now.life.amount:
                 check_room(1 + await self._use(lambda: self._store.length(now.number)))
             at_ms = self._chains.now_ms() if at_ms is None else at_ms
@@ -315,7 +340,12 @@ class OwnThings:
             return (await self._write([change]))[0]
 
     async def take_back(self, thing: OwnThing) -> OwnThing:
-        """Erase what was written down last, as if it had not happened; return the thing."""
+        """Undo the event that was last recorded for an item and return the updated item.
+
+        Raises:
+            RefusedError: the event has been published, or the node recorded it rather than the
+                user.
+        """
         async with self._writing:
             now = self._now(thing)
             steps = await self.steps_of(now.number)
@@ -329,7 +359,11 @@ class OwnThings:
             return self._changed(now._replace(life=life))
 
     async def split(self, thing: OwnThing, amount: int) -> OwnThing:
-        """Put part of a thing by itself, as into another bottle; return the new one."""
+        """Split `amount` off an item, as into another bottle, and return the new item.
+
+        Raises:
+            UsageError: `amount` is not positive or not less than the item's quantity.
+        """
         async with self._writing:
             now, at_ms, salt = self._now(thing), self._chains.now_ms(), self._chains.draw
             if not 0 < amount < now.life.amount:
@@ -354,7 +388,11 @@ class OwnThings:
             return new
 
     async def merge(self, thing: OwnThing, other: OwnThing) -> OwnThing:
-        """Put all of `other` to a thing; return what it has become."""
+        """Merge all of `other` into an item and return the result, which has a new id.
+
+        Raises:
+            UsageError: the two are the same item or have different units.
+        """
         async with self._writing:
             into, gone = self._now(thing), self._now(other)
             units = {one.life.product.unit if one.life.product else None for one in (into, gone)}
@@ -389,7 +427,7 @@ class OwnThings:
         notes: ThingNotes,
         openings: Sequence[bytes] = (),
     ) -> OwnThing:
-        """Keep a thing that came with its history, which has been checked."""
+        """Store a received item with its history, which the caller must have verified."""
         async with self._writing:
             life = lived(steps, None)
             change = LifeChange(
@@ -398,7 +436,10 @@ class OwnThings:
             return (await self._write([change]))[0]
 
     async def forget(self, things: Iterable[OwnThing]) -> None:
-        """Erase things with all that is known of them here; all of them, or none."""
+        """Atomically delete items with their histories and notes.
+
+        The handovers that brought them are remembered, so that the items are not added again.
+        """
         numbers = [one.number for one in things]
         async with self._writing:
             came_by = {
@@ -412,10 +453,14 @@ class OwnThings:
                 self._things.drop(number)
 
     async def publish(self, thing: OwnThing) -> bytes:
-        """Have an own entry name the head of a thing's life; return the entry's id.
+        """Publish the head of an item's history in a ledger entry and return the entry's id.
 
-        Its history can be shown from then on, and all before it is proven to be as old.
+        From then on peers can fetch the history, and the entry proves that its events are at least
+        that old. If this device has already published the same head, the existing entry's id is
+        returned.
 
+        Raises:
+            RefusedError: nothing is left of the item.
         """
         async with self._writing:
             now = self._now(thing)
@@ -423,7 +468,7 @@ class OwnThings:
                 raise RefusedError("Nothing is left of this thing.")
             if now.published:
                 held = self._chains.reader.record(now.published)
-                # A former device's word stays, and this one gives its own.
+                # An entry by a previous device stays valid, but this device signs its own.
                 is_own = held is not None and held.entry.author == self._chains.author
                 if held is not None and is_own and thing_head(held.entry) == now.life.head:
                     return now.published
@@ -435,7 +480,7 @@ class OwnThings:
             return record.entry.id
 
     def origin(self, life: Life) -> tuple[bytes, ...]:
-        """Return what an own entry names as the origin of a thing: a hand-over, or an own mint."""
+        """Return the refs for an item entry: the item's handover, the user's own mint, or none."""
         if life.origin is not None:
             return (life.origin,)
         product = life.product
@@ -444,13 +489,13 @@ class OwnThings:
         return ()
 
     def _now(self, thing: OwnThing) -> OwnThing:
-        """Return a thing as it is now, also where it has become another by what was put to it."""
+        """Return an item's current state by row number, since a merge may have changed its id."""
         if (now := self._things.get(thing.number)) is None:
             raise RefusedError("This is not written down any more.")
         return now
 
     async def _write(self, changes: Sequence[LifeChange]) -> list[OwnThing]:
-        """Write changes, while `_writing` is held, and tell of them."""
+        """Store changes, update the index and notify subscribers. The caller holds `_writing`."""
         numbers = await self._use(lambda: self._store.write(changes))
         written = []
         for number, change in zip(numbers, changes, strict=True):
@@ -468,7 +513,7 @@ class OwnThings:
         return [self._changed(one) for one in written]
 
     def _changed(self, thing: OwnThing) -> OwnThing:
-        """Take note of how a thing is now that it is on disk, and tell of it."""
+        """Put an item that is already on disk into the index, and notify subscribers."""
         self._things.put(thing)
         for tell in self.on_changed:
             tell(thing)

@@ -1,4 +1,8 @@
-"""Own things in memory, found by what people and trades know of them, however many there are."""
+"""The in-memory index of inventory items, and helpers for their store and events.
+
+Items are found in constant time by row number, id, source id or the handover that brought them.
+This module also opens and repairs the item database, and builds and validates new events.
+"""
 
 from __future__ import annotations
 
@@ -21,14 +25,14 @@ from passby.protocol.product_description import Detail, Product
 
 
 class OwnThing(NamedTuple):
-    """A thing that is or was here.
+    """An item that the user owns or used to own.
 
     Attributes:
-        number: its place in the store; a thing that came back has another.
-        life: what its history amounts to.
-        notes: what only this home knows.
-        source: by what a second import finds it; empty for none.
-        published: the entry that has named its head last; empty for none.
+        number: its row number in the store. An item that left and came back gets a new row.
+        life: its current state, computed from its history.
+        notes: the user's private notes.
+        source: the id by which a repeated import recognises it, or "" for none.
+        published: the id of the ledger entry that last published its head, or empty for none.
     """
 
     number: int
@@ -39,7 +43,7 @@ class OwnThing(NamedTuple):
 
     @property
     def id(self) -> bytes:
-        """By which people and programs name it."""
+        """The item id, by which users, the API and ledger entries refer to the item."""
         return self.life.thing
 
     @property
@@ -48,7 +52,7 @@ class OwnThing(NamedTuple):
 
 
 class ThingIndex:
-    """Things by number, and by what leads to them."""
+    """An index of items by row number, and by item id, source id or handover id."""
 
     def __init__(self, things: Iterable[OwnThing]) -> None:
         self._things: dict[int, OwnThing] = {}
@@ -66,7 +70,7 @@ class ThingIndex:
         return self._things.get(number)
 
     def led_to_by(self, what: bytes | str) -> list[OwnThing]:
-        """Return the things with an id, or a source, or that a hand-over has brought."""
+        """Return the items whose id, source id or handover id equals `what`."""
         return [self._things[number] for number in self._leading.get(what, ())]
 
     def put(self, thing: OwnThing) -> None:
@@ -95,19 +99,19 @@ def _leads(thing: OwnThing) -> set[bytes | str]:
     return {what for what in found if what}
 
 
-# The file of own things: opened, and set aside if it is damaged, so that the node starts.
+# Opening the item database. A damaged file is set aside so that the node can still start.
 
 T = TypeVar("T")
 _NO_NOTES: Final = b"\x80"
-"""An empty map, which `ThingNotes` is when nothing is noted."""
+"""An empty MessagePack map, which is the encoding of an empty `ThingNotes`."""
 log = logging.getLogger(__name__)
 
 
 def open_lives(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
-    """Return the store, and what `read` makes of each life in it.
+    """Open the item database and return it with the result of `read` for each stored item.
 
-    A damaged file is set aside, and what can be read of it is written into a new one.
-
+    A damaged file is set aside, and its readable items are copied into a new file. If `path` is
+    None, the database is in memory.
     """
     return _opened(None, read) if path is None else read_or_begin(path, lambda: _mended(path, read))
 
@@ -115,7 +119,7 @@ def open_lives(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeSt
 def _mended(path: Path, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
     fresh = path.with_name(f"{path.name}.next")
     if fresh.exists() and not path.exists():
-        fresh.rename(path)  # a crash came between the two steps below
+        fresh.rename(path)  # finish a repair that crashed between the two renames below
     try:
         return _opened(path, read)
     except (DamagedError, msgspec.MsgspecError) as error:
@@ -130,7 +134,7 @@ def _mended(path: Path, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[
 
 
 def lives_aside(path: Path) -> list[Path]:
-    """Return the damaged files that were set aside, the oldest first."""
+    """Return the damaged item databases that have been set aside for `path`, oldest first."""
     return files_aside(path)
 
 
@@ -172,15 +176,23 @@ def _anew(kept: KeptLife, whole: WholeLife, read: Callable[[KeptLife], T]) -> Li
     )
 
 
-# What happens in a life, as this home writes it down.
+# Building and validating the events that this node records.
 
 EVENTS_MAX: Final = 4000
-"""Events written down of one thing. Neighbours read 4,096: the others are left for hand-overs, and
-for what is split or put together."""
+"""Maximum number of events that the user can record for one item.
+
+Peers accept 4,096. The remainder is reserved for handovers, splits and merges.
+"""
 
 
 def lived(steps: Sequence[LifeStep], life: Life | None) -> Life:
-    """Return what own steps amount to."""
+    """Apply locally created events to an item's state and return the new state.
+
+    `life` is None if the events start a new history.
+
+    Raises:
+        UsageError: the events are impossible, because the item is gone or too little of it is left.
+    """
     try:
         return live(steps, life)
     except RemoteError as error:
@@ -198,7 +210,11 @@ def make_step(
     amount: int,
     refs: Sequence[bytes] = (),
 ) -> LifeStep:
-    """Return what follows `prev` in a life."""
+    """Create the event that follows `prev` in a history. `salt(n)` returns n random bytes.
+
+    Raises:
+        UsageError: the payload `said` cannot be encoded.
+    """
     try:
         return next_step(prev, at_ms, kind, said, salt(SALT_BYTES), amount=amount, refs=refs)
     except ValueError as error:
@@ -206,7 +222,7 @@ def make_step(
 
 
 def check_room(events: int) -> None:
-    """Let a life pass that has so many events."""
+    """Raise `RefusedError` if `events`, the length of a history, exceeds `EVENTS_MAX`."""
     if events > EVENTS_MAX:
         raise RefusedError(
             _("At most {most} events of one thing are written down.", most=EVENTS_MAX),

@@ -1,9 +1,12 @@
-"""What has become of things, in kilograms and pieces: of one, of a household's, of a maker's.
+"""Totals, by weight and count, of the items that were acquired, kept or disposed of.
 
-    came, made = kept + lost + handed_on + used + recycled + wasted        in a household, for ever
+Totals can cover one item, a whole household or one maker's products. Over all time, a household's
+totals balance:
 
-Whatever is split or put together at home is counted once. The weight of a part is its share of what
-its description says of the whole, as it was made. Each figure opens to the entries behind it.
+    came + made = kept + lost + handed_on + used + recycled + wasted
+
+An item that is split or merged is counted only once. The weight of a portion is its share of the
+original weight in the item's description. Each total can be broken down into its entries.
 """
 
 from __future__ import annotations
@@ -31,7 +34,10 @@ from passby.protocol.units import Unit
 
 
 class Fate(StrEnum):
-    """What can become of a thing. `kept` and `lost` are as it stands in the end, or now."""
+    """A category in the lifecycle totals, such as acquired, repaired or recycled.
+
+    `KEPT` and `LOST` are states at the end of a year or at present. The others are events.
+    """
 
     MADE = "made"
     CAME = "came"
@@ -45,7 +51,7 @@ class Fate(StrEnum):
 
 
 STANDING: Final = frozenset({Fate.KEPT, Fate.LOST})
-"""What is so at the end of a year, and now; all else happens at a time."""
+"""The categories that are states, at the end of a year or at present, rather than dated events."""
 _FATE: Final = {
     Happened.MADE: Fate.MADE,
     Happened.REGISTERED: Fate.CAME,
@@ -59,16 +65,16 @@ _FATE: Final = {
 
 
 class AccountEntry(NamedTuple):
-    """One thing of which a figure consists.
+    """One item's contribution to a lifecycle total.
 
     Attributes:
-        fate: the figure.
-        year: of it; None for what is so now.
-        thing: its id.
-        name: what it is called; empty where that is withheld.
-        at_ms: when it happened; of what stands so, when something happened to it last.
-        amount: how much of it, in `unit`.
-        grams: what so much of it weighs; None if nobody says.
+        fate: the category of the total.
+        year: the year of the total, or None for the item's present state.
+        thing: the item's id.
+        name: the item's name, or "" if its description is withheld.
+        at_ms: the time of the event. For a state, the time of the last event before it.
+        amount: the quantity, in `unit`.
+        grams: the weight of that quantity, or None if unknown.
     """
 
     fate: Fate
@@ -82,14 +88,15 @@ class AccountEntry(NamedTuple):
 
 
 class AccountFigure(msgspec.Struct):
-    """How much of all things has come to the same.
+    """The total for one category, such as recycled, over all items.
 
     Attributes:
-        grams: of those whose weight is known.
-        pieces: of all; what is not counted in pieces, as a bottle of oil, is one.
-        unweighed: how many of `pieces` nobody knows the weight of.
-        things: how many things these are: a box of 380 screws is one.
-        unweighed_things: how many of `things` nobody knows the weight of.
+        grams: the total weight of the items whose weight is known.
+        pieces: the number of pieces. An item not counted in pieces, such as a bottle of oil, is
+            one.
+        unweighed: how many of `pieces` have no known weight.
+        things: the number of items. A box of 380 screws is one item.
+        unweighed_things: how many of `things` have no known weight.
     """
 
     grams: int = 0
@@ -110,15 +117,15 @@ def entries_of(
     *,
     is_whole: bool = False,
 ) -> Iterator[AccountEntry]:
-    """Yield what has become of a thing, in order.
+    """Yield one item's contributions to the lifecycle totals, in the order of its history.
 
     Args:
-        thing: its id.
-        steps: its life, from its beginning; see `protocol.life`.
-        year_of: tells in which year a moment lies, Unix milliseconds.
-        now_ms: until when it counts.
-        is_whole: what it was with former owners counts, too. Otherwise its account begins where it
-            came to this home, or was split off there.
+        thing: the item's id.
+        steps: the item's complete history. See `protocol.item_events`.
+        year_of: returns the calendar year of a time in Unix milliseconds.
+        now_ms: the current time, up to which the item counts as kept or lost.
+        is_whole: also count the item's time with previous owners. Otherwise counting starts at the
+            event by which it was last received or split off.
     """
     onward = (at for at, step in enumerate(steps) if step.event.kind in ONWARD)
     begin = 0 if is_whole else max(onward, default=0)
@@ -162,7 +169,7 @@ class _Weigher(NamedTuple):
 def _standing(
     life: Life, last: LifeStep, until_ms: int, year_of: Callable[[int], int], weigh: _Weigher
 ) -> Iterator[AccountEntry]:
-    """Yield how it stood at the end of each year between an event and the next."""
+    """Yield a kept or lost entry for each year end between the event `last` and `until_ms`."""
     if life.amount:
         fate = Fate.LOST if life.is_lost else Fate.KEPT
         for year in range(year_of(last.event.at_ms), year_of(until_ms)):
@@ -170,10 +177,12 @@ def _standing(
 
 
 def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
-    """Return the figures of each year, and under None those of all time.
+    """Sum entries into totals by year and category. The key None holds the all-time totals.
+
+    An item that was repaired twice in a year counts once.
 
     Args:
-        entries: those of one thing stand together. What was mended twice in a year counts once.
+        entries: the entries to sum. Those of one item must be adjacent.
     """
     years: dict[int | None, AccountYear] = {None: {fate: AccountFigure() for fate in Fate}}
     for __, of_thing in groupby(entries, lambda entry: entry.thing):
@@ -189,21 +198,21 @@ def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
 
 
 def _count(figure: AccountFigure, alike: Sequence[AccountEntry]) -> None:
-    """Add what has happened to one thing."""
+    """Add one item's entries for one year and category to `figure`."""
     if alike[0].fate is Fate.MENDED:
         alike = [max(alike, key=lambda entry: entry.amount)]
     pieces = sum(entry.amount for entry in alike) if alike[0].unit is Unit.PIECE else 1
     grams = [entry.grams for entry in alike if entry.grams is not None]
     figure.pieces += pieces
     figure.unweighed += 0 if grams else pieces
-    # Of what was minted, each piece has a number and goes its own way.
+    # Each manufactured piece has its own serial number, so it counts as a separate item.
     things = pieces if alike[0].fate is Fate.MADE else 1
     figure.things += things
     figure.unweighed_things += 0 if grams else things
     figure.grams += round(sum(grams, Fraction(0)))
 
 
-# What has become of one's things, as the local API says it; see `things.account`.
+# The lifecycle totals as the HTTP API reports them. See `ItemsFeature.account`.
 
 _Lives = Iterator[tuple[OwnThing, list[LifeStep]]]
 
@@ -217,7 +226,10 @@ async def thing_account(
     maker: str | None,
     figure: str | None,
 ) -> Json:
-    """Return the sums over the lives of own things, and of what was minted here."""
+    """Return the lifecycle totals of the user's items and minted batches as API JSON.
+
+    See `ItemsFeature.account` for `year`, `thing`, `maker` and `figure`.
+    """
     if figure is not None and figure not in set(Fate):
         raise UsageError(
             _("There is no figure called {name}.", name=figure[:20]),
@@ -238,7 +250,7 @@ async def thing_account(
         yield from minted
         for one, steps in lives:
             for entry in entries_of(one.id, steps, year_of, now_ms, is_whole=thing is not None):
-                # What was minted here counts with its mint, be it at home or not.
+                # The user's own products are already counted as made by their mint entry.
                 if thing is not None or entry.fate is not Fate.MADE:
                     yield entry
 
@@ -268,10 +280,10 @@ async def thing_account(
 def _minted(
     mints: Iterable[Record], year_of: Callable[[int], int], maker: str | None
 ) -> Iterator[AccountEntry]:
-    """Yield what was minted here, each mint as one thing of so many pieces."""
+    """Yield one "made" entry per mint record, with the size of its batch as the amount."""
     for record in mints:
         if not record.payload:
-            continue  # what it said was erased
+            continue  # The description has been erased.
         mint, at_ms, product = record.entry.id, record.entry.at_ms, minted_product(record)
         if maker is not None and not _is_by(product, maker):
             continue
@@ -291,7 +303,7 @@ def _minted(
 
 
 def _is_by(product: Product | None, maker: str) -> bool:
-    """Tell whether a thing is of a brand, or of the maker with this key."""
+    """Return whether `maker` is a product's brand name or the hex key of its maker."""
     if product is None:
         return False
     key = "" if product.maker is None else product.maker.hex()
@@ -299,7 +311,7 @@ def _is_by(product: Product | None, maker: str) -> bool:
 
 
 def _is_within(entry: AccountEntry, year: int | None) -> bool:
-    """Tell whether an entry belongs to the figure of a year, or of all time."""
+    """Return whether an entry counts towards the total for `year`, or for all time if None."""
     return entry.year == year or (year is None and entry.fate not in STANDING)
 
 

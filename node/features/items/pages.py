@@ -1,4 +1,7 @@
-"""All that is at home, the pages about it, and what these add to others."""
+"""Web pages of the items feature: QR labels, public item pages and the inventory list.
+
+This module also collects the feature's routes and fills its slots in the pages of other features.
+"""
 
 from __future__ import annotations
 
@@ -42,17 +45,26 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
-# The code to stick on a thing: a sheet to print, and what whoever scans it sees.
+# QR labels: a printable sheet, and the settings for the details that a scan reveals.
 
 SCANNERS_METERED_MAX: Final = 1024
-"""Devices whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of client addresses with rate limit state for label scans.
+
+The oldest is evicted, which resets its limit.
+"""
 SCANS_AT_ONCE: Final = 30
-"""And at once: the children scan all that has a code. Who tries serial numbers gets no further."""
+"""Burst size of the rate limit on label scans from one client.
+
+It lets a child scan every label in sight, but stops anyone who enumerates serial numbers.
+"""
 SCANS_PER_MINUTE: Final = 20
-"""Codes on things that one device opens without a pass, on average: as many as one can point at."""
+"""Average number of label scans per minute allowed for a client that is not signed in.
+
+That is about as fast as a person can point a camera at labels.
+"""
 
 _COPIES: Final = ("large", "large", "middle", "middle", "middle", *("small",) * 4)
-"""Sizes for a fridge, a bicycle and a bottle: whichever is cut out, the others wait in a drawer."""
+"""Sizes of the labels on a printed sheet, to suit a fridge, a bicycle or a bottle."""
 
 
 def _parts() -> dict[ScannedPart, str]:
@@ -68,11 +80,11 @@ def _parts() -> dict[ScannedPart, str]:
 
 
 async def label(visit: RequestContext) -> Response:
-    """Show the sheet as it will be printed."""
+    """Show an item's printable label sheet and the form for the details that a scan reveals."""
     thing = await visit.node.feature(ItemsFeature).get(visit.part("id"))
     host = visit.query.get("host")
     made = None
-    with suppress(LocalError):  # the page says what is missing
+    with suppress(LocalError):  # The page explains that an address is missing.
         made = await visit.node.feature(ItemsFeature).label(thing["id"], host=host or None)
     notes, form = thing["notes"], visit.form
     has_battery = "battery" in (thing["product"] or {})
@@ -93,7 +105,10 @@ async def label(visit: RequestContext) -> Response:
 
 
 async def show_more(visit: RequestContext) -> Response:
-    """Keep what others see of it, and print the code with another address."""
+    """Save which details an item's label reveals, and redirect to the label page.
+
+    A submitted host name is validated and passed on, so that the label is drawn with it.
+    """
     thing, host = visit.part("id"), visit.form.get("host", "").strip()
     shown = [part for part in _parts() if f"show-{part}" in visit.form]
     found = visit.form.get("give_back", "").strip()
@@ -106,19 +121,19 @@ async def show_more(visit: RequestContext) -> Response:
     return visit.go(f"/at-home/{thing}/label?done=noted" + (f"&host={host}" if host else ""))
 
 
-# The page behind the code on a thing: what its owner shows to everybody, and nothing else.
+# The public page behind an item's label, which shows only the details that the owner shares.
 #
-# It takes no pass. A thing that nobody has here and one whose owner shows nothing answer alike, so
-# that nobody can find out what somebody has. Who lives here comes to the thing's own page.
+# It needs no session. An unknown item and an item whose owner shares nothing get the same response,
+# so that nobody can probe the inventory. The signed-in owner is redirected to the item's own page.
 
 ON_THINGS: Final = ("/01/{numbers:path}", "/life/{thing}")
-"""The paths in codes on things, as `standards.digital_link` writes them."""
+"""Route patterns for the links in item labels, as `standards.digital_link` builds them."""
 _LINKSET: Final = "application/linkset+json"
 _HEADERS: Final = {"Cache-Control": "no-store", "Vary": "Accept"}
 
 
 class ScannedPages:
-    """Answers whoever scans the code on a thing."""
+    """Serves the public pages that open when someone scans an item's label."""
 
     def __init__(self, node: Service, templates: Environment) -> None:
         self._node = node
@@ -130,7 +145,7 @@ class ScannedPages:
     def paths(
         self, holder: Callable[[Request], BrowserSession | None]
     ) -> dict[str, Callable[[Request], Awaitable[Response]]]:
-        """Return what answers at each path; `holder` finds the pass of a browser."""
+        """Return the handler for each label route. `holder` looks up a request's session."""
 
         async def scanned(request: Request) -> Response:
             return await self.answer(request, holder(request))
@@ -138,7 +153,11 @@ class ScannedPages:
         return dict.fromkeys(ON_THINGS, scanned)
 
     async def answer(self, request: Request, holder: BrowserSession | None) -> Response:
-        """Return the page of a thing, or the list of what can be found about it."""
+        """Respond to a label scan with the item's public page, or with a linkset on request.
+
+        The signed-in owner is redirected to the item's own page. Other clients are rate limited.
+        The status is 404 if the item is unknown or its owner shares nothing.
+        """
         lives_here = holder is not None and holder.scope == "whole"
         caller = request.client.host if request.client else ""
         if not lives_here and not self._rates.take(caller, time.monotonic()):
@@ -203,7 +222,7 @@ def _repair(event: dict[str, Any], when: str) -> dict[str, str]:
 
 
 def _links(anchor: str, shown: Json) -> Json:
-    """Return where each part of the page is, the page itself first."""
+    """Return a linkset for an item's public page and its sections, the page itself first."""
     name = (shown.get("name") or {}).get("name", "")
     links = [WebLink("pip", anchor, name or _("This has an owner"), "text/html")]
     if "recalls" in shown:
@@ -220,13 +239,16 @@ _LABEL_PATHS: Final[list[Path]] = [
 
 
 _AT_A_GLANCE: Final = 12
-"""Things among which nobody searches."""
+"""Maximum number of items for which the inventory list has no search box or room filter."""
 _SOON_MS: Final = 3 * 24 * 3600 * 1000
-"""When the first page says that something is no longer good: early enough to use it."""
+"""Milliseconds before its best-before time that an item appears on the start page.
+
+Three days are early enough to use it up.
+"""
 
 
 class Shelf(NamedTuple):
-    """A place at home, "" for none, and what lies there."""
+    """The items stored in one room, for the inventory list. `room` is "" if it is unknown."""
 
     room: str
     things: Sequence[KeptThing]
@@ -256,7 +278,7 @@ async def _at_home(visit: RequestContext) -> Markup:
 
 
 def _room(thing: dict[str, Any]) -> str:
-    """Return where a thing lies, the widest part."""
+    """Return the broadest part of an item's storage location, capitalised, or "" for none."""
     room: str = next(iter(thing["notes"].get("place", ())), "")
     return room[:1].upper() + room[1:]
 
@@ -266,7 +288,10 @@ def _good_until_ms(thing: dict[str, Any]) -> int:
 
 
 def _is_asked(thing: dict[str, Any], asked: str, room: str) -> bool:
-    """Tell whether all words of a search stand in a thing's name, maker, place, tags or notes."""
+    """Return whether an item matches the room filter and contains every word of the search.
+
+    The name, brand, model, serial number, GTIN, location, tags and notes are searched.
+    """
     product, notes = thing["product"] or {}, thing["notes"]
     said = (
         *(product.get(name) or "" for name in ("name", "brand", "model", "serial", "gtin")),
@@ -279,7 +304,7 @@ def _is_asked(thing: dict[str, Any], asked: str, room: str) -> bool:
 
 
 def _shelves(things: Sequence[KeptThing]) -> list[Shelf]:
-    """Return things by where they lie; those of which that is not known stand last."""
+    """Group items by room, sorted by name. Items without a location come last."""
     rooms = sorted({one.room for one in things}, key=lambda room: (not room, folded(room)))
     return [
         Shelf(room, sorted((one for one in things if one.room == room), key=_by_name))
@@ -292,13 +317,13 @@ def _by_name(thing: KeptThing) -> str:
 
 
 async def _year(visit: RequestContext) -> Markup:
-    """Show the way to this year's picture, if there is anything in it."""
+    """Render a link to the yearly summary, or nothing if the inventory is empty."""
     kept = (await visit.node.feature(ItemsFeature).every())["things"]
     return visit.piece("year_now") if kept else Markup()
 
 
 async def _soon(visit: RequestContext) -> list[SoonRow]:
-    """Return the things at home that are good for some days only."""
+    """Return a start page row for each item that expires within the next three days."""
     things = (await visit.node.feature(ItemsFeature).every(ends_ms=visit.now_ms + _SOON_MS))[
         "things"
     ]
@@ -311,13 +336,13 @@ async def _soon(visit: RequestContext) -> list[SoonRow]:
 
 
 async def _got(visit: RequestContext, trade: dict[str, Any]) -> Markup:
-    """Show where among one's things is what a trade has brought, or how it comes there."""
+    """Render a link to the item that a trade brought, or the way to add it to the inventory."""
     got = await got_thing(visit, trade)
     return Markup() if got is None else visit.piece("trade_got", visit=visit, got=got, trade=trade)
 
 
 async def _own_offer(visit: RequestContext, lot: dict[str, Any]) -> Markup:
-    """Show the way to the thing at home that an own offer is about."""
+    """Render a link from one of the user's offers to the inventory item that it refers to."""
     if not (entry := lot.get("thing")):
         return Markup()
     (thing, *_) = visit.node.entries.entry(entry)["facts"]
@@ -325,7 +350,10 @@ async def _own_offer(visit: RequestContext, lot: dict[str, Any]) -> Markup:
 
 
 async def _history(visit: RequestContext, lot: dict[str, Any], owner: str) -> dict[str, Any] | None:
-    """Return what has happened to the thing on offer; `_cautions` warns of it."""
+    """Render an offered item's history, or return None if the offer refers to no item.
+
+    Warnings about the item are rendered separately, by `_cautions`.
+    """
     if not lot.get("thing"):
         return None
     history, path = await history_of(visit, lot), f"/thing/{lot['id']}"
@@ -336,7 +364,7 @@ async def _history(visit: RequestContext, lot: dict[str, Any], owner: str) -> di
 
 
 async def _cautions(visit: RequestContext, lot: dict[str, Any]) -> Markup:
-    """Show above the question for a thing what speaks against it, and who has signed what."""
+    """Render an offered item's warnings and provenance above the form that requests it."""
     if lot["side"] != "offer" or not (lot.get("thing") or lot.get("gtin")):
         return Markup()
     history = await history_of(visit, lot)

@@ -1,4 +1,7 @@
-"""Maps that outlive a restart: read and changed in memory, and on disk once `save` returns."""
+"""Persistent key-value maps, and serialised access to small side databases.
+
+The maps are read and changed in memory. Changes are durable once `KeptMaps.save` returns.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +23,10 @@ log = logging.getLogger(__name__)
 
 
 class KeptMaps:
-    """The maps in one file.
+    """A set of named key-value maps that are persisted in one database file.
 
     Args:
-        path: the file; None keeps them in memory.
+        path: the database file. None keeps the maps in memory only.
     """
 
     def __init__(self, path: Path | None) -> None:
@@ -41,14 +44,15 @@ class KeptMaps:
             self._store.close()
 
     def map(self, name: str, kind: type[V], most: int) -> KeptMap[V]:
-        """Return the map of that name, as it was saved last, but for values that cannot be read.
+        """Load a named map as it was last saved. Call this only once per name.
 
-        A node that runs then sets the file aside, whole, and goes on with a copy without them.
+        Values that cannot be decoded are logged and skipped. If the node runs in this process, the
+        file is then set aside intact and replaced by a copy without those values.
 
         Args:
-            name: of this map in the file.
-            kind: of its values, as msgspec knows it.
-            most: how many values it holds; the oldest goes first.
+            name: the name of the map in the file.
+            kind: the type of the values, for msgspec.
+            most: the maximum number of values. The oldest is evicted first.
         """
         decode, values = msgspec.msgpack.Decoder(kind).decode, dict[bytes, V]()
         wrong: dict[Place, None] = {}
@@ -75,15 +79,15 @@ class KeptMaps:
             self._changes[place] = value
 
     async def save(self) -> None:
-        """Return when all changes up to now are on disk.
+        """Write all pending changes to disk.
 
         Raises:
-            LocalError: the disk; they are written with the next ones.
+            LocalError: the write failed. The changes stay pending for the next call.
         """
         store = self._store
         if store is None:
             return
-        # What has begun is finished, even if nobody waits for it any longer.
+        # Finish the write even if the caller is cancelled.
         with trio.CancelScope(shield=True):
             async with self._writing:
                 if not self._changes:
@@ -96,7 +100,7 @@ class KeptMaps:
                     raise
 
     async def try_save(self) -> None:
-        """Save; a failure is logged, and what is not on disk goes there with the next change."""
+        """Save like `save`, but log a failure instead of raising. The next save retries."""
         try:
             await self.save()
         except LocalError as error:
@@ -104,7 +108,7 @@ class KeptMaps:
 
 
 def _opened(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:
-    """Return a store and what is in it, by name and key."""
+    """Open a store and return it with its contents, by map name and key."""
     store = ValueStore(path)
     try:
         return store, store.every()
@@ -114,7 +118,7 @@ def _opened(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:
 
 
 class KeptMap(Generic[V]):
-    """Values by key, in the order in which they came."""
+    """A bounded, insertion-ordered map whose changes are persisted by `KeptMaps.save`."""
 
     def __init__(
         self, values: dict[bytes, V], most: int, change: Callable[[bytes, bytes | None], None]
@@ -133,7 +137,7 @@ class KeptMap(Generic[V]):
         return self._values.get(key)
 
     def items(self) -> ItemsView[bytes, V]:
-        """Return keys and values, the oldest first."""
+        """Return a view of the keys and values, oldest first."""
         return self._values.items()
 
     def put(self, key: bytes, value: V) -> None:
@@ -143,21 +147,21 @@ class KeptMap(Generic[V]):
             self.drop(next(iter(self._values)))
 
     def drop(self, key: bytes) -> None:
-        """Keep a value no longer."""
+        """Remove a key, if it is present."""
         if self._values.pop(key, None) is not None:
             self._change(key, None)
 
 
-# Use of a small database of this home's own, beside the ledger.
+# Access to a small local database that is separate from the ledger.
 
 T = TypeVar("T")
 
 
 class StoreAccess:
-    """Lets one after the other use a store, in a thread so that the node goes on meanwhile.
+    """Runs operations on a store one at a time, in a worker thread so the node is not blocked.
 
     Args:
-        path: the store's file; one in memory (None) is used at once.
+        path: the store's file. If None, the store is in memory and operations run inline.
     """
 
     def __init__(self, path: Path | None) -> None:
@@ -165,7 +169,10 @@ class StoreAccess:
         self._turn = trio.Lock()
 
     async def do(self, work: Callable[[], T]) -> T:
-        """Return what `work` makes of the store. What has begun is finished, even if cancelled."""
+        """Run `work` with exclusive access to the store and return its result.
+
+        The call is shielded from cancellation, so the work always completes.
+        """
         if not self._is_on_disk:
             return work()
         found: list[T] = []
