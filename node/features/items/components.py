@@ -57,7 +57,7 @@ class KeepingParts:
     def __init__(self, service: Service, recalls: Recalls) -> None:
         node, home = service.participant, Home(service.home)
         self.things = things = OwnThings(home.things_path, node.chains)
-        things.on_changed(lambda one: node.events.tell(thing_changed(one.id)))
+        things.on_changed(lambda item: node.events.tell(thing_changed(item.id)))
         service.at_end.append(things.close)
         service.tasks["the things that change hands"] = ChangingHands(things, node).run
         self.known = ThingJudge(node, things, recalls)
@@ -71,8 +71,8 @@ class KeepingParts:
         service.health.to_keep = NewGoods(node, things).to_keep
         self.documents = ThingDocuments(node, things)
         self.scanned = ScannedThings(node, things, service.passes)
-        asked = PrivateFile(home.facts_path, dict[str, ProductFacts], {})
-        facts = FoodFacts(asked, node.clock)
+        facts_cache = PrivateFile(home.facts_path, dict[str, ProductFacts], {})
+        facts = FoodFacts(facts_cache, node.clock)
         self.codes = ProductCodes(self.documents, facts, service.pictures, home.config)
 
 
@@ -86,36 +86,38 @@ def owned(things: OwnThings, *, gone: bool = False, lost: bool = False) -> list[
     left instead, and `lost` selects only lost items.
     """
     return [
-        _own_thing(one)
-        for one in things.every()
-        if one.is_here is not gone and (one.life.is_lost or not lost)
+        _candidate(item)
+        for item in things.every()
+        if item.is_here is not gone and (item.life.is_lost or not lost)
     ]
 
 
-def _own_thing(one: OwnThing) -> Candidate:
-    product, notes = one.life.product, one.notes
+def _candidate(item: OwnThing) -> Candidate:
+    product, notes = item.life.product, item.notes
     if product is None:
-        return Candidate(one.id.hex(), "owned", "", detail=one.id.hex()[:8])
-    is_single = one.life.amount == 1 and product.unit is Unit.PIECE
+        return Candidate(item.id.hex(), "owned", "", detail=item.id.hex()[:8])
+    is_single = item.life.amount == 1 and product.unit is Unit.PIECE
     details = (
-        "" if is_single else show_amount(TypedAmount(one.life.amount, product.unit)),
+        "" if is_single else show_amount(TypedAmount(item.life.amount, product.unit)),
         ", ".join(notes.place),
         _("serial number {serial}", serial=product.serial) if product.serial else "",
     )
-    said = (product.brand, product.model, product.serial, product.batch, product.category)
+    keywords = (product.brand, product.model, product.serial, product.batch, product.category)
     return Candidate(
-        one.id.hex(),
+        item.id.hex(),
         "owned",
         product.name,
         detail=", ".join(filter(None, details)),
-        more=" ".join((*filter(None, said), *notes.tags, *notes.place)),
+        more=" ".join((*filter(None, keywords), *notes.tags, *notes.place)),
     )
 
 
 # Recently purchased goods: where to find their history, or how to start one.
 
-_GOODS: Final = frozenset({Unit.PIECE, Unit.MILLILITRE, Unit.GRAM, Unit.METRE})
-_NOT_KEPT: Final = frozenset({"food", "services", "rides", "carriage", "plants", "party"})
+_GOODS_UNITS: Final = frozenset({Unit.PIECE, Unit.MILLILITRE, Unit.GRAM, Unit.METRE})
+_UNTRACKED_CATEGORIES: Final = frozenset(
+    {"food", "services", "rides", "carriage", "plants", "party"}
+)
 """Listing categories whose goods are not worth suggesting for the inventory."""
 
 
@@ -130,18 +132,23 @@ def goods_to_keep(node: Participant, things: OwnThings, trade: Trade) -> Json | 
         return None
     since_ms = node.clock() - KEEP_TOLD_S * 1000
     for leg in trade.legs:
-        got = leg.goods_receipt
-        if got is None or got.at_ms < since_ms or leg.to != TAKER or leg.returned is not None:
+        receipt = leg.goods_receipt
+        if (
+            receipt is None
+            or receipt.at_ms < since_ms
+            or leg.to != TAKER
+            or leg.returned is not None
+        ):
             continue
-        said = said_in(node.chains.reader.record(leg.lot))
-        if not isinstance(said, Offer) or lent_s(node.chains, leg) or not _is_kept(said):
+        offer = said_in(node.chains.reader.record(leg.lot))
+        if not isinstance(offer, Offer) or lent_s(node.chains, leg) or not _is_trackable(offer):
             continue
-        thing = _thing_of(things, trade, leg)
-        short = trade.id.hex()[:8] if thing is None else thing.hex()[:8]
+        item_id = _received_item_id(things, trade, leg)
+        short_id = trade.id.hex()[:8] if item_id is None else item_id.hex()[:8]
         return {
-            "name": said.name,
-            "thing": None if thing is None else thing.hex(),
-            "command": f"passby thing {'keep' if thing is None else 'show'} {short}",
+            "name": offer.name,
+            "thing": None if item_id is None else item_id.hex(),
+            "command": f"passby thing {'keep' if item_id is None else 'show'} {short_id}",
         }
     return None
 
@@ -150,13 +157,13 @@ class NewGoods:
     """Tracks recent trades that brought goods, in order to suggest adding them to the inventory."""
 
     def __init__(self, node: Participant, things: OwnThings) -> None:
-        self._find = partial(goods_to_keep, node, things)
+        self._goods_of = partial(goods_to_keep, node, things)
         self._trades: dict[bytes, Trade] = {}
-        node.brought = self._find
-        node.desk.on_trade(self._see)
+        node.brought = self._goods_of
+        node.desk.on_trade(self._on_trade)
 
-    def _see(self, trade: Trade) -> None:
-        if self._find(trade) is not None:
+    def _on_trade(self, trade: Trade) -> None:
+        if self._goods_of(trade) is not None:
             self._trades[trade.id] = trade
             if len(self._trades) > NEW_GOODS_MAX:
                 del self._trades[next(iter(self._trades))]
@@ -167,23 +174,25 @@ class NewGoods:
         The result has the same form as that of `goods_to_keep`.
         """
         for trade in reversed(list(self._trades.values())):
-            found = self._find(trade)
-            if found is not None and found["thing"] is None:
-                return found
+            goods = self._goods_of(trade)
+            if goods is not None and goods["thing"] is None:
+                return goods
         return None
 
 
-def _is_kept(offer: Offer) -> bool:
-    return offer.unit in _GOODS and offer.category.partition("/")[0] not in _NOT_KEPT
+def _is_trackable(offer: Offer) -> bool:
+    return (
+        offer.unit in _GOODS_UNITS and offer.category.partition("/")[0] not in _UNTRACKED_CATEGORIES
+    )
 
 
-def _thing_of(things: OwnThings, trade: Trade, leg: Leg) -> bytes | None:
+def _received_item_id(things: OwnThings, trade: Trade, leg: Leg) -> bytes | None:
     """Return the id of the inventory item that a leg of a trade brought, or None."""
     source = f"trade {trade.id.hex()}"
-    came_by = leg.handover.id if leg.handover is not None else b""
-    brought = things.brought_by(came_by) if came_by else []
-    found = things.from_source(source) or next(iter(brought), None)
-    return None if found is None else found.id
+    handover_id = leg.handover.id if leg.handover is not None else b""
+    received = things.brought_by(handover_id) if handover_id else []
+    item = things.from_source(source) or next(iter(received), None)
+    return None if item is None else item.id
 
 
 # Ownership transfer: how a handover changes the inventories of the seller and the buyer.
@@ -206,21 +215,21 @@ class ChangingHands:
         self._histories = node.part(Histories)
         self._chains = node.chains
         self._waiting: dict[bytes, Trade] = {}
-        self._news = trio.Event()
+        self._wakeup = trio.Event()
         self._histories.own = things.history
         node.prepare = lambda drafts: name_things(drafts, things, node.chains)
         node.desk.on_trade(self.see_trade)
 
     def see_trade(self, trade: Trade) -> None:
         """Queue an updated trade for processing if one of its handovers involves an item."""
-        if any(leg.handover is not None and _names_a_thing(leg) for leg in trade.legs):
+        if any(leg.handover is not None and _refers_to_item(leg) for leg in trade.legs):
             self._waiting[trade.id] = trade
-            self._news.set()
+            self._wakeup.set()
 
     async def run(self) -> None:
         """Record the handovers of queued trades, retrying unfinished ones, until cancelled."""
         while True:
-            self._news = trio.Event()
+            self._wakeup = trio.Event()
             for trade in list(self._waiting.values()):
                 try:
                     if await self._settle(trade) and self._waiting.get(trade.id) is trade:
@@ -232,59 +241,61 @@ class ChangingHands:
                     log.exception("a bug in what trade %s has brought", trade.id.hex())
                     self._waiting.pop(trade.id, None)
             with trio.move_on_after(HISTORY_ASKED_AGAIN_S if self._waiting else float("inf")):
-                await self._news.wait()
+                await self._wakeup.wait()
 
     async def _settle(self, trade: Trade) -> bool:
         """Record a trade's handovers and returns. Return False if a history is still missing."""
         me, is_done = self._chains.author, True
         for leg in trade.legs:
-            if leg.offer is None or leg.handover is None or not _names_a_thing(leg):
+            if leg.offer is None or leg.handover is None or not _refers_to_item(leg):
                 continue
             if leg.lister == me:
-                await self._gone(leg.offer, leg.handover)
-            last = _last_leg(trade, leg)
-            if trade.taker == me and last is not None and last.handover is not None:
-                if last.returned is not None:
-                    await self._went_back(last.handover, last.returned)
+                await self._record_sale(leg.offer, leg.handover)
+            final_leg = _last_leg(trade, leg)
+            if trade.taker == me and final_leg is not None and final_leg.handover is not None:
+                if final_leg.returned is not None:
+                    await self._record_return(final_leg.handover, final_leg.returned)
                 else:
                     amount = uint_fact(leg.handover, 1)
-                    is_done &= await self._came(leg.offer, last.handover, amount)
+                    is_done &= await self._record_receipt(leg.offer, final_leg.handover, amount)
             elif leg.lister == me and leg.returned is not None:
-                is_done &= await self._came(leg.offer, leg.returned, uint_fact(leg.returned, 1))
+                is_done &= await self._record_receipt(
+                    leg.offer, leg.returned, uint_fact(leg.returned, 1)
+                )
         return is_done
 
-    async def _gone(self, offer: Entry, handover: Entry) -> None:
-        named = self._chains.reader.record(offer.body.refs[0])
-        lives = [] if named is None else await self._things.named_by(named.entry)
-        await self._leave(lives, handover)
+    async def _record_sale(self, offer: Entry, handover: Entry) -> None:
+        item_record = self._chains.reader.record(offer.body.refs[0])
+        items = [] if item_record is None else await self._things.named_by(item_record.entry)
+        await self._deduct(items, handover)
 
-    async def _went_back(self, came_by: Entry, handover: Entry) -> None:
+    async def _record_return(self, came_by: Entry, handover: Entry) -> None:
         """Record that the items received by the handover `came_by` have been given back."""
-        await self._leave(self._things.brought_by(came_by.id), handover)
+        await self._deduct(self._things.brought_by(came_by.id), handover)
 
-    async def _leave(self, lives: Sequence[OwnThing], handover: Entry) -> None:
+    async def _deduct(self, items: Sequence[OwnThing], handover: Entry) -> None:
         """Deduct a handover's amount from the given items, as far as their quantities allow.
 
         Does nothing if the handover is already recorded in the history of one of the items.
         """
-        for one in lives:
-            steps = await self._things.steps_of(one.number)
+        for item in items:
+            steps = await self._things.steps_of(item.number)
             if any(handover.id in step.event.refs for step in steps):
                 return
-        left = uint_fact(handover, 1)
-        for one in lives:
-            amount = min(left, one.life.amount)
+        remaining = uint_fact(handover, 1)
+        for item in items:
+            amount = min(remaining, item.life.amount)
             if amount:
                 await self._things.happened(
-                    one,
+                    item,
                     Happened.HANDED_ON,
                     amount=amount,
                     at_ms=handover.at_ms,
                     refs=(handover.id,),
                 )
-                left -= amount
+                remaining -= amount
 
-    async def _came(self, offer: Entry, handover: Entry, amount: int) -> bool:
+    async def _record_receipt(self, offer: Entry, handover: Entry, amount: int) -> bool:
         """Add a received item to the inventory with its history. Return False to retry later.
 
         A retry is needed if no peer supplies the history now. An item whose history is invalid, or
@@ -292,20 +303,25 @@ class ChangingHands:
         """
         if self._things.was_erased(handover.id):
             return True
-        brought = {one.number for one in self._things.brought_by(handover.id)}
-        if brought and (named := self._chains.reader.record(offer.body.refs[0])) is not None:
+        received_rows = {item.number for item in self._things.brought_by(handover.id)}
+        if (
+            received_rows
+            and (item_record := self._chains.reader.record(offer.body.refs[0])) is not None
+        ):
             # One handover by a carrier can deliver several items.
-            brought &= {one.number for one in await self._things.named_by(named.entry)}
-        if brought:
+            received_rows &= {
+                item.number for item in await self._things.named_by(item_record.entry)
+            }
+        if received_rows:
             return True
         try:
-            found = await self._histories.get(offer.body.refs[0], offer.author)
+            result = await self._histories.get(offer.body.refs[0], offer.author)
         except RemoteError as error:
             log.warning("a thing came with a false history, which is not kept: %s", error)
             return True
-        if found is None:
+        if result is None:
             return False
-        history, checked = found
+        history, checked = result
         salt = self._chains.draw(SALT_BYTES)
         step = next_step(
             checked.life.head,
@@ -316,37 +332,37 @@ class ChangingHands:
             amount=min(amount, checked.life.amount),
             refs=(handover.id,),
         )
-        shown = {entry.id: entry for entry in (history.thing, *history.entries)}
-        shown |= {entry.id: entry for entry in self._evidence(handover)}
-        former = self._things.get(checked.life.thing)
-        notes = self._seen(offer) if former is None else former.notes
+        evidence = {entry.id: entry for entry in (history.thing, *history.entries)}
+        evidence |= {entry.id: entry for entry in self._evidence(handover)}
+        existing = self._things.get(checked.life.thing)
+        notes = self._notes_from_offer(offer) if existing is None else existing.notes
         await self._things.keep(
-            (*history.steps, step), list(shown.values()), notes, history.openings
+            (*history.steps, step), list(evidence.values()), notes, history.openings
         )
         return True
 
-    def _seen(self, offer: Entry) -> ThingNotes:
+    def _notes_from_offer(self, offer: Entry) -> ThingNotes:
         """Return the initial notes for a purchased item, which hold the photos from its offer."""
-        said = said_in(self._chains.reader.record(offer.id))
-        pictures = said.pictures if isinstance(said, Offer) else ()
+        payload = said_in(self._chains.reader.record(offer.id))
+        pictures = payload.pictures if isinstance(payload, Offer) else ()
         return ThingNotes(pictures=tuple(picture.hex() for picture in pictures))
 
     def _evidence(self, handover: Entry) -> Iterator[Entry]:
         """Yield the ledger entries that prove that a handover delivered an item to the user."""
         reader = self._chains.reader
 
-        def held(entry: bytes) -> Entry | None:
+        def entry_by_id(entry: bytes) -> Entry | None:
             record = reader.record(entry)
             return None if record is None else record.entry
 
-        def at(author: bytes, seq: int) -> Entry | None:
+        def entry_at(author: bytes, seq: int) -> Entry | None:
             record = reader.record_at(author, seq)
             return None if record is None else record.entry
 
-        yield from evidence_for((handover.id,), held, at)
+        yield from evidence_for((handover.id,), entry_by_id, entry_at)
 
 
-def _names_a_thing(leg: Leg) -> bool:
+def _refers_to_item(leg: Leg) -> bool:
     """Return whether a leg's offer refers to an item, whose ownership passes with the goods."""
     return leg.offer is not None and bool(leg.offer.body.refs)
 
@@ -392,23 +408,23 @@ async def _name(draft: Draft, things: OwnThings, chains: Chains) -> Draft:
     person_of = chains.reader.person_of
     if person_of(record.entry.author) != person_of(chains.author):
         raise RefusedError("This thing is somebody else's.", "`passby thing list` shows yours.")
-    lives = await things.named_by(record.entry)
-    thing = next((one for one in lives if one.is_here), None)
-    if thing is None:
+    items = await things.named_by(record.entry)
+    item = next((candidate for candidate in items if candidate.is_here), None)
+    if item is None:
         return replace(draft, refs=())
-    product = thing.life.product
+    product = item.life.product
     if product and draft.payload and decode_payload(draft.payload, Offer).unit != product.unit:
         raise UsageError(
             "This thing is measured otherwise than you offer it.",
             "Offer it as it is written down, or without its history.",
         )
-    if isinstance(draft.move, OpenStock) and draft.move.amount > thing.life.amount:
+    if isinstance(draft.move, OpenStock) and draft.move.amount > item.life.amount:
         return replace(draft, refs=())
-    if record.entry.author == chains.author and record.entry.body.refs == things.origin(thing.life):
+    if record.entry.author == chains.author and record.entry.body.refs == things.origin(item.life):
         return draft
     # Clear the idempotency key: it belongs to the offer, which this entry does not complete.
     token = CALL.set("")
     try:
-        return replace(draft, refs=(await things.publish(thing),))
+        return replace(draft, refs=(await things.publish(item),))
     finally:
         CALL.reset(token)

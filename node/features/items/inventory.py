@@ -51,9 +51,9 @@ THINGS_MAX: Final = 100_000
 """Maximum number of items in an inventory, at 1 kB of memory each: a shop, or ten households."""
 
 __all__ = ["BY_PERSON", "OwnThing", "OwnThings", "lived"]
-_PICTURE: Final = re.compile(r"[0-9a-f]{88}")
+_PHOTO_REF: Final = re.compile(r"[0-9a-f]{88}")
 """Matches the reference to a photo stored on this node: its hash and sketch, in hex."""
-_ID: Final = re.compile(r"[0-9a-f]{64}")
+_FULL_ID: Final = re.compile(r"[0-9a-f]{64}")
 T = TypeVar("T")
 _pack: Final = msgspec.msgpack.Encoder().encode
 _unpack: Final = msgspec.msgpack.Decoder(ThingNotes).decode
@@ -76,12 +76,12 @@ class OwnThings:
 
     def __init__(self, path: Path | None, chains: Chains) -> None:
         self._store, things = open_lives(path, _own)
-        self._use = StoreAccess(path).do
+        self._run_in_store = StoreAccess(path).do
         self._chains = chains
-        self._writing = trio.Lock()
+        self._write_lock = trio.Lock()
         """Lock held from reading an item's state until the resulting change is on disk."""
-        self._things = ThingIndex(things)
-        self._erased = self._store.erased()
+        self._index = ThingIndex(things)
+        self._deleted_handovers = self._store.erased()
         self.on_changed = Callbacks[Callable[[OwnThing], None]]()
         """Callbacks that are called with each added or changed item, once it is on disk."""
 
@@ -92,20 +92,20 @@ class OwnThings:
 
     def every(self) -> Iterator[OwnThing]:
         """Return an iterator over all items, including those that are gone, oldest first."""
-        return iter(list(self._things))
+        return iter(list(self._index))
 
     def by_source(self) -> Mapping[str, OwnThing]:
         """Return the items that have a source id, such as imported items, keyed by that id."""
-        return {one.source: one for one in self._things if one.source}
+        return {item.source: item for item in self._index if item.source}
 
     def photos(self) -> set[bytes]:
         return {
-            bytes.fromhex(named[: 2 * HASH_BYTES])
-            for one in self._things
-            if one.is_here
-            for named in one.notes.pictures
+            bytes.fromhex(picture[: 2 * HASH_BYTES])
+            for item in self._index
+            if item.is_here
+            for picture in item.notes.pictures
             # Imported notes can hold file names, which are not stored photos.
-            if _PICTURE.fullmatch(named)
+            if _PHOTO_REF.fullmatch(picture)
         }
 
     def get(self, thing: bytes) -> OwnThing | None:
@@ -114,20 +114,20 @@ class OwnThings:
         An item that left and came back is stored several times. The copy that is still in the
         inventory is preferred, then the newest.
         """
-        found = [one for one in self._things.led_to_by(thing) if one.id == thing]
-        return max(found, key=lambda one: (one.is_here, one.number), default=None)
+        matches = [item for item in self._index.led_to_by(thing) if item.id == thing]
+        return max(matches, key=lambda item: (item.is_here, item.number), default=None)
 
     def brought_by(self, handover: bytes) -> list[OwnThing]:
         """Return the items received by a handover, including portions split off them since."""
-        return [one for one in self._things.led_to_by(handover) if one.life.came_by == handover]
+        return [item for item in self._index.led_to_by(handover) if item.life.came_by == handover]
 
     def from_source(self, source: str) -> OwnThing | None:
         """Return the item with the given source id, or None if there is none."""
-        return next((one for one in self._things.led_to_by(source) if source), None)
+        return next((item for item in self._index.led_to_by(source) if source), None)
 
     def was_erased(self, handover: bytes) -> bool:
         """Return whether the user has deleted an item that was received by this handover."""
-        return handover in self._erased
+        return handover in self._deleted_handovers
 
     def find(self, text: str) -> OwnThing:
         """Return the item whose hex id starts with `text`.
@@ -135,17 +135,17 @@ class OwnThings:
         Raises:
             RefusedError: no item matches, or more than one does.
         """
-        known = self.get(bytes.fromhex(text)) if _ID.fullmatch(text) else None
-        found = (
-            {known.id}
-            if known is not None
-            else {one.id for one in self._things if one.id.hex().startswith(text.lower())}
+        exact = self.get(bytes.fromhex(text)) if _FULL_ID.fullmatch(text) else None
+        matching_ids = (
+            {exact.id}
+            if exact is not None
+            else {one.id for one in self._index if one.id.hex().startswith(text.lower())}
         )
-        one = self.get(found.pop()) if len(found) == 1 and text else None
+        one = self.get(matching_ids.pop()) if len(matching_ids) == 1 and text else None
         if one is None:
             raise RefusedError(
                 _("More than one thing begins with {text}.", text=text)
-                if found
+                if matching_ids
                 else _("You have no thing {text}.", text=text),
                 "`passby thing list` shows what you have.",
             )
@@ -156,12 +156,12 @@ class OwnThings:
         return await self.steps_of(thing.number)
 
     async def steps_of(self, number: int) -> list[LifeStep]:
-        return await self._use(lambda: self._store.steps(number))
+        return await self._run_in_store(lambda: self._store.steps(number))
 
     async def shown(self, thing: OwnThing) -> list[Entry]:
         """Return the ledger entries that prove an item's ownership and its serial number."""
-        kept = await self._use(lambda: self._store.whole(thing.number))
-        entries = {entry.id: entry for entry in kept.shown}
+        stored = await self._run_in_store(lambda: self._store.whole(thing.number))
+        entries = {entry.id: entry for entry in stored.shown}
         self._add_mint(thing, entries)
         return list(entries.values())
 
@@ -171,11 +171,15 @@ class OwnThings:
         Each is an event id with the time of publication in Unix milliseconds. It proves that the
         event and all earlier events existed by that time.
         """
-        found = await self.shown(thing)
-        own = self._chains.reader.record(thing.published) if thing.published else None
-        named = [*found, *(() if own is None else (own.entry,))]
+        evidence = await self.shown(thing)
+        own_record = self._chains.reader.record(thing.published) if thing.published else None
+        entries = [*evidence, *(() if own_record is None else (own_record.entry,))]
         return sorted(
-            {(thing_head(one), one.at_ms) for one in named if one.body.type == EntryType.THING},
+            {
+                (thing_head(entry), entry.at_ms)
+                for entry in entries
+                if entry.body.type == EntryType.THING
+            },
             key=lambda proof: proof[1],
         )
 
@@ -189,7 +193,9 @@ class OwnThings:
         The histories are loaded one at a time. For an on-disk store, `work` runs in a worker
         thread.
         """
-        return await self._use(lambda: work((one, self._store.steps(one.number)) for one in things))
+        return await self._run_in_store(
+            lambda: work((item, self._store.steps(item.number)) for item in things)
+        )
 
     async def history(self, entry: bytes) -> bytes | None:
         """Return the encoded item history for one of the user's item entries, to send to peers.
@@ -201,26 +207,28 @@ class OwnThings:
         person_of = self._chains.reader.person_of
         if record is None or person_of(record.entry.author) != person_of(self._chains.author):
             return None
-        said = record.entry
-        if said.body.type != EntryType.THING:
+        item_entry = record.entry
+        if item_entry.body.type != EntryType.THING:
             return None
-        head = thing_head(said)
-        for number in await self._use(lambda: self._store.with_event(head)):
-            kept = await self._use(partial(self._store.whole, number))
-            upto = next((at for at, step in enumerate(kept.steps, 1) if step.id == head), 0)
-            thing = self._things.get(number)
-            if thing is None or not upto:
+        head = thing_head(item_entry)
+        for number in await self._run_in_store(lambda: self._store.with_event(head)):
+            stored = await self._run_in_store(partial(self._store.whole, number))
+            length = next(
+                (position for position, step in enumerate(stored.steps, 1) if step.id == head), 0
+            )
+            item = self._index.get(number)
+            if item is None or not length:
                 continue  # deleted in the meantime
-            entries = {entry.id: entry for entry in kept.shown}
-            openings = [*kept.openings, *self._own_devices(said, entries)]
-            self._add_mint(thing, entries)
-            shown = list(entries.values())
+            entries = {entry.id: entry for entry in stored.shown}
+            openings = [*stored.openings, *self._device_openings(item_entry, entries)]
+            self._add_mint(item, entries)
+            evidence = list(entries.values())
             # Withhold who got other portions, and for how much, from the recipient of this one.
             steps = [
                 step.withheld() if step.event.kind is Happened.HANDED_ON else step
-                for step in kept.steps[:upto]
+                for step in stored.steps[:length]
             ]
-            return encode_history(ThingHistory(steps, said, shown, openings))
+            return encode_history(ThingHistory(steps, item_entry, evidence, openings))
         return None
 
     async def named_by(self, entry: Entry) -> list[OwnThing]:
@@ -228,29 +236,29 @@ class OwnThings:
 
         There are several if the item was passed on and came back, or if a portion was split off.
         """
-        numbers = await self._use(lambda: self._store.with_event(thing_head(entry)))
-        return [one for number in numbers if (one := self._things.get(number)) is not None]
+        rows = await self._run_in_store(lambda: self._store.with_event(thing_head(entry)))
+        return [item for row in rows if (item := self._index.get(row)) is not None]
 
-    def _add_mint(self, thing: OwnThing, entries: dict[bytes, Entry]) -> None:
+    def _add_mint(self, item: OwnThing, entries: dict[bytes, Entry]) -> None:
         """Add the mint entry that proves an item's serial number to `entries`, if it is stored."""
-        minted = thing.life.product.minted if thing.life.product else None
+        minted = item.life.product.minted if item.life.product else None
         record = None if minted is None else self._chains.reader.record(minted.mint)
         if record is not None:
             entries.setdefault(record.entry.id, record.entry)
 
-    def _own_devices(self, thing: Entry, entries: dict[bytes, Entry]) -> Iterator[bytes]:
+    def _device_openings(self, item_entry: Entry, entries: dict[bytes, Entry]) -> Iterator[bytes]:
         """Yield certificate openings that link this device to the one that received an item.
 
         They are needed only if another of the user's devices received the item. The genesis entries
         of both devices are added to `entries`.
         """
-        came_by = entries.get(thing.body.refs[0]) if thing.body.refs else None
-        if came_by is None or came_by.body.type != EntryType.HANDOVER:
+        handover = entries.get(item_entry.body.refs[0]) if item_entry.body.refs else None
+        if handover is None or handover.body.type != EntryType.HANDOVER:
             return
-        promised = entries.get(came_by.body.refs[2])
-        if promised is None or promised.author == thing.author:
+        commitment = entries.get(handover.body.refs[2])
+        if commitment is None or commitment.author == item_entry.author:
             return
-        for device in (promised.author, thing.author):
+        for device in (commitment.author, item_entry.author):
             genesis = self._chains.reader.record_at(device, 1)
             opening = opening_of(genesis)
             if genesis is not None and opening is not None:
@@ -272,9 +280,9 @@ class OwnThings:
                 _("At most {most} things are added at once.", most=THINGS_ADDED_MAX),
                 "Split the file.",
             )
-        if len(self._things) + len(drafts) > THINGS_MAX:
+        if len(self._index) + len(drafts) > THINGS_MAX:
             raise RefusedError(_("A home keeps at most {most} things.", most=THINGS_MAX))
-        async with self._writing:
+        async with self._write_lock:
             changes = []
             for draft in drafts:
                 changes.append(self._begun(draft))
@@ -324,19 +332,21 @@ class OwnThings:
             at_ms: the time of the event in Unix milliseconds, or None for now.
             refs: the ids of related ledger entries and items.
         """
-        async with self._writing:
-            now = self._now(thing)
+        async with self._write_lock:
+            current = self._now(thing)
             if kind in LEAVING and not amount and kind is not Happened.USED:
-                amount = now.life.amount
+                amount = current.life.amount
             # The event limit does not apply to final events or to those that record a handover.
-            if kind in BY_PERSON and not refs and amount != now.life.amount:
-                check_room(1 + await self._use(lambda: self._store.length(now.number)))
+            if kind in BY_PERSON and not refs and amount != current.life.amount:
+                check_room(1 + await self._run_in_store(lambda: self._store.length(current.number)))
             at_ms = self._chains.now_ms() if at_ms is None else at_ms
-            said = said or (now.life.product if kind in DESCRIBING else Detail())
+            said = said or (current.life.product if kind in DESCRIBING else Detail())
             step = make_step(
-                now.life.head, at_ms, kind, said or Detail(), self._chains.draw, amount, refs
+                current.life.head, at_ms, kind, said or Detail(), self._chains.draw, amount, refs
             )
-            change = LifeChange(number=now.number, life=lived([step], now.life), steps=[step])
+            change = LifeChange(
+                number=current.number, life=lived([step], current.life), steps=[step]
+            )
             return (await self._write([change]))[0]
 
     async def take_back(self, thing: OwnThing) -> OwnThing:
@@ -346,17 +356,22 @@ class OwnThings:
             RefusedError: the event has been published, or the node recorded it rather than the
                 user.
         """
-        async with self._writing:
-            now = self._now(thing)
-            steps = await self.steps_of(now.number)
-            held = self._chains.reader.record(now.published) if now.published else None
-            is_told = held is not None and thing_head(held.entry) == now.life.head
+        async with self._write_lock:
+            current = self._now(thing)
+            steps = await self.steps_of(current.number)
+            published_record = (
+                self._chains.reader.record(current.published) if current.published else None
+            )
+            is_published = (
+                published_record is not None
+                and thing_head(published_record.entry) == current.life.head
+            )
             last = steps[-1].event
-            if is_told or last.kind not in BY_PERSON or last.refs:
+            if is_published or last.kind not in BY_PERSON or last.refs:
                 raise RefusedError("This cannot be taken back any more.")
             life = lived(steps[:-1], None)
-            await self._use(lambda: self._store.take_back(now.number, life))
-            return self._changed(now._replace(life=life))
+            await self._run_in_store(lambda: self._store.take_back(current.number, life))
+            return self._changed(current._replace(life=life))
 
     async def split(self, thing: OwnThing, amount: int) -> OwnThing:
         """Split `amount` off an item, as into another bottle, and return the new item.
@@ -364,28 +379,40 @@ class OwnThings:
         Raises:
             UsageError: `amount` is not positive or not less than the item's quantity.
         """
-        async with self._writing:
-            now, at_ms, salt = self._now(thing), self._chains.now_ms(), self._chains.draw
-            if not 0 < amount < now.life.amount:
+        async with self._write_lock:
+            current, at_ms, salt = self._now(thing), self._chains.now_ms(), self._chains.draw
+            if not 0 < amount < current.life.amount:
                 raise UsageError("Only part of what is there can be put by itself.")
-            before = await self._use(lambda: self._store.whole(now.number))
-            off = make_step(now.life.head, at_ms, Happened.SPLIT_OFF, Detail(), salt, amount)
-            left = make_step(
-                now.life.head, at_ms, Happened.SPLIT, Detail(), salt, amount, (off.id,)
+            stored = await self._run_in_store(lambda: self._store.whole(current.number))
+            split_off_step = make_step(
+                current.life.head, at_ms, Happened.SPLIT_OFF, Detail(), salt, amount
             )
-            _, new = await self._write(
+            split_step = make_step(
+                current.life.head,
+                at_ms,
+                Happened.SPLIT,
+                Detail(),
+                salt,
+                amount,
+                (split_off_step.id,),
+            )
+            _, new_item = await self._write(
                 [
-                    LifeChange(number=now.number, life=lived([left], now.life), steps=[left]),
                     LifeChange(
-                        life=lived([off], now.life),
-                        steps=[*before.steps, off],
-                        notes=_pack(now.notes),
-                        shown=before.shown,
-                        openings=before.openings,
+                        number=current.number,
+                        life=lived([split_step], current.life),
+                        steps=[split_step],
+                    ),
+                    LifeChange(
+                        life=lived([split_off_step], current.life),
+                        steps=[*stored.steps, split_off_step],
+                        notes=_pack(current.notes),
+                        shown=stored.shown,
+                        openings=stored.openings,
                     ),
                 ]
             )
-            return new
+            return new_item
 
     async def merge(self, thing: OwnThing, other: OwnThing) -> OwnThing:
         """Merge all of `other` into an item and return the result, which has a new id.
@@ -393,30 +420,48 @@ class OwnThings:
         Raises:
             UsageError: the two are the same item or have different units.
         """
-        async with self._writing:
-            into, gone = self._now(thing), self._now(other)
-            units = {one.life.product.unit if one.life.product else None for one in (into, gone)}
-            if into.id == gone.id or len(units) != 1:
+        async with self._write_lock:
+            target, source = self._now(thing), self._now(other)
+            units = {
+                item.life.product.unit if item.life.product else None for item in (target, source)
+            }
+            if target.id == source.id or len(units) != 1:
                 raise UsageError("Only two things that are measured alike can be put together.")
-            at_ms, salt, amount = self._chains.now_ms(), self._chains.draw, gone.life.amount
-            refs = (gone.id, gone.life.head)
-            more = make_step(into.life.head, at_ms, Happened.MERGED, Detail(), salt, amount, refs)
-            less = make_step(
-                gone.life.head, at_ms, Happened.MERGED_INTO, Detail(), salt, amount, (more.id,)
+            at_ms, salt, amount = self._chains.now_ms(), self._chains.draw, source.life.amount
+            refs = (source.id, source.life.head)
+            merged_step = make_step(
+                target.life.head, at_ms, Happened.MERGED, Detail(), salt, amount, refs
+            )
+            merged_into_step = make_step(
+                source.life.head,
+                at_ms,
+                Happened.MERGED_INTO,
+                Detail(),
+                salt,
+                amount,
+                (merged_step.id,),
             )
             changed, _ = await self._write(
                 [
-                    LifeChange(number=into.number, life=lived([more], into.life), steps=[more]),
-                    LifeChange(number=gone.number, life=lived([less], gone.life), steps=[less]),
+                    LifeChange(
+                        number=target.number,
+                        life=lived([merged_step], target.life),
+                        steps=[merged_step],
+                    ),
+                    LifeChange(
+                        number=source.number,
+                        life=lived([merged_into_step], source.life),
+                        steps=[merged_into_step],
+                    ),
                 ]
             )
             return changed
 
     async def note(self, thing: OwnThing, notes: ThingNotes) -> OwnThing:
-        async with self._writing:
-            now = self._now(thing)
+        async with self._write_lock:
+            current = self._now(thing)
             change = LifeChange(
-                number=now.number, life=now.life, notes=_pack(notes), source=notes.source
+                number=current.number, life=current.life, notes=_pack(notes), source=notes.source
             )
             return (await self._write([change]))[0]
 
@@ -428,7 +473,7 @@ class OwnThings:
         openings: Sequence[bytes] = (),
     ) -> OwnThing:
         """Store a received item with its history, which the caller must have verified."""
-        async with self._writing:
+        async with self._write_lock:
             life = lived(steps, None)
             change = LifeChange(
                 life=life, steps=steps, notes=_pack(notes), shown=shown, openings=openings
@@ -440,17 +485,17 @@ class OwnThings:
 
         The handovers that brought them are remembered, so that the items are not added again.
         """
-        numbers = [one.number for one in things]
-        async with self._writing:
-            came_by = {
-                one.life.came_by
+        numbers = [item.number for item in things]
+        async with self._write_lock:
+            handover_ids = {
+                item.life.came_by
                 for number in numbers
-                if (one := self._things.get(number)) and one.life.came_by
+                if (item := self._index.get(number)) and item.life.came_by
             }
-            await self._use(lambda: self._store.forget(numbers, came_by))
-            self._erased |= came_by
+            await self._run_in_store(lambda: self._store.forget(numbers, handover_ids))
+            self._deleted_handovers |= handover_ids
             for number in numbers:
-                self._things.drop(number)
+                self._index.drop(number)
 
     async def publish(self, thing: OwnThing) -> bytes:
         """Publish the head of an item's history in a ledger entry and return the entry's id.
@@ -462,20 +507,27 @@ class OwnThings:
         Raises:
             RefusedError: nothing is left of the item.
         """
-        async with self._writing:
-            now = self._now(thing)
-            if not now.is_here:
+        async with self._write_lock:
+            current = self._now(thing)
+            if not current.is_here:
                 raise RefusedError("Nothing is left of this thing.")
-            if now.published:
-                held = self._chains.reader.record(now.published)
+            if current.published:
+                published_record = self._chains.reader.record(current.published)
                 # An entry by a previous device stays valid, but this device signs its own.
-                is_own = held is not None and held.entry.author == self._chains.author
-                if held is not None and is_own and thing_head(held.entry) == now.life.head:
-                    return now.published
-            refs = self.origin(now.life)
-            facts = (now.life.thing, now.life.head, now.life.amount)
+                is_own = (
+                    published_record is not None
+                    and published_record.entry.author == self._chains.author
+                )
+                if (
+                    published_record is not None
+                    and is_own
+                    and thing_head(published_record.entry) == current.life.head
+                ):
+                    return current.published
+            refs = self.origin(current.life)
+            facts = (current.life.thing, current.life.head, current.life.amount)
             (record,) = await self._chains.say(lambda _at_ms: [Draft(EntryType.THING, refs, facts)])
-            change = LifeChange(number=now.number, life=now.life, published=record.entry.id)
+            change = LifeChange(number=current.number, life=current.life, published=record.entry.id)
             await self._write([change])
             return record.entry.id
 
@@ -490,33 +542,33 @@ class OwnThings:
 
     def _now(self, thing: OwnThing) -> OwnThing:
         """Return an item's current state by row number, since a merge may have changed its id."""
-        if (now := self._things.get(thing.number)) is None:
+        if (current := self._index.get(thing.number)) is None:
             raise RefusedError("This is not written down any more.")
-        return now
+        return current
 
     async def _write(self, changes: Sequence[LifeChange]) -> list[OwnThing]:
-        """Store changes, update the index and notify subscribers. The caller holds `_writing`."""
-        numbers = await self._use(lambda: self._store.write(changes))
+        """Store changes, update the index and notify subscribers. The caller holds `_write_lock`."""
+        numbers = await self._run_in_store(lambda: self._store.write(changes))
         written = []
         for number, change in zip(numbers, changes, strict=True):
-            before = self._things.get(number)
-            one = OwnThing(
+            previous = self._index.get(number)
+            item = OwnThing(
                 number,
                 change.life,
-                _kept(change.notes, before.notes if before else ThingNotes()),
-                (before.source if before else "") if change.source is None else change.source,
-                (before.published if before else b"")
+                _kept(change.notes, previous.notes if previous else ThingNotes()),
+                (previous.source if previous else "") if change.source is None else change.source,
+                (previous.published if previous else b"")
                 if change.published is None
                 else change.published,
             )
-            written.append(one)
-        return [self._changed(one) for one in written]
+            written.append(item)
+        return [self._changed(item) for item in written]
 
     def _changed(self, thing: OwnThing) -> OwnThing:
         """Put an item that is already on disk into the index, and notify subscribers."""
-        self._things.put(thing)
-        for tell in self.on_changed:
-            tell(thing)
+        self._index.put(thing)
+        for callback in self.on_changed:
+            callback(thing)
         return thing
 
 

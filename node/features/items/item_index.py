@@ -55,48 +55,48 @@ class ThingIndex:
     """An index of items by row number, and by item id, source id or handover id."""
 
     def __init__(self, things: Iterable[OwnThing]) -> None:
-        self._things: dict[int, OwnThing] = {}
-        self._leading: dict[bytes | str, tuple[int, ...]] = {}
-        for one in things:
-            self.put(one)
+        self._by_row: dict[int, OwnThing] = {}
+        self._rows_by_key: dict[bytes | str, tuple[int, ...]] = {}
+        for item in things:
+            self.put(item)
 
     def __len__(self) -> int:
-        return len(self._things)
+        return len(self._by_row)
 
     def __iter__(self) -> Iterator[OwnThing]:
-        return iter(self._things.values())
+        return iter(self._by_row.values())
 
     def get(self, number: int) -> OwnThing | None:
-        return self._things.get(number)
+        return self._by_row.get(number)
 
     def led_to_by(self, what: bytes | str) -> list[OwnThing]:
         """Return the items whose id, source id or handover id equals `what`."""
-        return [self._things[number] for number in self._leading.get(what, ())]
+        return [self._by_row[number] for number in self._rows_by_key.get(what, ())]
 
     def put(self, thing: OwnThing) -> None:
-        self._unlead(thing.number)
-        self._things[thing.number] = thing
-        for what in _leads(thing):
-            self._leading[what] = (*self._leading.get(what, ()), thing.number)
+        self._unindex(thing.number)
+        self._by_row[thing.number] = thing
+        for key in _lookup_keys(thing):
+            self._rows_by_key[key] = (*self._rows_by_key.get(key, ()), thing.number)
 
     def drop(self, number: int) -> None:
-        self._unlead(number)
-        self._things.pop(number, None)
+        self._unindex(number)
+        self._by_row.pop(number, None)
 
-    def _unlead(self, number: int) -> None:
-        if (before := self._things.get(number)) is None:
+    def _unindex(self, number: int) -> None:
+        if (previous := self._by_row.get(number)) is None:
             return
-        for what in _leads(before):
-            rest = tuple(one for one in self._leading[what] if one != number)
-            if rest:
-                self._leading[what] = rest
+        for key in _lookup_keys(previous):
+            remaining = tuple(row for row in self._rows_by_key[key] if row != number)
+            if remaining:
+                self._rows_by_key[key] = remaining
             else:
-                del self._leading[what]
+                del self._rows_by_key[key]
 
 
-def _leads(thing: OwnThing) -> set[bytes | str]:
-    found = {thing.id, thing.life.came_by, thing.source}
-    return {what for what in found if what}
+def _lookup_keys(item: OwnThing) -> set[bytes | str]:
+    keys = {item.id, item.life.came_by, item.source}
+    return {key for key in keys if key}
 
 
 # Opening the item database. A damaged file is set aside so that the node can still start.
@@ -113,24 +113,30 @@ def open_lives(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeSt
     A damaged file is set aside, and its readable items are copied into a new file. If `path` is
     None, the database is in memory.
     """
-    return _opened(None, read) if path is None else read_or_begin(path, lambda: _mended(path, read))
+    return (
+        _open_and_load(None, read)
+        if path is None
+        else read_or_begin(path, lambda: _open_or_repair(path, read))
+    )
 
 
-def _mended(path: Path, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
-    fresh = path.with_name(f"{path.name}.next")
-    if fresh.exists() and not path.exists():
-        fresh.rename(path)  # finish a repair that crashed between the two renames below
+def _open_or_repair(path: Path, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
+    new_path = path.with_name(f"{path.name}.next")
+    if new_path.exists() and not path.exists():
+        new_path.rename(path)  # finish a repair that crashed between the two renames below
     try:
-        return _opened(path, read)
+        return _open_and_load(path, read)
     except (DamagedError, msgspec.MsgspecError) as error:
-        found = list(_readable(path, read))
-        fresh.unlink(missing_ok=True)
-        with closing(LifeStore(fresh)) as store:
-            store.write(found)
-        aside = set_aside(path)
-        fresh.rename(path)
-        log.warning("own things are damaged: %s; %d can be read, see %s", error, len(found), aside)
-    return _opened(path, read)
+        salvaged = list(_salvage(path, read))
+        new_path.unlink(missing_ok=True)
+        with closing(LifeStore(new_path)) as store:
+            store.write(salvaged)
+        damaged_path = set_aside(path)
+        new_path.rename(path)
+        log.warning(
+            "own things are damaged: %s; %d can be read, see %s", error, len(salvaged), damaged_path
+        )
+    return _open_and_load(path, read)
 
 
 def lives_aside(path: Path) -> list[Path]:
@@ -138,41 +144,43 @@ def lives_aside(path: Path) -> list[Path]:
     return files_aside(path)
 
 
-def _opened(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
+def _open_and_load(path: Path | None, read: Callable[[KeptLife], T]) -> tuple[LifeStore, list[T]]:
     store = LifeStore(path)
     try:
-        return store, [read(kept) for kept in store.every()]
+        return store, [read(stored) for stored in store.every()]
     except BaseException:
         store.close()
         raise
 
 
-def _readable(path: Path, read: Callable[[KeptLife], T]) -> Iterator[LifeChange]:
+def _salvage(path: Path, read: Callable[[KeptLife], T]) -> Iterator[LifeChange]:
     try:
         store = LifeStore(path)
     except DamagedError:
         return
     try:
-        for kept, whole in store.readable():
-            yield _anew(kept, whole, read)
+        for stored, history in store.readable():
+            yield _salvaged_change(stored, history, read)
     finally:
         store.close()
 
 
-def _anew(kept: KeptLife, whole: WholeLife, read: Callable[[KeptLife], T]) -> LifeChange:
-    notes = kept.notes
+def _salvaged_change(
+    stored: KeptLife, history: WholeLife, read: Callable[[KeptLife], T]
+) -> LifeChange:
+    notes = stored.notes
     try:
-        read(kept)
+        read(stored)
     except msgspec.MsgspecError:
         notes = _NO_NOTES
     return LifeChange(
-        life=kept.life,
-        steps=whole.steps,
+        life=stored.life,
+        steps=history.steps,
         notes=notes,
-        source=kept.source,
-        published=kept.published,
-        shown=whole.shown,
-        openings=whole.openings,
+        source=stored.source,
+        published=stored.published,
+        shown=history.shown,
+        openings=history.openings,
     )
 
 
@@ -197,8 +205,8 @@ def lived(steps: Sequence[LifeStep], life: Life | None) -> Life:
         return live(steps, life)
     except RemoteError as error:
         is_gone = error.code is Code.OUT_OF_ORDER
-        why = _("it is gone") if is_gone else _("there is not that much of it")
-        raise UsageError(_("This cannot have happened: {why}.", why=why)) from None
+        reason = _("it is gone") if is_gone else _("there is not that much of it")
+        raise UsageError(_("This cannot have happened: {why}.", why=reason)) from None
 
 
 def make_step(

@@ -52,7 +52,7 @@ class Fate(StrEnum):
 
 STANDING: Final = frozenset({Fate.KEPT, Fate.LOST})
 """The categories that are states, at the end of a year or at present, rather than dated events."""
-_FATE: Final = {
+_FATE_BY_EVENT: Final = {
     Happened.MADE: Fate.MADE,
     Happened.REGISTERED: Fate.CAME,
     Happened.USED: Fate.USED,
@@ -127,53 +127,61 @@ def entries_of(
         is_whole: also count the item's time with previous owners. Otherwise counting starts at the
             event by which it was last received or split off.
     """
-    onward = (at for at, step in enumerate(steps) if step.event.kind in ONWARD)
-    begin = 0 if is_whole else max(onward, default=0)
-    before = live(steps[:begin]) if begin else None
-    weigh = _Weigher(thing, live(steps[begin:], before).product, steps[0].event.amount)
-    life = before
-    for at, step in enumerate(steps[begin:], begin):
-        if life is not None and at > begin:
-            yield from _standing(life, steps[at - 1], step.event.at_ms, year_of, weigh)
+    transfer_indexes = (index for index, step in enumerate(steps) if step.event.kind in ONWARD)
+    start = 0 if is_whole else max(transfer_indexes, default=0)
+    initial_state = live(steps[:start]) if start else None
+    make_entry = _EntryFactory(
+        thing, live(steps[start:], initial_state).product, steps[0].event.amount
+    )
+    life = initial_state
+    for index, step in enumerate(steps[start:], start):
+        if life is not None and index > start:
+            yield from _year_end_entries(
+                life, steps[index - 1], step.event.at_ms, year_of, make_entry
+            )
         life = live((step,), life)
         kind, amount = step.event.kind, step.event.amount
-        fate = _FATE.get(kind)
+        fate = _FATE_BY_EVENT.get(kind)
         if kind is Happened.RECEIVED:
-            fate = Fate.CAME if at == begin else Fate.HANDED_ON
+            fate = Fate.CAME if index == start else Fate.HANDED_ON
         amount = life.amount if fate is Fate.MENDED else amount
         if fate is not None and amount:
-            yield weigh(fate, year_of(step.event.at_ms), step.event.at_ms, amount)
+            yield make_entry(fate, year_of(step.event.at_ms), step.event.at_ms, amount)
     if life is not None and life.amount:
-        yield from _standing(life, steps[-1], now_ms, year_of, weigh)
+        yield from _year_end_entries(life, steps[-1], now_ms, year_of, make_entry)
         fate = Fate.LOST if life.is_lost else Fate.KEPT
-        yield weigh(fate, year_of(now_ms), steps[-1].event.at_ms, life.amount)
-        yield weigh(fate, None, steps[-1].event.at_ms, life.amount)
+        yield make_entry(fate, year_of(now_ms), steps[-1].event.at_ms, life.amount)
+        yield make_entry(fate, None, steps[-1].event.at_ms, life.amount)
 
 
-class _Weigher(NamedTuple):
+class _EntryFactory(NamedTuple):
     thing: bytes
     product: Product | None
     whole: int
 
     def __call__(self, fate: Fate, year: int | None, at_ms: int, amount: int) -> AccountEntry:
-        said, grams = self.product, None
-        unit = Unit.PIECE if said is None else said.unit
-        if said is not None and said.grams is not None:
-            grams = Fraction(said.grams * amount, self.whole)
+        product, grams = self.product, None
+        unit = Unit.PIECE if product is None else product.unit
+        if product is not None and product.grams is not None:
+            grams = Fraction(product.grams * amount, self.whole)
         elif unit is Unit.GRAM:
             grams = Fraction(amount)
-        name = "" if said is None else said.name
+        name = "" if product is None else product.name
         return AccountEntry(fate, year, self.thing, name, at_ms, amount, unit, grams)
 
 
-def _standing(
-    life: Life, last: LifeStep, until_ms: int, year_of: Callable[[int], int], weigh: _Weigher
+def _year_end_entries(
+    life: Life,
+    last: LifeStep,
+    until_ms: int,
+    year_of: Callable[[int], int],
+    make_entry: _EntryFactory,
 ) -> Iterator[AccountEntry]:
     """Yield a kept or lost entry for each year end between the event `last` and `until_ms`."""
     if life.amount:
         fate = Fate.LOST if life.is_lost else Fate.KEPT
         for year in range(year_of(last.event.at_ms), year_of(until_ms)):
-            yield weigh(fate, year, last.event.at_ms, life.amount)
+            yield make_entry(fate, year, last.event.at_ms, life.amount)
 
 
 def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
@@ -185,36 +193,36 @@ def account(entries: Iterable[AccountEntry]) -> dict[int | None, AccountYear]:
         entries: the entries to sum. Those of one item must be adjacent.
     """
     years: dict[int | None, AccountYear] = {None: {fate: AccountFigure() for fate in Fate}}
-    for __, of_thing in groupby(entries, lambda entry: entry.thing):
-        found: dict[tuple[int | None, Fate], list[AccountEntry]] = {}
-        for entry in of_thing:
-            found.setdefault((entry.year, entry.fate), []).append(entry)
+    for __, item_entries in groupby(entries, lambda entry: entry.thing):
+        groups: dict[tuple[int | None, Fate], list[AccountEntry]] = {}
+        for entry in item_entries:
+            groups.setdefault((entry.year, entry.fate), []).append(entry)
             if entry.fate not in STANDING:
-                found.setdefault((None, entry.fate), []).append(entry)
-        for (year, fate), alike in found.items():
-            figures = years.setdefault(year, {each: AccountFigure() for each in Fate})
-            _count(figures[fate], alike)
+                groups.setdefault((None, entry.fate), []).append(entry)
+        for (year, fate), group in groups.items():
+            figures = years.setdefault(year, {category: AccountFigure() for category in Fate})
+            _add_to_figure(figures[fate], group)
     return years
 
 
-def _count(figure: AccountFigure, alike: Sequence[AccountEntry]) -> None:
+def _add_to_figure(figure: AccountFigure, entries: Sequence[AccountEntry]) -> None:
     """Add one item's entries for one year and category to `figure`."""
-    if alike[0].fate is Fate.MENDED:
-        alike = [max(alike, key=lambda entry: entry.amount)]
-    pieces = sum(entry.amount for entry in alike) if alike[0].unit is Unit.PIECE else 1
-    grams = [entry.grams for entry in alike if entry.grams is not None]
+    if entries[0].fate is Fate.MENDED:
+        entries = [max(entries, key=lambda entry: entry.amount)]
+    pieces = sum(entry.amount for entry in entries) if entries[0].unit is Unit.PIECE else 1
+    grams = [entry.grams for entry in entries if entry.grams is not None]
     figure.pieces += pieces
     figure.unweighed += 0 if grams else pieces
     # Each manufactured piece has its own serial number, so it counts as a separate item.
-    things = pieces if alike[0].fate is Fate.MADE else 1
-    figure.things += things
-    figure.unweighed_things += 0 if grams else things
+    item_count = pieces if entries[0].fate is Fate.MADE else 1
+    figure.things += item_count
+    figure.unweighed_things += 0 if grams else item_count
     figure.grams += round(sum(grams, Fraction(0)))
 
 
 # The lifecycle totals as the HTTP API reports them. See `ItemsFeature.account`.
 
-_Lives = Iterator[tuple[OwnThing, list[LifeStep]]]
+_Histories = Iterator[tuple[OwnThing, list[LifeStep]]]
 
 
 async def thing_account(
@@ -236,48 +244,52 @@ async def thing_account(
             _("There are: {names}", names=", ".join(Fate)),
         )
     if thing is not None:
-        chosen = [things.find(thing)]
+        selected = [things.find(thing)]
     else:
-        chosen = [one for one in things.every() if maker is None or _is_by(one.life.product, maker)]
+        selected = [
+            item
+            for item in things.every()
+            if maker is None or _is_from_maker(item.life.product, maker)
+        ]
     zone = local_zone()
 
     def year_of(at_ms: int) -> int:
         return from_ms(at_ms, zone).year
 
-    minted = list(_minted(mints, year_of, maker))
+    minted = list(_mint_entries(mints, year_of, maker))
 
-    def entries(lives: _Lives) -> Iterator[AccountEntry]:
+    def entries(histories: _Histories) -> Iterator[AccountEntry]:
         yield from minted
-        for one, steps in lives:
-            for entry in entries_of(one.id, steps, year_of, now_ms, is_whole=thing is not None):
+        for item, steps in histories:
+            for entry in entries_of(item.id, steps, year_of, now_ms, is_whole=thing is not None):
                 # The user's own products are already counted as made by their mint entry.
                 if thing is not None or entry.fate is not Fate.MADE:
                     yield entry
 
-    def count(lives: _Lives) -> tuple[dict[int | None, AccountYear], list[AccountEntry]]:
-        behind: list[AccountEntry] = []
+    def count(histories: _Histories) -> tuple[dict[int | None, AccountYear], list[AccountEntry]]:
+        figure_entries: list[AccountEntry] = []
 
-        def noted() -> Iterator[AccountEntry]:
-            for entry in entries(lives):
-                if entry.fate == figure and _is_within(entry, year):
-                    behind.append(entry)
+        def collect_entries() -> Iterator[AccountEntry]:
+            for entry in entries(histories):
+                if entry.fate == figure and _counts_for_year(entry, year):
+                    figure_entries.append(entry)
                 yield entry
 
-        return account(noted()), behind
+        return account(collect_entries()), figure_entries
 
-    years, behind = await things.over_lives(chosen, count)
-    shown = sorted(each for each in years if each is not None and year in {None, each})
-    answer: dict[str, Any] = {
-        "years": [{"year": each, **_figures(years[each])} for each in shown],
-        "all": _figures(years[None]),
+    years, figure_entries = await things.over_lives(selected, count)
+    reported_years = sorted(key for key in years if key is not None and year in {None, key})
+    result: dict[str, Any] = {
+        "years": [{"year": key, **_figures_json(years[key])} for key in reported_years],
+        "all": _figures_json(years[None]),
     }
     if figure is not None:
-        behind.sort(key=lambda entry: -entry.at_ms)
-        answer["entries"] = [_entry(entry) for entry in behind[:API_LIST_MAX]]
-    return answer
+        figure_entries.sort(key=lambda entry: -entry.at_ms)
+        result["entries"] = [_entry_json(entry) for entry in figure_entries[:API_LIST_MAX]]
+    return result
 
 
-def _minted(
+def _mint_entries(
     mints: Iterable[Record], year_of: Callable[[int], int], maker: str | None
 ) -> Iterator[AccountEntry]:
     """Yield one "made" entry per mint record, with the size of its batch as the amount."""
@@ -285,7 +297,7 @@ def _minted(
         if not record.payload:
             continue  # The description has been erased.
         mint, at_ms, product = record.entry.id, record.entry.at_ms, minted_product(record)
-        if maker is not None and not _is_by(product, maker):
+        if maker is not None and not _is_from_maker(product, maker):
             continue
         amount = record.entry.body.facts[1]
         assert isinstance(amount, int), "a mint says how many there are"
@@ -302,7 +314,7 @@ def _minted(
         )
 
 
-def _is_by(product: Product | None, maker: str) -> bool:
+def _is_from_maker(product: Product | None, maker: str) -> bool:
     """Return whether `maker` is a product's brand name or the hex key of its maker."""
     if product is None:
         return False
@@ -310,16 +322,16 @@ def _is_by(product: Product | None, maker: str) -> bool:
     return folded(maker) in {folded(product.brand or ""), key}
 
 
-def _is_within(entry: AccountEntry, year: int | None) -> bool:
+def _counts_for_year(entry: AccountEntry, year: int | None) -> bool:
     """Return whether an entry counts towards the total for `year`, or for all time if None."""
     return entry.year == year or (year is None and entry.fate not in STANDING)
 
 
-def _figures(found: AccountYear) -> Json:
-    return {fate.value: msgspec.to_builtins(figure) for fate, figure in found.items()}
+def _figures_json(totals: AccountYear) -> Json:
+    return {fate.value: msgspec.to_builtins(figure) for fate, figure in totals.items()}
 
 
-def _entry(entry: AccountEntry) -> Json:
+def _entry_json(entry: AccountEntry) -> Json:
     return {
         "thing": entry.thing.hex(),
         "name": entry.name,

@@ -63,7 +63,7 @@ SCANS_PER_MINUTE: Final = 20
 That is about as fast as a person can point a camera at labels.
 """
 
-_COPIES: Final = ("large", "large", "middle", "middle", "middle", *("small",) * 4)
+_LABEL_SIZES: Final = ("large", "large", "middle", "middle", "middle", *("small",) * 4)
 """Sizes of the labels on a printed sheet, to suit a fridge, a bicycle or a bottle."""
 
 
@@ -81,25 +81,27 @@ def _parts() -> dict[ScannedPart, str]:
 
 async def label(visit: RequestContext) -> Response:
     """Show an item's printable label sheet and the form for the details that a scan reveals."""
-    thing = await visit.node.feature(ItemsFeature).get(visit.part("id"))
+    item = await visit.node.feature(ItemsFeature).get(visit.part("id"))
     host = visit.query.get("host")
-    made = None
+    label_info = None
     with suppress(LocalError):  # The page explains that an address is missing.
-        made = await visit.node.feature(ItemsFeature).label(thing["id"], host=host or None)
-    notes, form = thing["notes"], visit.form
-    has_battery = "battery" in (thing["product"] or {})
+        label_info = await visit.node.feature(ItemsFeature).label(item["id"], host=host or None)
+    notes, form = item["notes"], visit.form
+    has_battery = "battery" in (item["product"] or {})
     chosen = {part for part in _parts() if f"show-{part}" in form}
     return await visit.page(
         "label",
-        thing=kept_thing(thing, visit.now_ms, visit.zone),
-        made=made,
-        code=qr_code.drawn(made["link"]) if made else None,
+        thing=kept_thing(item, visit.now_ms, visit.zone),
+        made=label_info,
+        code=qr_code.drawn(label_info["link"]) if label_info else None,
         host=form.get("host", host or ""),
-        parts={part: words for part, words in _parts().items() if part != "battery" or has_battery},
+        parts={
+            part: caption for part, caption in _parts().items() if part != "battery" or has_battery
+        },
         chosen=chosen if form else set(notes.get("scan_shows", ())),
         is_shown=bool(notes.get("scan_shows")),
         give_back=form.get("give_back", notes.get("give_back", "")),
-        copies=_COPIES,
+        copies=_LABEL_SIZES,
         done="done" in visit.query,
     )
 
@@ -109,16 +111,16 @@ async def show_more(visit: RequestContext) -> Response:
 
     A submitted host name is validated and passed on, so that the label is drawn with it.
     """
-    thing, host = visit.part("id"), visit.form.get("host", "").strip()
-    shown = [part for part in _parts() if f"show-{part}" in visit.form]
-    found = visit.form.get("give_back", "").strip()
-    if "give_back" in shown and not found:
+    item_id, host = visit.part("id"), visit.form.get("host", "").strip()
+    visible = [part for part in _parts() if f"show-{part}" in visit.form]
+    give_back = visit.form.get("give_back", "").strip()
+    if "give_back" in visible and not give_back:
         raise UsageError(_("How does it come back to you? Write that below."))
     if host:
-        await visit.node.feature(ItemsFeature).label(thing, host=host)
-    notes = {"scan_shows": shown, "give_back": found}
-    await visit.do(visit.node.feature(ItemsFeature).note, thing, notes=notes)
-    return visit.go(f"/at-home/{thing}/label?done=noted" + (f"&host={host}" if host else ""))
+        await visit.node.feature(ItemsFeature).label(item_id, host=host)
+    notes = {"scan_shows": visible, "give_back": give_back}
+    await visit.do(visit.node.feature(ItemsFeature).note, item_id, notes=notes)
+    return visit.go(f"/at-home/{item_id}/label?done=noted" + (f"&host={host}" if host else ""))
 
 
 # The public page behind an item's label, which shows only the details that the owner shares.
@@ -158,34 +160,34 @@ class ScannedPages:
         The signed-in owner is redirected to the item's own page. Other clients are rate limited.
         The status is 404 if the item is unknown or its owner shares nothing.
         """
-        lives_here = holder is not None and holder.scope == "whole"
-        caller = request.client.host if request.client else ""
-        if not lives_here and not self._rates.take(caller, time.monotonic()):
-            return self._nothing(429, _("That was too much at once. Try it again in a minute."))
+        is_owner = holder is not None and holder.scope == "whole"
+        client_host = request.client.host if request.client else ""
+        if not is_owner and not self._rates.take(client_host, time.monotonic()):
+            return self._error_page(429, _("That was too much at once. Try it again in a minute."))
         path = quote(request.url.path)
-        found = await self._node.feature(ItemsFeature).scanned(HOST + path)
-        as_list = _LINKSET in request.headers.get("accept", "") or (
+        scan = await self._node.feature(ItemsFeature).scanned(HOST + path)
+        wants_linkset = _LINKSET in request.headers.get("accept", "") or (
             request.query_params.get("linkType") in {"linkset", "all"}
         )
-        if lives_here and found["thing"] and not as_list and "as" not in request.query_params:
-            return RedirectResponse(f"/at-home/{found['thing']}", 303)
-        shown = found["shown"]
+        if is_owner and scan["thing"] and not wants_linkset and "as" not in request.query_params:
+            return RedirectResponse(f"/at-home/{scan['thing']}", 303)
+        shown = scan["shown"]
         if shown is None:
-            return self._nothing(404, _("There is nothing to see of this."))
-        if as_list:
+            return self._error_page(404, _("There is nothing to see of this."))
+        if wants_linkset:
             anchor = f"{request.url.scheme}://{request.headers['host']}{path}"
-            listed = msgspec.json.encode(_links(anchor, shown))
-            return Response(listed, 200, _HEADERS, _LINKSET)
-        return await self._page(shown)
+            body = msgspec.json.encode(_links(anchor, shown))
+            return Response(body, 200, _HEADERS, _LINKSET)
+        return await self._item_page(shown)
 
-    def _nothing(self, status: int, message: str) -> Response:
+    def _error_page(self, status: int, message: str) -> Response:
         text = self._templates.get_template("scanned_nothing.html").render(message=message)
         return HTMLResponse(text, status, _HEADERS)
 
-    async def _page(self, shown: Json) -> Response:
+    async def _item_page(self, shown: Json) -> Response:
         now_ms, zone = time.time_ns() // 1_000_000, local_zone()
-        named = shown.get("name") or {}
-        ends_ms = shown.get("best_before")
+        description = shown.get("name") or {}
+        best_before_ms = shown.get("best_before")
         offer = None
         if lot := shown.get("offer"):
             offer = {
@@ -193,12 +195,13 @@ class ScannedPages:
                 "invite": (await self._node.people.new_invite(open=True))["link"],
             }
         text = self._templates.get_template("scanned.html").render(
-            name=named.get("name") or _("This has an owner"),
-            picture=picture_of(looks_of(named, ())) if named else "",
-            maker=" ".join(part for part in map(named.get, ("brand", "model")) if part),
-            good=good_until(ends_ms, now_ms, zone) if ends_ms else "",
+            name=description.get("name") or _("This has an owner"),
+            picture=picture_of(looks_of(description, ())) if description else "",
+            maker=" ".join(part for part in map(description.get, ("brand", "model")) if part),
+            good=good_until(best_before_ms, now_ms, zone) if best_before_ms else "",
             repairs=[
-                _repair(one, formatting.ago(one["at_ms"], now_ms, zone)) for one in shown["repairs"]
+                _repair_row(event, formatting.ago(event["at_ms"], now_ms, zone))
+                for event in shown["repairs"]
             ]
             if "repairs" in shown
             else None,
@@ -210,15 +213,15 @@ class ScannedPages:
         return HTMLResponse(text, 200, _HEADERS)
 
 
-def _repair(event: dict[str, Any], when: str) -> dict[str, str]:
-    said = event["said"] or {}
+def _repair_row(event: dict[str, Any], when: str) -> dict[str, str]:
+    details = event["said"] or {}
     titles = {
         "repaired": _("Mended"),
         "part_in": _("New part"),
         "part_out": _("Part taken out"),
     }
-    told = ", ".join(part for part in map(said.get, ("what", "text")) if part)
-    return {"title": titles[event["kind"]], "told": told, "when": when}
+    text = ", ".join(part for part in map(details.get, ("what", "text")) if part)
+    return {"title": titles[event["kind"]], "told": text, "when": when}
 
 
 def _links(anchor: str, shown: Json) -> Json:
@@ -238,7 +241,7 @@ _LABEL_PATHS: Final[list[Path]] = [
 ]
 
 
-_AT_A_GLANCE: Final = 12
+_SHORT_LIST_MAX: Final = 12
 """Maximum number of items for which the inventory list has no search box or room filter."""
 _SOON_MS: Final = 3 * 24 * 3600 * 1000
 """Milliseconds before its best-before time that an item appears on the start page.
@@ -256,58 +259,60 @@ class Shelf(NamedTuple):
 
 async def _at_home(visit: RequestContext) -> Markup:
     now_ms, zone = visit.now_ms, visit.zone
-    kept = (await visit.node.feature(ItemsFeature).every())["things"]
-    asked, room = visit.query.get("q", "").strip(), visit.query.get("room", "")
-    found = [kept_thing(one, now_ms, zone) for one in kept if _is_asked(one, asked, room)]
-    soon = sorted((one for one in kept if one["best_before_ms"]), key=_good_until_ms)
-    ending = [kept_thing(one, now_ms, zone) for one in soon[:SHOWN_SOON]]
+    items = (await visit.node.feature(ItemsFeature).every())["things"]
+    query, room = visit.query.get("q", "").strip(), visit.query.get("room", "")
+    matches = [
+        kept_thing(item, now_ms, zone) for item in items if _matches_search(item, query, room)
+    ]
+    dated = sorted((item for item in items if item["best_before_ms"]), key=_best_before_ms)
+    expiring = [kept_thing(item, now_ms, zone) for item in dated[:SHOWN_SOON]]
     return visit.piece(
         "kept_things",
         here=visit.here,
-        at_home=len(kept),
+        at_home=len(items),
         ways_to_find=await visit.render_slot("find"),
-        is_long=len(kept) > _AT_A_GLANCE,
-        rooms=sorted({_room(one) for one in kept} - {""}),
-        shelves=_shelves(found[:SHOWN_OWN]),
-        found=len(found),
-        shown=min(len(found), SHOWN_OWN),
-        ending=[one for one in ending if one.ends_soon],
-        asked=asked,
+        is_long=len(items) > _SHORT_LIST_MAX,
+        rooms=sorted({_room(item) for item in items} - {""}),
+        shelves=_group_by_room(matches[:SHOWN_OWN]),
+        found=len(matches),
+        shown=min(len(matches), SHOWN_OWN),
+        ending=[item for item in expiring if item.ends_soon],
+        asked=query,
         room=room,
     )
 
 
-def _room(thing: dict[str, Any]) -> str:
+def _room(item: dict[str, Any]) -> str:
     """Return the broadest part of an item's storage location, capitalised, or "" for none."""
-    room: str = next(iter(thing["notes"].get("place", ())), "")
+    room: str = next(iter(item["notes"].get("place", ())), "")
     return room[:1].upper() + room[1:]
 
 
-def _good_until_ms(thing: dict[str, Any]) -> int:
+def _best_before_ms(thing: dict[str, Any]) -> int:
     return int(thing["best_before_ms"])
 
 
-def _is_asked(thing: dict[str, Any], asked: str, room: str) -> bool:
+def _matches_search(item: dict[str, Any], query: str, room: str) -> bool:
     """Return whether an item matches the room filter and contains every word of the search.
 
     The name, brand, model, serial number, GTIN, location, tags and notes are searched.
     """
-    product, notes = thing["product"] or {}, thing["notes"]
-    said = (
+    product, notes = item["product"] or {}, item["notes"]
+    fields = (
         *(product.get(name) or "" for name in ("name", "brand", "model", "serial", "gtin")),
         *notes.get("place", ()),
         *notes.get("tags", ()),
         notes.get("text", ""),
     )
-    text = folded(" ".join(said))
-    return room in {"", _room(thing)} and all(word in text for word in folded(asked).split())
+    text = folded(" ".join(fields))
+    return room in {"", _room(item)} and all(word in text for word in folded(query).split())
 
 
-def _shelves(things: Sequence[KeptThing]) -> list[Shelf]:
+def _group_by_room(items: Sequence[KeptThing]) -> list[Shelf]:
     """Group items by room, sorted by name. Items without a location come last."""
-    rooms = sorted({one.room for one in things}, key=lambda room: (not room, folded(room)))
+    rooms = sorted({item.room for item in items}, key=lambda room: (not room, folded(room)))
     return [
-        Shelf(room, sorted((one for one in things if one.room == room), key=_by_name))
+        Shelf(room, sorted((item for item in items if item.room == room), key=_by_name))
         for room in rooms
     ]
 
@@ -316,43 +321,49 @@ def _by_name(thing: KeptThing) -> str:
     return folded(thing.name)
 
 
-async def _year(visit: RequestContext) -> Markup:
+async def _year_link_slot(visit: RequestContext) -> Markup:
     """Render a link to the yearly summary, or nothing if the inventory is empty."""
-    kept = (await visit.node.feature(ItemsFeature).every())["things"]
-    return visit.piece("year_now") if kept else Markup()
+    items = (await visit.node.feature(ItemsFeature).every())["things"]
+    return visit.piece("year_now") if items else Markup()
 
 
-async def _soon(visit: RequestContext) -> list[SoonRow]:
+async def _expiring_slot(visit: RequestContext) -> list[SoonRow]:
     """Return a start page row for each item that expires within the next three days."""
-    things = (await visit.node.feature(ItemsFeature).every(ends_ms=visit.now_ms + _SOON_MS))[
+    items = (await visit.node.feature(ItemsFeature).every(ends_ms=visit.now_ms + _SOON_MS))[
         "things"
     ]
-    found = []
-    for thing in things:
-        if (ends_ms := thing["best_before_ms"]) > visit.now_ms:
-            view = kept_thing(thing, visit.now_ms, visit.zone)
-            found.append(SoonRow(ends_ms, view.name, view.ends, view.path, view.picture))
-    return found
+    rows = []
+    for item in items:
+        if (best_before_ms := item["best_before_ms"]) > visit.now_ms:
+            view = kept_thing(item, visit.now_ms, visit.zone)
+            rows.append(SoonRow(best_before_ms, view.name, view.ends, view.path, view.picture))
+    return rows
 
 
-async def _got(visit: RequestContext, trade: dict[str, Any]) -> Markup:
+async def _trade_slot(visit: RequestContext, trade: dict[str, Any]) -> Markup:
     """Render a link to the item that a trade brought, or the way to add it to the inventory."""
-    got = await got_thing(visit, trade)
-    return Markup() if got is None else visit.piece("trade_got", visit=visit, got=got, trade=trade)
+    status = await got_thing(visit, trade)
+    return (
+        Markup()
+        if status is None
+        else visit.piece("trade_got", visit=visit, got=status, trade=trade)
+    )
 
 
-async def _own_offer(visit: RequestContext, lot: dict[str, Any]) -> Markup:
+async def _own_offer_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
     """Render a link from one of the user's offers to the inventory item that it refers to."""
     if not (entry := lot.get("thing")):
         return Markup()
-    (thing, *_) = visit.node.entries.entry(entry)["facts"]
-    return visit.piece("to_home", thing=thing)
+    (item_id, *_) = visit.node.entries.entry(entry)["facts"]
+    return visit.piece("to_home", thing=item_id)
 
 
-async def _history(visit: RequestContext, lot: dict[str, Any], owner: str) -> dict[str, Any] | None:
+async def _history_slot(
+    visit: RequestContext, lot: dict[str, Any], owner: str
+) -> dict[str, Any] | None:
     """Render an offered item's history, or return None if the offer refers to no item.
 
-    Warnings about the item are rendered separately, by `_cautions`.
+    Warnings about the item are rendered separately, by `_warnings_slot`.
     """
     if not lot.get("thing"):
         return None
@@ -363,7 +374,7 @@ async def _history(visit: RequestContext, lot: dict[str, Any], owner: str) -> di
     }
 
 
-async def _cautions(visit: RequestContext, lot: dict[str, Any]) -> Markup:
+async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
     """Render an offered item's warnings and provenance above the form that requests it."""
     if lot["side"] != "offer" or not (lot.get("thing") or lot.get("gtin")):
         return Markup()
@@ -372,12 +383,12 @@ async def _cautions(visit: RequestContext, lot: dict[str, Any]) -> Markup:
 
 
 async def _code_in(node: Service, photo: AsyncIterable[bytes]) -> str:
-    found = (await node.feature(ItemsFeature).codes_in(photo))["codes"]
-    if not found:
+    codes = (await node.feature(ItemsFeature).codes_in(photo))["codes"]
+    if not codes:
         raise UsageError(
             _("No bar code can be seen in this photo."), _("Go nearer, or type its digits.")
         )
-    return str(found[0]["text"])
+    return str(codes[0]["text"])
 
 
 BARCODE_READER: Final = _code_in
@@ -388,12 +399,12 @@ PATHS: Final[list[Path]] = [
     *year_summary_page.PATHS,
 ]
 SLOTS: Final[Slots] = {
-    "soon": _soon,
+    "soon": _expiring_slot,
     "things-home": _at_home,
-    "things": _year,
-    "trade": _got,
-    "own-offer": _own_offer,
-    "offer": _history,
-    "offer-warnings": _cautions,
+    "things": _year_link_slot,
+    "trade": _trade_slot,
+    "own-offer": _own_offer_slot,
+    "offer": _history_slot,
+    "offer-warnings": _warnings_slot,
 }
 PUBLIC_PAGES: Final = ScannedPages

@@ -35,9 +35,9 @@ class KeptMaps:
         self._store: ValueStore | None = None
         self._kept: dict[str, dict[bytes, bytes]] = {}
         if path is not None:
-            self._store, self._kept = read_or_begin(path, lambda: _opened(path))
-        self._changes: dict[Place, bytes | None] = {}
-        self._writing = trio.Lock()
+            self._store, self._kept = read_or_begin(path, lambda: _open_and_load(path))
+        self._pending: dict[Place, bytes | None] = {}
+        self._write_lock = trio.Lock()
 
     def close(self) -> None:
         if self._store is not None:
@@ -55,28 +55,28 @@ class KeptMaps:
             most: the maximum number of values. The oldest is evicted first.
         """
         decode, values = msgspec.msgpack.Decoder(kind).decode, dict[bytes, V]()
-        wrong: dict[Place, None] = {}
+        undecodable: dict[Place, None] = {}
         for key, value in self._kept.pop(name, {}).items():
             try:
                 values[key] = decode(value)
             except (msgspec.MsgspecError, UnicodeDecodeError) as error:
                 log.warning("something among %s cannot be read: %s", name, error)
-                wrong[name, key] = None
-        if wrong and self._path is not None and is_run_here(self._path):
-            self._take_out(self._path, wrong)
-        return KeptMap(values, most, lambda key, value: self._change((name, key), value))
+                undecodable[name, key] = None
+        if undecodable and self._path is not None and is_run_here(self._path):
+            self._discard_undecodable(self._path, undecodable)
+        return KeptMap(values, most, lambda key, value: self._record_change((name, key), value))
 
-    def _take_out(self, path: Path, wrong: dict[Place, None]) -> None:
+    def _discard_undecodable(self, path: Path, undecodable: dict[Place, None]) -> None:
         assert self._store is not None
         if not self._is_copy:
             self._store.close()
             go_on_with_copy(path)
             self._store, self._is_copy = ValueStore(path), True
-        self._store.write(wrong)
+        self._store.write(undecodable)
 
-    def _change(self, place: Place, value: bytes | None) -> None:
+    def _record_change(self, place: Place, value: bytes | None) -> None:
         if self._store is not None:
-            self._changes[place] = value
+            self._pending[place] = value
 
     async def save(self) -> None:
         """Write all pending changes to disk.
@@ -89,14 +89,14 @@ class KeptMaps:
             return
         # Finish the write even if the caller is cancelled.
         with trio.CancelScope(shield=True):
-            async with self._writing:
-                if not self._changes:
+            async with self._write_lock:
+                if not self._pending:
                     return
-                changes, self._changes = self._changes, {}
+                changes, self._pending = self._pending, {}
                 try:
                     await trio.to_thread.run_sync(store.write, changes)
                 except BaseException:
-                    self._changes = changes | self._changes
+                    self._pending = changes | self._pending
                     raise
 
     async def try_save(self) -> None:
@@ -107,7 +107,7 @@ class KeptMaps:
             log.warning("a change is not on disk yet: %s %s", error.message, error.hint)
 
 
-def _opened(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:
+def _open_and_load(path: Path) -> tuple[ValueStore, dict[str, dict[bytes, bytes]]]:
     """Open a store and return it with its contents, by map name and key."""
     store = ValueStore(path)
     try:
@@ -125,7 +125,7 @@ class KeptMap(Generic[V]):
     ) -> None:
         self._values = values
         self._most = most
-        self._change = change
+        self._record_change = change
 
     def __len__(self) -> int:
         return len(self._values)
@@ -142,14 +142,14 @@ class KeptMap(Generic[V]):
 
     def put(self, key: bytes, value: V) -> None:
         self._values[key] = value
-        self._change(key, msgspec.msgpack.encode(value))
+        self._record_change(key, msgspec.msgpack.encode(value))
         while len(self._values) > self._most:
             self.drop(next(iter(self._values)))
 
     def drop(self, key: bytes) -> None:
         """Remove a key, if it is present."""
         if self._values.pop(key, None) is not None:
-            self._change(key, None)
+            self._record_change(key, None)
 
 
 # Access to a small local database that is separate from the ledger.
@@ -166,7 +166,7 @@ class StoreAccess:
 
     def __init__(self, path: Path | None) -> None:
         self._is_on_disk = path is not None
-        self._turn = trio.Lock()
+        self._lock = trio.Lock()
 
     async def do(self, work: Callable[[], T]) -> T:
         """Run `work` with exclusive access to the store and return its result.
@@ -175,8 +175,8 @@ class StoreAccess:
         """
         if not self._is_on_disk:
             return work()
-        found: list[T] = []
+        result: list[T] = []
         with trio.CancelScope(shield=True):
-            async with self._turn:
-                found.append(await trio.to_thread.run_sync(work))
-        return found[0]
+            async with self._lock:
+                result.append(await trio.to_thread.run_sync(work))
+        return result[0]
