@@ -1,6 +1,6 @@
-"""What is known of a thing, by whom and how, and what speaks against it; as the local API says it.
+"""Provenance checks for items: who has signed what, recalls, and duplicate offers.
 
-`known_words` puts it into words.
+The results are JSON for the HTTP API. `provenance_text` turns them into sentences.
 """
 
 from __future__ import annotations
@@ -43,11 +43,11 @@ from passby.protocol.payloads import Offer
 from passby.protocol.product_description import Product
 
 Recalls = Callable[[Product, int | None], Sequence[tuple[SignedNotice, NoticeFit]]]
-"""Gives the recalls of a product that was opened then."""
+"""Callback that returns the recalls for a product, given when it was opened (None if unopened)."""
 
 
 class ThingJudge:
-    """Judges own things and those on offer alike."""
+    """Assesses the provenance, recalls and duplicate offers of both owned and offered items."""
 
     def __init__(self, node: Participant, things: OwnThings, recalls: Recalls) -> None:
         self._node = node
@@ -57,7 +57,7 @@ class ThingJudge:
         node.part(Histories).warned_of = self._is_warned_of
 
     async def _is_warned_of(self, lot: bytes) -> bool:
-        """Tell whether anything speaks against an offer, but for notices that nobody can prove."""
+        """Return whether an offer's item has any warning, ignoring recalls not from its maker."""
         record = self._node.chains.reader.record(lot)
         if record is None or thing_named(record) is None:
             return False
@@ -66,7 +66,11 @@ class ThingJudge:
         return bool(cautions(found | {"recalls": recalls}))
 
     def warning(self, lot: bytes) -> str | None:
-        """Return in a word or two what is grave of an offer, as far as that is known already."""
+        """Return a short label for a serious problem with an offer, or None if none is known.
+
+        The problems are a recall, an invalid history and a duplicate offer. Only histories that
+        have already been fetched are used.
+        """
         one = self.holders.watched(lot)
         claim = one and one.claim
         product = claim.product if claim else None
@@ -81,9 +85,14 @@ class ThingJudge:
         return _("offered twice") if rivals and not rivals[0].is_outdone else None
 
     async def of_offer(self, offer: Record) -> Json:
-        """Return the checked history of what is offered, if it can be had, and its recalls."""
+        """Fetch and verify the history of an offered item, and return the provenance report.
+
+        The result always has `recalls`. If the history is invalid, `fault` gives the reason. If
+        there is no history, `is_away` is True if no peer supplies it and False if the offer refers
+        to no item.
+        """
         said, entry = said_in(offer), thing_named(offer)
-        # Who leaves the history out does not get rid of a recall of the bar code.
+        # Check the offer's GTIN, so that a seller cannot hide a recall by omitting the history.
         named = [Product(name=said.name, gtin=said.gtin)] if isinstance(said, Offer) else []
         try:
             found = entry and await self.holders.history(entry, offer.entry.author)
@@ -101,7 +110,7 @@ class ThingJudge:
         }
 
     async def of_own(self, thing: OwnThing) -> Json:
-        """Return the same of a thing that is here."""
+        """Return the provenance level, recalls and duplicate offers of an inventory item."""
         life, steps = thing.life, await self._things.steps(thing)
         shown = Shown(await self._things.shown(thing), self._node.chains.reader.person_of)
         is_true = serial_is_true(life.product, shown.by_id.values())
@@ -115,7 +124,7 @@ class ThingJudge:
         }
 
     def _first_owner(self, life: Life, steps: Sequence[LifeStep], shown: Shown) -> bytes | None:
-        """Return with whom the title to an own thing begins; None if that is not shown."""
+        """Return the device key of an item's first owner, or None if it cannot be traced."""
         if life.origin is None:
             return self._node.chains.author
         handover = shown.by_id.get(life.origin)
@@ -128,7 +137,7 @@ class ThingJudge:
 
     def _judged(self, life: Life, steps: Sequence[LifeStep], *, is_from_maker: bool) -> Json:
         maker = life.product.maker if life.product else None
-        # Who describes a thing anew does not get rid of its recall.
+        # Check earlier descriptions too, so that editing an item cannot hide its recall.
         said = [step.said for step in steps if step.event.kind in DESCRIBING]
         products = [one for one in said if isinstance(one, Product)]
         ever = [one for one in products if one.maker is not None] + products[-1:]
@@ -151,7 +160,7 @@ class ThingJudge:
         ]
 
     def recalls_of(self, products: Iterable[Product], opened_ms: int | None = None) -> list[Json]:
-        """Return the recalls of any of these, the most urgent first."""
+        """Return the recalls of any of the products, without duplicates, most urgent first."""
         found = [
             {
                 "id": notice.id.hex(),
@@ -171,37 +180,47 @@ class ThingJudge:
         return list(once.values())
 
 
-# Who else offers the same thing: the node reads the histories of what is on offer, unasked.
+# Detection of duplicate offers: the node fetches the histories of nearby offers in the background.
 #
-# What counts as the same, and who has shown how it came, is decided in `ledger.thing_claim`.
+# `ledger.item_claim` decides whether two offers claim the same item, and which claim is stronger.
 
 OFFERS_WATCHED_MAX: Final = 2048
-"""Offers that are looked at, the nearest first, and of which a claim is kept, 1 kB each."""
+"""Maximum number of offers whose claims are tracked, nearest first. Each takes about 1 kB."""
 OFFERS_LOOK_S: Final = 600
-"""How often the nearest are looked through, for loans, and what came in bulk or earlier."""
+"""Seconds between scans of nearby offers, which find loans and offers that arrived unnoticed.
+
+New offers are normally handled on arrival, but not those received in bulk or before startup.
+"""
 ASKED_AGAIN_S: Final = 2
-"""Until a history that nobody gave is asked for again; twice as long each time, up to an hour."""
+"""Initial seconds before retrying a history that no peer supplied. Doubles up to an hour."""
 ASKED_AT_ONCE: Final = 4
-"""Histories under way: neighbours pass on one question a second for us."""
+"""Maximum number of concurrent background fetches. Peers forward only one request per second."""
 UNASKED_BURST: Final = 8 * 2**20
-"""Bytes of histories that are fetched at once though nobody looks: all usual ones around."""
+"""Burst size in bytes for background fetches: enough for all nearby histories of typical size."""
 UNASKED_BYTES_PER_S: Final = 2048
-"""And on average, a usual one each second: anybody can list offers with the longest there are."""
+"""Average bytes per second for background fetches, which is about one typical history.
+
+The limit is needed because anyone can list offers with histories of the maximum size.
+"""
 RIVALS_MAX: Final = 8
-"""Rivals of one offer that are named; anybody can list more."""
+"""Maximum number of duplicate offers reported for one offer, since anyone can list more."""
 RIVALS_WITHIN_S: Final = 2
-"""For so long who looks at an offer waits for the histories of others that have just come."""
+"""Seconds that viewing an offer waits for the histories of new offers, to detect duplicates."""
 _YOUNG_S: Final = 16
-"""All nodes ask for a new history at once, and few have it yet: the first tries often fail."""
+"""Retry delay in seconds up to which an offer counts as new, so that `catch_up` retries it.
+
+All nodes request a new history at once while few have it, so the first attempts often fail.
+"""
 _HOUR_S: Final = 3600
 _REACH_M: Final = 50_000
 
 
 @dataclass
 class Watched:
-    """An offer that names a thing; `claim` is None until its history has come, or if that is false.
+    """An offer that refers to an item, with the state of the background fetch of its history.
 
-    Only one that `has_had_rival` need be compared with the others.
+    `claim` is None until a valid history has been fetched. Only an offer with `has_had_rival` set
+    needs to be compared with other offers.
     """
 
     entry: bytes
@@ -214,7 +233,7 @@ class Watched:
 
 
 class Rival(NamedTuple):
-    """Another's offer of the same thing; `is_outdone` if ours shows how the thing came."""
+    """Another person's offer of the same item. `is_outdone` means that its claim is the weaker."""
 
     lot: bytes
     author: bytes
@@ -222,7 +241,7 @@ class Rival(NamedTuple):
 
 
 class Holders:
-    """Knows what the offers around claim to be."""
+    """Fetches the histories of nearby offers in the background to detect duplicate offers."""
 
     def __init__(self, node: Participant) -> None:
         self._node, self._histories = node, node.part(Histories)
@@ -230,7 +249,7 @@ class Holders:
         self._new: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
         self._news, self._rested = trio.Event(), trio.Event()
         self._paid_s = float("-inf")
-        """From when on more may be fetched."""
+        """The trio time from which the rate limit allows further background fetches."""
         node.chains.on_records(self._see)
 
     def _see(self, records: Sequence[Record]) -> None:
@@ -240,7 +259,7 @@ class Holders:
             self._news.set()
 
     async def run(self) -> None:
-        """Get the histories of what is on offer, until cancelled."""
+        """Watch new and nearby offers and fetch their item histories, until cancelled."""
         market, look_s = self._node.market, trio.current_time()
         while True:
             self._news = trio.Event()
@@ -263,7 +282,7 @@ class Holders:
                 await self._news.wait()
 
     async def _fetch_some(self) -> None:
-        """Ask for a few of the histories that are due, first those that have failed least."""
+        """Fetch a few due histories within the rate limit, those with the fewest failures first."""
         now_s, before = trio.current_time(), self._histories.bytes_asked
         if now_s < self._paid_s:
             return
@@ -300,10 +319,10 @@ class Holders:
     async def history(
         self, entry: bytes, lister: bytes
     ) -> tuple[ThingHistory, CheckedHistory] | None:
-        """Return the history that an offer names; None if nobody gives it.
+        """Return the verified history for an offer's item entry, or None if no peer supplies it.
 
         Raises:
-            RemoteError: it is false, or of somebody else's thing.
+            RemoteError: the history is invalid, or the item belongs to someone other than `lister`.
         """
         found = await self._histories.get(entry, lister)
         person_of = self._node.chains.reader.person_of
@@ -312,11 +331,14 @@ class Holders:
         return found
 
     def watched(self, lot: bytes) -> Watched | None:
-        """Return what is known of an offer without asking anybody."""
+        """Return the tracked state of an offer without any network request, or None."""
         return self._watched.get(lot)
 
     async def catch_up(self) -> None:
-        """Ask once more for the histories of offers that have just come, and wait a moment."""
+        """Retry the missing histories of new offers now, and wait briefly for the results.
+
+        The wait lasts at most `RIVALS_WITHIN_S` seconds.
+        """
         for one in self._waiting():
             if one.wait_s <= _YOUNG_S:
                 one.next_s = 0
@@ -326,11 +348,14 @@ class Holders:
                 await self._rested.wait()
 
     def claim_behind(self, entry: bytes) -> Claim | None:
-        """Return what is claimed by an entry about a thing, if an offer names it."""
+        """Return the claim of an item entry, or None unless a tracked offer has supplied it."""
         return next((one.claim for one in self._watched.values() if one.entry == entry), None)
 
     def rivals(self, claim: Claim, author: bytes) -> list[Rival]:
-        """Return the open offers by which others claim the same thing, the outdone ones last."""
+        """Return the open offers by other people that claim the same item as `claim`.
+
+        Offers with a weaker claim come last. At most `RIVALS_MAX` are returned.
+        """
         person_of, now_ms = self._node.chains.reader.person_of, self._node.clock()
         found = []
         for lot, one in self._watched.items():

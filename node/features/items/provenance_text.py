@@ -1,7 +1,8 @@
-"""What is known of a thing, in the same words for terminal and page; `known` finds it out.
+"""User-facing text about an item's provenance, shared by the CLI and the web UI.
 
-Three levels: signed by its maker, signed by each owner at the time, only told. Each line says what
-its level covers, and what it does not.
+The input is the report from `provenance_checks`. There are three levels of evidence: signed by the
+maker, signed by each owner at the time, and unverified ("only told"). Each sentence states what its
+level proves and what it does not.
 """
 
 from __future__ import annotations
@@ -14,14 +15,14 @@ from passby.protocol.i18n import gettext_plural
 
 
 class Caution(NamedTuple):
-    """What to know before asking. One that `is_grave` takes a word of its own to go on."""
+    """A warning about an item. If `is_grave`, the user must confirm explicitly to go ahead."""
 
     text: str
     is_grave: bool
 
 
 def cautions(found: dict[str, Any]) -> list[Caution]:
-    """Return what speaks against a thing of the local API, the most urgent first."""
+    """Return the warnings in an item's provenance report from the API, serious ones first."""
     return sorted(_cautions(found), key=lambda one: not one.is_grave)
 
 
@@ -54,7 +55,7 @@ def _cautions(found: dict[str, Any]) -> Iterator[Caution]:
 
 
 def recall_words(recall: dict[str, Any]) -> str:
-    """Return who recalls a thing, how sure that is, and why."""
+    """Return a sentence that gives a recall's issuer, how certainly it applies, and its text."""
     told = {"maker": recall["maker_name"], "text": recall["text"]}
     if not recall["is_makers_word"]:
         return _(
@@ -67,21 +68,25 @@ def recall_words(recall: dict[str, Any]) -> str:
 
 
 def recalled_text(thing: dict[str, Any]) -> str:
-    """Return what an offer must say of a thing that its maker recalls; "" if it does not."""
+    """Return the recall text that an offer must include, or "" if the maker issued no recall."""
     return next((recall_words(one) for one in thing["recalls"] if one["is_makers_word"]), "")
 
 
 def offer_text(thing: dict[str, Any], text: str | None) -> str | None:
-    """Return the words of an offer, which begin with its maker's recall if there is one."""
+    """Return an offer's text, prefixed with the maker's recall if any. None if that is empty."""
     return " ".join(filter(None, (recalled_text(thing)[:_RECALL_MAX], text))) or None
 
 
 _RECALL_MAX: Final = 400
-"""Letters of a recall in an offer, which leave room for its owner's words."""
+"""Maximum characters of recall text in an offer, which leaves room for the seller's own text."""
 
 
 def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
-    """Yield who has signed what of a thing with its history; `day` names a moment."""
+    """Yield sentences that explain which parts of an item's history are signed, and by whom.
+
+    `found` is the item's API JSON with its provenance report. `day` formats a Unix time in
+    milliseconds as a date.
+    """
     product, signed = found["product"] or {}, [one["at_ms"] for one in found["proven"]]
     if found["serial_is_true"]:
         maker = found["maker_name"] or product.get("maker", "?")[:8]
@@ -149,14 +154,14 @@ _SYMBOLS: Final = {
     "MIN": "min",
     "HUR": "h",
 }
-"""Codes of UN/ECE Recommendation 20, as documents of others name units."""
+"""Symbols for the unit codes of UN/ECE Recommendation 20, which imported documents use."""
 
 
 def measure_words(value: float, unit: str | None) -> str:
-    """Return what was measured as people write it: "26 °C"."""
+    """Format a measurement for display, such as "26 °C" for the unit code "CEL"."""
     return f"{value} {_SYMBOLS.get(unit or '', unit or '')}".strip()
 
 
 def in_order(events: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return events by their dates, behind the one with which the thing was written down."""
+    """Return events sorted by date, except that the event that created the item stays first."""
     return [*events[:1], *sorted(events[1:], key=lambda one: one["at_ms"])]

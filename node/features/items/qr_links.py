@@ -1,4 +1,8 @@
-"""The codes on things: which link stands in one, and what its owner shows to whoever scans it."""
+"""QR labels and barcodes of items, and product lookups in Open Food Facts.
+
+`ScannedThings` builds the link for an item's label and decides what a scan reveals. `ProductCodes`
+decodes typed or photographed barcodes, and `FoodFacts` looks up their products.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,10 @@ _HOST_MAX: Final = 200
 
 
 class ScannedThings:
-    """Knows things by the codes on them; `passes` know where phones find its pages."""
+    """Builds the links for item labels and resolves scanned links back to items.
+
+    `passes`, the store of browser sessions, supplies the address at which phones reach the web UI.
+    """
 
     def __init__(self, node: Participant, things: OwnThings, passes: BrowserSessions) -> None:
         self._node = node
@@ -53,10 +60,15 @@ class ScannedThings:
         self._passes = passes
 
     def label(self, thing: str, host: str | None = None) -> Json:
-        """Return the link for the code on a thing.
+        """Return the link for an item's QR label, with the details that a scan reveals.
 
-        Only product and serial number together name one thing. Where one is missing, or has letters
-        that no such link can have, it has the id of the thing's life, which nobody can guess.
+        A GS1 link identifies a single item only if it has both a GTIN and a serial number. If
+        either is missing, or the serial number has characters that GS1 does not allow, the link
+        contains the item's id instead, which cannot be guessed.
+
+        Raises:
+            RefusedError: no `host` is given and the web UI is not reachable on the LAN.
+            UsageError: `host` is not a valid address.
         """
         found = self._things.find(thing)
         home = self._passes.home_origin()
@@ -77,7 +89,11 @@ class ScannedThings:
         }
 
     async def scanned(self, link: str, recalls_of: Callable[[Life], list[Json]]) -> Json:
-        """Return which own thing a link is on, and what others may see of it; null for neither."""
+        """Return the item that a scanned link identifies, and the details that others may see.
+
+        `thing` is None if the link matches no item. `shown` is also None if the owner shares
+        nothing.
+        """
         found = self._find(link)
         if found is None:
             return {"thing": None, "shown": None}
@@ -137,7 +153,7 @@ class ScannedThings:
 
 
 def _is_on(code: ScannedCode, thing: OwnThing) -> bool:
-    """Tell whether a code names this thing, and no other of its kind."""
+    """Return whether a code identifies exactly this item, by id or by GTIN and serial number."""
     if code.thing is not None:
         return thing.id == code.thing
     product = thing.life.product
@@ -149,7 +165,7 @@ def _is_on(code: ScannedCode, thing: OwnThing) -> bool:
 
 
 def _address(host: str) -> str:
-    """Return an address that somebody names, with its scheme."""
+    """Validate a host name or base URL and return it as a URL, with https as the default."""
     typed = host.strip().rstrip("/")
     found = typed if typed.startswith(("https://", "http://")) else f"https://{typed}"
     name = found.partition("://")[2]
@@ -165,11 +181,11 @@ def _address(host: str) -> str:
     return found
 
 
-# What the local API says of bar codes: scanned, typed, or in a photo.
+# Barcode decoding for the HTTP API, from scanned or typed text or from a photo.
 
 
 class ProductCodes:
-    """Says what a code stands for."""
+    """Decodes barcodes for the API and adds product data from Open Food Facts if enabled."""
 
     def __init__(
         self,
@@ -185,7 +201,11 @@ class ProductCodes:
         self._reader = CodeReader()
 
     async def said(self, text: str, *, with_photo: bool = False) -> Json:
-        """Return what a code says, with what is known of the product where that may be asked."""
+        """Decode a barcode's text and return its fields, with product data under `facts`.
+
+        `facts` is None if the `food_facts` setting is off or the lookup finds nothing. `with_photo`
+        also downloads and stores the product's photo.
+        """
         found = self._documents.scanned(text)
         config, facts = self._config(), None
         if config.food_facts and found["gtin"]:
@@ -200,7 +220,13 @@ class ProductCodes:
         return {**found, "facts": said}
 
     async def in_photo(self, photo: AsyncIterable[bytes], *, with_photo: bool = False) -> Json:
-        """Return what the codes in a photo say, the one in the middle first."""
+        """Decode all barcodes in a photo and return their contents, the most central first.
+
+        Codes that are not product codes are skipped.
+
+        Raises:
+            UsageError: the photo is unreadable or contains no product code.
+        """
         texts = await self._reader.codes(await whole_body(photo, PHOTO_MAX))
         codes, fault = [], None
         for text in texts:
@@ -213,17 +239,21 @@ class ProductCodes:
         return {"codes": codes}
 
 
-# What the bar codes in a photo say. The photo is kept nowhere.
+# Reading barcodes from photos. The photos are never stored.
 
 
 class CodeReader:
-    """Reads the codes in photos, one photo after the other."""
+    """Reads barcodes from photos in a sandboxed process, with limited concurrency."""
 
     def __init__(self) -> None:
         self._turn = trio.CapacityLimiter(SHRUNK_AT_ONCE)
 
     async def codes(self, photo: bytes) -> list[str]:
-        """Return what the codes in a photo say, the one in the middle first."""
+        """Return the text of each barcode in a photo, the most central first.
+
+        Raises:
+            UsageError: the photo is too large or unreadable, or contains no barcode.
+        """
         if len(photo) > PHOTO_MAX:
             raise UsageError(
                 _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
@@ -243,27 +273,27 @@ class CodeReader:
         return said
 
 
-# What Open Food Facts says of a bar code, for whoever allows the question.
+# Product lookups in Open Food Facts, which the user has to enable.
 #
-# It learns the code and this node's address on the internet, and nothing else. What it said is
-# kept, so that nothing is asked twice. Its data are under the Open Database License, its pictures
-# under CC BY-SA 3.0.
+# The service learns the barcode and this node's IP address, and nothing else. Responses are cached,
+# so that a product is not requested twice. The data is under the Open Database License, and the
+# pictures are under CC BY-SA 3.0.
 #
-# Source: https://openfoodfacts.github.io/openfoodfacts-server/api/ (version 2): `GET
-# /api/v2/product/{code}`, a User-Agent of one's own, and at most 15 products a minute.
+# Source: https://openfoodfacts.github.io/openfoodfacts-server/api/ (version 2). It specifies
+# `GET /api/v2/product/{code}`, a custom User-Agent, and at most 15 product requests per minute.
 
 FACTS_ASKED_AGAIN_MS: Final = 30 * 24 * 3600 * 1000
-"""Until a product is asked for again that nobody knew: people add some every day."""
+"""Milliseconds to cache an "unknown product" result. It expires as products are added daily."""
 FACTS_KEPT_MAX: Final = 2_000
-"""Products that are remembered, 300 bytes each: all that a household buys in years."""
+"""Maximum number of cached products, at 300 bytes each: years of a household's shopping."""
 FACTS_MAX: Final = 256 * 1024
-"""Bytes of an answer: eight fields of a product."""
+"""Maximum size in bytes of a response from Open Food Facts, which has eight product fields."""
 FACTS_PER_MINUTE: Final = 10
-"""Products asked of Open Food Facts; it answers 15 a minute to one address."""
+"""Maximum number of Open Food Facts lookups per minute. The service allows 15 per IP address."""
 FACTS_WITHIN_S: Final = 10
-"""How long somebody waits for what it says, with the thing in their hand."""
+"""Timeout in seconds for a request to Open Food Facts, while the user waits with the item."""
 PRODUCT_PHOTO_MAX: Final = 4 * 2**20
-"""Bytes of a product's photo there, which is at most 400 pixels wide."""
+"""Maximum size in bytes of a product photo from Open Food Facts (at most 400 pixels wide)."""
 
 FOOD_FACTS: Final = "https://world.openfoodfacts.org"
 _FIELDS: Final = (
@@ -276,14 +306,14 @@ _OK, _UNKNOWN = 200, 404
 
 
 class ProductFacts(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is said of a product; without a name, it is not known there.
+    """Product data from Open Food Facts. An empty `name` means that the product is unknown.
 
     Attributes:
-        name, brand: as on its front.
-        amount, unit: what is in it.
-        tags: what kind of thing it is, the widest first.
-        picture: the address of a photo of its front.
-        asked_ms: when it was asked for, Unix milliseconds.
+        name, brand: as printed on the package.
+        amount, unit: the package contents.
+        tags: the product's categories, broadest first.
+        picture: the URL of a photo of the front of the package.
+        asked_ms: the time of the lookup, in Unix milliseconds.
     """
 
     name: str = ""
@@ -296,13 +326,13 @@ class ProductFacts(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class FoodFacts:
-    """Asks Open Food Facts, and keeps its answers.
+    """A caching, rate-limited client for Open Food Facts.
 
     Args:
-        kept: where the answers are kept, by their codes.
-        clock: returns Unix milliseconds.
-        url: whom it asks.
-        at_home: that may be within a home network.
+        kept: the cache file, which maps GTINs to product data.
+        clock: returns the time in Unix milliseconds.
+        url: the base URL of the service.
+        at_home: whether the service may be at a LAN or loopback address.
     """
 
     def __init__(
@@ -321,7 +351,10 @@ class FoodFacts:
         self._turn = trio.Lock()
 
     async def about(self, gtin: str, language: str) -> ProductFacts | None:
-        """Return what is known of a product; None if nothing is, or nobody answers now."""
+        """Look up a product by GTIN, using the cache if possible.
+
+        Returns None if the product is unknown, the rate limit is reached or the request fails.
+        """
         async with self._turn:
             now_ms = self._clock()
             known = self._kept.read().get(gtin)
@@ -340,7 +373,7 @@ class FoodFacts:
         return found if found.name else None
 
     async def photo(self, facts: ProductFacts) -> bytes | None:
-        """Return the photo of a product's front; None if there is none, or it does not come."""
+        """Download a product's photo. Return None if it has none or the download fails."""
         if not facts.picture:
             return None
         try:
@@ -352,7 +385,7 @@ class FoodFacts:
 
     def _fetch(self, picture: str) -> bytes:
         host, own = urlsplit(picture).hostname or "", urlsplit(self._url).hostname or ""
-        # Anybody may write there, and must not have this node call somebody else.
+        # Anyone can edit the URL, so allow only the service's own hosts (prevents SSRF).
         if host != own and not host.endswith(f".{own.removeprefix('world.')}"):
             raise LocalError("The photo lies elsewhere.")
         place = find_place(picture, at_home=self._at_home)
@@ -388,7 +421,7 @@ class FoodFacts:
 
 
 def _read(answer: Any, now_ms: int) -> ProductFacts:
-    """Return what an answer says; whatever anybody has typed there may be in it."""
+    """Parse a response from Open Food Facts, treating its user-edited fields as untrusted."""
     product = answer.get("product") if isinstance(answer, dict) else None
     if not isinstance(product, dict):
         return ProductFacts(asked_ms=now_ms)

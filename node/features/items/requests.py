@@ -12,12 +12,12 @@ AtMs = Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
 
 
 class NewThing(Struct, forbid_unknown_fields=True):
-    """A thing to be written down: a `Product`, how much of it, and the owner's notes."""
+    """An item to add through the API: its `Product` fields, quantity and private notes."""
 
     product: dict[str, Any] = {}
     code: str | None = None
-    """The code of a minted thing, which says what it is."""
+    """The text of a maker-signed code, which supplies the description. `product` overrides it."""
     amount: Annotated[int, Meta(ge=1)] | None = None
-    """None: as much as the code says, or one."""
+    """The quantity in the product's unit. None means the contents given in `code`, or else 1."""
     at_ms: AtMs | None = None
     notes: dict[str, Any] = {}

@@ -1,4 +1,4 @@
-"""Things, their histories and what is said of them as JSON, and back."""
+"""Conversion of items, their histories and their notes to and from API JSON."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from passby.protocol.item_events import Happened, Life, LifeStep, is_signed
 from passby.protocol.product_description import Detail, Product
 
 _IN_HEX: Final = ("maker", "thing", "code")
-"""Fields that are bytes in a record, and hex in JSON."""
+"""Fields that are bytes in the binary encoding and hex strings in JSON."""
 
 
 async def whole_thing(things: OwnThings, thing: OwnThing) -> Json:
-    """Return a thing with all that has happened to it, and since when that is proven."""
+    """Return an item's JSON with all its events and the times at which heads were published."""
     return {
         **thing_json(thing),
         "events": events_of(await things.steps(thing)),
@@ -32,7 +32,7 @@ async def whole_thing(things: OwnThings, thing: OwnThing) -> Json:
 
 
 def thing_json(thing: OwnThing) -> Json:
-    """Return a thing as it is now, with its owner's notes."""
+    """Return the JSON for an item's current state and private notes, without its events."""
     return {
         **life_json(thing.life),
         "is_here": thing.is_here,
@@ -42,7 +42,7 @@ def thing_json(thing: OwnThing) -> Json:
 
 
 def draft_of(new: NewThing) -> ThingDraft:
-    """Return a thing as it is written down."""
+    """Convert an API request for a new item into a draft, decoding any maker-signed code."""
     coded = None if new.code is None else read_minted_code(new.code)
     return ThingDraft(
         product=product_of(_said(coded.product if coded else None), new.product),
@@ -54,10 +54,13 @@ def draft_of(new: NewThing) -> ThingDraft:
 
 
 def product_of(before: Json, changes: Json) -> Product:
-    """Return a description with some fields changed; `maker` is hex.
+    """Apply JSON changes to the fields of a description and return the validated `Product`.
 
-    Of a `battery`, too, only the fields change that are named.
+    A value of None removes a field. `maker` and `code` may be given in hex. Changes to `battery`
+    are merged field by field.
 
+    Raises:
+        UsageError: the result is not a valid product.
     """
     said = _changed(before, changes)
     if isinstance(changes.get("battery"), dict):
@@ -78,7 +81,14 @@ def _changed(before: Json, changes: Json) -> Json:
 def happened_so(
     kind: str, before: Product | None, product: Json, told: Json
 ) -> tuple[Happened, Product | Detail]:
-    """Return what people write down of a thing, with its new description or the words for it."""
+    """Validate an event that the user submitted and return its kind and payload.
+
+    For a "described" event, the payload is `before` with the changes in `product`. For other kinds,
+    it is built from the fields in `told`.
+
+    Raises:
+        UsageError: the kind is unknown or reserved for the node, or the fields are invalid.
+    """
     try:
         found = Happened(kind)
     except ValueError as error:
@@ -91,7 +101,7 @@ def happened_so(
 
 
 def detail_of(said: Json) -> Detail:
-    """Return the words that go with what has happened."""
+    """Convert JSON fields into an event's `Detail`. Raises `UsageError` if they are invalid."""
     try:
         if said["thing"]:
             said = {**said, "thing": bytes.fromhex(said["thing"])}
@@ -103,7 +113,11 @@ def detail_of(said: Json) -> Detail:
 
 
 def notes_of(before: ThingNotes, changes: Json) -> ThingNotes:
-    """Return notes with some fields changed."""
+    """Return an item's notes with the fields in `changes` replaced.
+
+    Raises:
+        UsageError: a field is unknown or its value is invalid.
+    """
     if unknown := changes.keys() - set(ThingNotes.__struct_fields__):
         raise UsageError(_("There is no note called {name}.", name=min(unknown)))
     try:
@@ -113,12 +127,12 @@ def notes_of(before: ThingNotes, changes: Json) -> ThingNotes:
 
 
 def _said(product: Product | None) -> Json:
-    """Return the fields of a description, bytes as they are."""
+    """Return a product's fields as a dict, leaving bytes unencoded. None gives an empty dict."""
     return {} if product is None else msgspec.to_builtins(product, builtin_types=(bytes,))
 
 
 def life_json(life: Life) -> Json:
-    """Return what a life amounts to."""
+    """Return the JSON for an item's current state: id, description, quantity and status."""
     return {
         "id": life.thing.hex(),
         "product": plain(_said(life.product)) if life.product else None,
@@ -134,9 +148,10 @@ def life_json(life: Life) -> Json:
 
 
 def events_of(steps: Sequence[LifeStep]) -> list[Json]:
-    """Return events as people read them, the oldest first.
+    """Return the JSON for a history's events, in the order of `steps`.
 
-    `signed_by` is who has done it, where that is proven; `said` is null where it is withheld.
+    `signed_by` is the key of the person who did the work, if the event has a valid signature.
+    `said` is the event's payload, or null if it is withheld.
     """
     found: list[Json] = []
     thing = steps[0].id if steps else b""
@@ -163,14 +178,15 @@ def events_of(steps: Sequence[LifeStep]) -> list[Json]:
 
 
 def _proven(proofs: Iterable[tuple[bytes, int]]) -> list[Json]:
-    """Return up to which events owners have named a life in the ledger, and when."""
+    """Return the JSON for published history heads: each event id and its publication time."""
     return [{"event": event.hex(), "at_ms": at_ms} for event, at_ms in proofs]
 
 
 def history_json(history: ThingHistory, checked: CheckedHistory) -> Json:
-    """Return a history; owners are counted, and not named.
+    """Return the JSON for a verified item history. Owners are counted but not identified.
 
-    `proven_ms`: since when each owner has said so in the ledger, the first owner first.
+    `proven_ms` lists when each owner published the item in the ledger, starting with the first
+    owner.
     """
     return {
         **life_json(checked.life),

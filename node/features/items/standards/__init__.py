@@ -1,10 +1,12 @@
-"""Standards by which a thing's life leaves and enters passby. All take values and return values.
+"""Industry standards for importing and exporting items. All functions are free of I/O.
 
-epcis_out, epcis_in         a life as an EPCIS 2.0 document, and back; things in documents of others
-epcis_things                both as drafts of things that somebody has here
-gs1_keys                    one link for every way to name a thing
-digital_link, scanned_code  a thing as a link that phones open; what codes say of one
-product_passport            what a thing is, as a UNTP Digital Product Passport, and back;
-                            how such a credential is signed (eddsa-jcs-2022)
-battery                     what the EU has a battery's passport say, and who may read which part
+epcis_export, epcis_import  an item history as an EPCIS 2.0 document, and back
+epcis_items                 the items in other programs' EPCIS documents, as drafts
+epcis_vocabulary            EPCIS terms, item URIs and helpers for untrusted JSON
+gs1_keys                    one canonical link for every way of writing a GS1 identifier
+digital_link                an item as a GS1 Digital Link that phones can open
+scanned_code                parsing of barcodes and maker-signed codes
+product_passport            UNTP Digital Product Passports and their signatures (eddsa-jcs-2022)
+battery_passport            the EU battery passport, and who may read each part
+item_draft                  the draft of a new item, which every importer produces
 """

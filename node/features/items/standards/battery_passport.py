@@ -1,17 +1,17 @@
-"""The passport of a battery: who may read which part, and its form of the Battery Pass.
+"""The EU battery passport: access rules, display text and import of Battery Pass files.
 
-Regulation (EU) 2023/1542 sorts the fields into the four parts of its Annex XIII, and Article 77(2)
-says who reads them:
+Regulation (EU) 2023/1542 divides the fields into the four parts of its Annex XIII, and Article
+77(2) says who may read them:
 
-    anybody                                             part 1
+    the public                                          part 1
     authorities: notified bodies, market surveillance   also parts 2 and 3
     and the Commission
-    whoever has a legitimate interest: repairers,       also parts 2 and 4
-    recyclers and others who use it anew, and, for a
-    single battery, whoever has bought it
+    persons with a legitimate interest: repairers,      also parts 2 and 4
+    recyclers, second-life operators and, for an
+    individual battery, its purchaser
 
-This rests on the wording of that article, and on the headings of the annex (OJ L 191, 28.7.2023).
-What the Commission says later of who has such an interest (Article 77(9)) is not in it.
+These rules follow the wording of that article and the headings of the annex (OJ L 191, 28.7.2023).
+They do not reflect later acts of the Commission on who has a legitimate interest (Article 77(9)).
 """
 
 from __future__ import annotations
@@ -39,18 +39,18 @@ from passby.protocol.product_description import Battery, Product
 
 
 class BatteryReader(StrEnum):
-    """Who reads the passport of a battery."""
+    """The audience of a battery passport, which determines the fields that it may see."""
 
     ANYBODY = "anybody"
     INTERESTED = "interested"
-    """With a legitimate interest: who buys it, mends it, uses it anew or recycles it."""
+    """A person with a legitimate interest, who buys, repairs, reuses or recycles the battery."""
     AUTHORITY = "authority"
-    """Market surveillance, notified bodies and the Commission."""
+    """Market surveillance authorities, notified bodies and the European Commission."""
     OWNER = "owner"
 
 
 _FIRST_OF: Final = {"kind": 1, "cathode": 2, "test_reports": 3, "remaining_capacity_mah": 4}
-"""Field with which a part of the annex begins."""
+"""The first `Battery` field of each part of Annex XIII, mapped to the number of that part."""
 _READ_BY: Final = {
     BatteryReader.ANYBODY: frozenset({1}),
     BatteryReader.INTERESTED: frozenset({1, 2, 4}),
@@ -68,13 +68,14 @@ def _parts() -> dict[str, int]:
 
 
 PARTS: Final = _parts()
-"""Field -> part of Annex XIII, which decides who may read it."""
+"""Maps each `Battery` field to its part of Annex XIII, which determines who may read it."""
 
 
 def view(fields: Mapping[str, Any], reader: BatteryReader) -> dict[str, Any]:
-    """Return of a battery's fields those that somebody may read.
+    """Return only those battery fields that `reader` is allowed to see.
 
-    What is in none of the annex's parts, as a field of a later version, is the owner's alone.
+    A field that belongs to no part of Annex XIII, such as one added by a later version, is visible
+    only to the owner.
     """
     if reader is BatteryReader.OWNER:
         return dict(fields)
@@ -82,7 +83,7 @@ def view(fields: Mapping[str, Any], reader: BatteryReader) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if PARTS.get(name) in readable}
 
 
-# The passport of a battery in words: each field with its name and unit.
+# Display text for a battery passport: a label and a unit for each field.
 
 _THOUSANDTHS: Final = {"mah": "Ah", "mv": "V"}
 _UNITS: Final = {
@@ -93,7 +94,7 @@ _UNITS: Final = {
     "kwh": "g CO₂ / kWh",
     "hour": "% / h",
 }
-"""What stands at the end of a field's name -> its unit."""
+"""Maps the suffix of a `Battery` field name to the unit symbol shown after its value."""
 
 
 def _names() -> dict[str, str]:
@@ -151,14 +152,18 @@ def _names() -> dict[str, str]:
 
 
 def battery_words(fields: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """Return name and value of each field of a `Battery` that is known, in the annex's order."""
+    """Return the label and formatted value of each known battery field, in Annex XIII order."""
     return [
         (name, _value(field, fields[field])) for field, name in _names().items() if field in fields
     ]
 
 
 def battery_by_reader(fields: Mapping[str, Any]) -> list[tuple[str, list[tuple[str, str]]]]:
-    """Return the same by who may read it, as Article 77(2) sorts it."""
+    """Return battery labels and values, grouped under headings that say who may read them.
+
+    The groups are the four parts of Annex XIII, with the readers of Article 77(2). Empty groups are
+    left out.
+    """
     readers = (
         (_("Everybody may know"), 1),
         (_("For who mends or recycles it, and for authorities"), 2),
@@ -196,10 +201,11 @@ _STATUS: Final[dict[str, Callable[[], str]]] = {
 }
 
 
-# Battery passports in the form of the Battery Pass consortium, versions 1.0 and 1.2.
+# Import of battery passports in the format of the Battery Pass consortium, versions 1.0 and 1.2.
 #
-# A passport comes in parts, a file each; only the general one says which battery it is. Names and
-# units are those of its data model (github.com/batterypass/BatteryPassDataModel): kg, V, Ah, %.
+# A passport consists of several parts, each in its own file. Only the general part identifies the
+# battery. Field names and units (kg, V, Ah, %) follow the consortium's data model
+# (github.com/batterypass/BatteryPassDataModel).
 
 _GENERAL: Final = "batteryCategory"
 _PARTS: Final = (
@@ -207,7 +213,7 @@ _PARTS: Final = (
     *("supplyChainDueDiligenceReport", "dismantlingAndRemovalInformation", "batteryCondition"),
     "technicalSpecification",
 )
-"""A field of each part."""
+"""One characteristic field of each Battery Pass part, by which such a file is recognised."""
 _TEXTS: Final = {
     "kind": _GENERAL,
     "manufacturer": "manufacturerInformation.contactName",
@@ -228,21 +234,21 @@ _NUMBERS: Final = {
     "full_cycles": ("numberOfFullCyclesValue", 1),
     "charge_percent": ("stateOfChargeValue", 1),
 }
-"""Field of a `Battery` -> its name there, and how many of our units make one of theirs."""
+"""Maps a numeric `Battery` field to its Battery Pass name and the factor to passby's unit."""
 _DEPTH: Final = 3
-"""The deepest of these stands in a group within a part."""
+"""Maximum nesting depth searched for fields. The deepest is in a group within a part."""
 
 
 def is_battery_pass(document: Any) -> bool:
-    """Tell whether JSON is a battery passport, or a part of one."""
+    """Return whether a JSON value is a Battery Pass document or one part of such a document."""
     return any(name in mapping(document) for name in _PARTS)
 
 
 def battery_draft(document: Mapping[str, Any]) -> ThingDraft:
-    """Return the battery; what fits no field stands in its notes.
+    """Convert a Battery Pass document into an item draft. Other fields go into the notes.
 
     Raises:
-        UsageError: the general part is not among those that were put together in `document`.
+        UsageError: `document` does not include the general part, which identifies the battery.
     """
     if _GENERAL not in document:
         raise UsageError(
@@ -257,7 +263,7 @@ def battery_draft(document: Mapping[str, Any]) -> ThingDraft:
     told["status"] = short_text(said.get("batteryStatus")).lower().replace("reused", "re-used")
     fields: dict[str, Any] = {}
     for field, value in told.items():
-        with suppress(msgspec.ValidationError):  # it stays in the notes
+        with suppress(msgspec.ValidationError):  # An invalid value appears only in the notes.
             if value is not None:
                 msgspec.convert({field: value}, Battery)
                 fields[field] = value
@@ -280,7 +286,7 @@ _IN_PRODUCT: Final = frozenset({"productIdentifier", _GENERAL})
 
 
 def _leaves(value: Mapping[str, Any], within: str, depth: int) -> Iterator[tuple[str, Any]]:
-    """Yield each value by its name, and by that with the name of its group."""
+    """Yield each leaf of nested JSON twice: under its name, and under "parent.name"."""
     for name, one in value.items():
         if isinstance(one, Mapping) and depth:
             yield from _leaves(one, name, depth - 1)

@@ -1,9 +1,9 @@
-"""GS1 Digital Links: a thing as an address that any phone opens, and what can be found there.
+"""GS1 Digital Links, the item URLs that any phone can open, and their linksets.
 
-    https://HOST/01/04012345111118/10/L-7/21/9876?15=261231     product, batch, serial, date
-    https://HOST/life/3f...                                     a thing without a product number
+    https://HOST/01/04012345111118/10/L-7/21/9876?15=261231     GTIN, batch, serial number, date
+    https://HOST/life/3f...                                     an item without a GTIN
 
-Sources: GS1 Digital Link URI Syntax 1.2; for the list of links, RFC 9264 and GS1's web vocabulary.
+Sources: GS1 Digital Link URI Syntax 1.2, and for linksets RFC 9264 and GS1's web vocabulary.
 """
 
 from __future__ import annotations
@@ -28,28 +28,35 @@ from passby.protocol.errors import UsageError
 from passby.protocol.product_description import Product
 
 LINKS_MAX: Final = 256
-"""Links about one thing: GS1 knows sixty kinds."""
+"""Maximum number of links read from one linkset. GS1 defines about sixty link types."""
 
 OWN_PATH: Final = "/life/"
-"""Where a node shows a thing by the id of its life, in hex."""
+"""URL path prefix under which a node serves an item by its hex id."""
 EXPIRY, BEST_BEFORE = "17", "15"
-"""Use by, and best before (GS1 General Specifications, 3.4.7 and 3.4.5)."""
+"""Application identifiers for use-by and best-before dates.
+
+See GS1 General Specifications, sections 3.4.7 and 3.4.5.
+"""
 _CENTURY_MS: Final = 48 * 365 * 86_400_000
-"""From now, either way: GS1 reads years of two digits as at most 49 ago and 50 to come."""
+"""Maximum milliseconds between now and a date that can be written with a two-digit year.
+
+GS1 interprets such a year as at most 49 years in the past and at most 50 in the future.
+"""
 _VOCABULARY: Final = "https://ref.gs1.org/voc/"
 _VOCABULARIES: Final = (_VOCABULARY, "https://gs1.org/voc/", "https://www.gs1.org/voc/", "gs1:")
-"""The same words have stood at several addresses."""
+"""URI prefixes under which GS1's web vocabulary has been published."""
 _OLD_DATES: Final = {"exp": EXPIRY, "expdt": EXPIRY}
 
 
 class WebLink(NamedTuple):
-    """Something that can be found about a thing.
+    """A link to a resource about an item, as listed in a linkset.
 
     Attributes:
-        kind: a link type of GS1's vocabulary: `dpp`, `recallStatus`, `instructions`, `pip` ...
-        href: where it is.
-        title: what people read.
-        media_type: of what is there, such as "text/html"; empty if nobody says.
+        kind: a link type from GS1's vocabulary, such as `dpp`, `recallStatus`, `instructions` or
+            `pip`.
+        href: the URL of the resource.
+        title: a human-readable title.
+        media_type: the resource's media type, such as "text/html", or "" if unknown.
     """
 
     kind: str
@@ -59,14 +66,15 @@ class WebLink(NamedTuple):
 
 
 def thing_link(host: str, product: Product | None, thing: bytes, now_ms: int, zone: tzinfo) -> str:
-    """Return the link of a thing.
+    """Return an item's GS1 Digital Link, or a link with the item's id if it has no GTIN.
 
     Args:
-        host: whose it is, "https://ada.example"; a path may stand behind it.
-        product: what the thing is; None where nobody is told.
-        thing: the id of its life.
-        now_ms: a last day is named only where its two digits of a year mean the right century.
-        zone: in which that day is.
+        host: the base URL, such as "https://ada.example". It may include a path.
+        product: the item's description, or None to reveal nothing about it.
+        thing: the item's id.
+        now_ms: the current time. The best-before date is included only if its two-digit year would
+            be read in the right century.
+        zone: the time zone of the best-before date.
     """
     host = host.rstrip("/")
     if product is None or product.gtin is None:
@@ -77,12 +85,12 @@ def thing_link(host: str, product: Product | None, thing: bytes, now_ms: int, zo
     ends_ms = product.best_before_ms
     if ends_ms is None or abs(ends_ms - now_ms) > _CENTURY_MS:
         return link
-    # What ends at midnight is good on the day before.
+    # An item that expires at midnight is labelled with the previous day.
     return f"{link}?{EXPIRY if product.use_by else BEST_BEFORE}={from_ms(ends_ms - 1, zone):%y%m%d}"
 
 
 def link_numbers(url: str) -> dict[str, str] | None:
-    """Return what a Digital Link says, by GS1's application identifiers; None if it is none."""
+    """Parse a Digital Link into values by GS1 application identifier. None for other URLs."""
     path = link_path(url)
     if path is None:
         return None
@@ -96,12 +104,12 @@ def link_numbers(url: str) -> dict[str, str] | None:
 
 
 def linkset(anchor: str, name: str, links: Iterable[WebLink]) -> Json:
-    """Return links about a thing as `application/linkset+json`; the first is the one to open.
+    """Return an item's links as `application/linkset+json`. The first is the default link.
 
     Args:
-        anchor: the link of the thing.
-        name: what it is called; "" where nobody is told.
-        links: what its owner has chosen to show.
+        anchor: the item's own link.
+        name: the item's name, or "" to leave it out.
+        links: the links that the owner has chosen to share.
     """
     found: dict[str, list[Json]] = {}
     for link in links:
@@ -114,7 +122,13 @@ def linkset(anchor: str, name: str, links: Iterable[WebLink]) -> Json:
 
 
 def read_linkset(document: Any) -> list[WebLink]:
-    """Return the links in a linkset that GS1's vocabulary names, each once."""
+    """Return the links in a linkset that have a GS1 link type, up to `LINKS_MAX`.
+
+    The default link is skipped, because it repeats another link.
+
+    Raises:
+        UsageError: the document is not a linkset.
+    """
     contexts = document.get("linkset") if isinstance(document, Mapping) else None
     if not isinstance(contexts, list) or not all(isinstance(one, Mapping) for one in contexts):
         raise UsageError("This is no list of links.", 'It has no "linkset" in it.')
@@ -132,7 +146,7 @@ def read_linkset(document: Any) -> list[WebLink]:
 
 
 def _kind(relation: str) -> str | None:
-    """Return the word of GS1's vocabulary for a relation; None for others, and for the default."""
+    """Return the GS1 link type of a relation URI, or None for `defaultLink` and other URIs."""
     for start in _VOCABULARIES:
         if relation.startswith(start):
             kind = relation.removeprefix(start)
