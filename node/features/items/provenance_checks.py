@@ -54,16 +54,16 @@ class ThingJudge:
         self._things = things
         self._recalls = recalls
         self.holders = Holders(node)
-        node.part(Histories).warned_of = self._is_warned_of
+        node.part(Histories).warned_of = self._has_warning
 
-    async def _is_warned_of(self, lot: bytes) -> bool:
+    async def _has_warning(self, lot: bytes) -> bool:
         """Return whether an offer's item has any warning, ignoring recalls not from its maker."""
         record = self._node.chains.reader.record(lot)
         if record is None or thing_named(record) is None:
             return False
-        found: dict[str, Any] = await self.of_offer(record)
-        recalls = [one for one in found["recalls"] if one["is_makers_word"]]
-        return bool(cautions(found | {"recalls": recalls}))
+        report: dict[str, Any] = await self.of_offer(record)
+        recalls = [recall for recall in report["recalls"] if recall["is_makers_word"]]
+        return bool(cautions(report | {"recalls": recalls}))
 
     def warning(self, lot: bytes) -> str | None:
         """Return a short label for a serious problem with an offer, or None if none is known.
@@ -71,16 +71,18 @@ class ThingJudge:
         The problems are a recall, an invalid history and a duplicate offer. Only histories that
         have already been fetched are used.
         """
-        one = self.holders.watched(lot)
-        claim = one and one.claim
+        watched = self.holders.watched(lot)
+        claim = watched and watched.claim
         product = claim.product if claim else None
         recalls = self.recalls_of([product]) if product and product.maker else []
         if any(recall["is_makers_word"] for recall in recalls):
             return _("recalled")
-        if one and one.is_false:
+        if watched and watched.is_false:
             return _("false history")
         rivals = (
-            self.holders.rivals(claim, one.author) if one and claim and one.has_had_rival else []
+            self.holders.rivals(claim, watched.author)
+            if watched and claim and watched.has_had_rival
+            else []
         )
         return _("offered twice") if rivals and not rivals[0].is_outdone else None
 
@@ -91,77 +93,81 @@ class ThingJudge:
         there is no history, `is_away` is True if no peer supplies it and False if the offer refers
         to no item.
         """
-        said, entry = said_in(offer), thing_named(offer)
+        payload, entry = said_in(offer), thing_named(offer)
         # Check the offer's GTIN, so that a seller cannot hide a recall by omitting the history.
-        named = [Product(name=said.name, gtin=said.gtin)] if isinstance(said, Offer) else []
+        listed_products = (
+            [Product(name=payload.name, gtin=payload.gtin)] if isinstance(payload, Offer) else []
+        )
         try:
-            found = entry and await self.holders.history(entry, offer.entry.author)
+            result = entry and await self.holders.history(entry, offer.entry.author)
         except RemoteError as error:
-            return {"fault": error.detail, "recalls": self.recalls_of(named)}
-        if not found:
-            return {"is_away": entry is not None, "recalls": self.recalls_of(named)}
-        history, checked = found
+            return {"fault": error.detail, "recalls": self.recalls_of(listed_products)}
+        if not result:
+            return {"is_away": entry is not None, "recalls": self.recalls_of(listed_products)}
+        history, checked = result
         claim = claim_of(history, checked)
         await self.holders.catch_up()
         return {
             **history_json(history, checked),
-            **self._judged(checked.life, history.steps, is_from_maker=claim.is_from_maker),
-            "rivals": self._rivals(claim, offer.entry.author),
+            **self._assessment(checked.life, history.steps, is_from_maker=claim.is_from_maker),
+            "rivals": self._rivals_json(claim, offer.entry.author),
         }
 
     async def of_own(self, thing: OwnThing) -> Json:
         """Return the provenance level, recalls and duplicate offers of an inventory item."""
         life, steps = thing.life, await self._things.steps(thing)
-        shown = Shown(await self._things.shown(thing), self._node.chains.reader.person_of)
-        is_true = serial_is_true(life.product, shown.by_id.values())
-        first = self._first_owner(life, steps, shown)
-        is_from_maker = bool(is_true) and left_its_maker(steps, first)
+        evidence = Shown(await self._things.shown(thing), self._node.chains.reader.person_of)
+        is_serial_valid = serial_is_true(life.product, evidence.by_id.values())
+        first_owner = self._first_owner(life, steps, evidence)
+        is_from_maker = bool(is_serial_valid) and left_its_maker(steps, first_owner)
         claim = self.holders.claim_behind(thing.published)
         return {
-            "serial_is_true": is_true,
-            **self._judged(life, steps, is_from_maker=is_from_maker),
-            "rivals": [] if claim is None else self._rivals(claim, self._node.chains.author),
+            "serial_is_true": is_serial_valid,
+            **self._assessment(life, steps, is_from_maker=is_from_maker),
+            "rivals": [] if claim is None else self._rivals_json(claim, self._node.chains.author),
         }
 
-    def _first_owner(self, life: Life, steps: Sequence[LifeStep], shown: Shown) -> bytes | None:
+    def _first_owner(self, life: Life, steps: Sequence[LifeStep], evidence: Shown) -> bytes | None:
         """Return the device key of an item's first owner, or None if it cannot be traced."""
         if life.origin is None:
             return self._node.chains.author
-        handover = shown.by_id.get(life.origin)
-        offer = handover and shown.offer_of(handover)
-        if given := offer and shown.thing_in(offer):
+        handover = evidence.by_id.get(life.origin)
+        offer = handover and evidence.offer_of(handover)
+        if item_entry := offer and evidence.thing_in(offer):
             with suppress(RemoteError):
                 heads = {step.id for step in steps}
-                return trace(given, shown.by_id.values(), shown.person_of, heads)[-1].thing.author
+                return trace(item_entry, evidence.by_id.values(), evidence.person_of, heads)[
+                    -1
+                ].thing.author
         return None
 
-    def _judged(self, life: Life, steps: Sequence[LifeStep], *, is_from_maker: bool) -> Json:
+    def _assessment(self, life: Life, steps: Sequence[LifeStep], *, is_from_maker: bool) -> Json:
         maker = life.product.maker if life.product else None
         # Check earlier descriptions too, so that editing an item cannot hide its recall.
-        said = [step.said for step in steps if step.event.kind in DESCRIBING]
-        products = [one for one in said if isinstance(one, Product)]
-        ever = [one for one in products if one.maker is not None] + products[-1:]
+        descriptions = [step.said for step in steps if step.event.kind in DESCRIBING]
+        products = [product for product in descriptions if isinstance(product, Product)]
+        recallable = [product for product in products if product.maker is not None] + products[-1:]
         return {
             "level": "maker" if is_from_maker else "owners" if life.owners > 1 else "told",
             "maker_name": maker and self._node.names.of(maker),
             "maker_is_trusted": maker is not None and self._node.circle.has(maker),
             "is_imported": copy_of(steps) is not None,
-            "recalls": self.recalls_of(ever, life.opened_ms),
+            "recalls": self.recalls_of(recallable, life.opened_ms),
         }
 
-    def _rivals(self, claim: Claim, author: bytes) -> list[Json]:
+    def _rivals_json(self, claim: Claim, author: bytes) -> list[Json]:
         return [
             {
-                "lot": one.lot.hex(),
-                "author_name": self._node.names.of(one.author),
-                "is_outdone": one.is_outdone,
+                "lot": rival.lot.hex(),
+                "author_name": self._node.names.of(rival.author),
+                "is_outdone": rival.is_outdone,
             }
-            for one in self.holders.rivals(claim, author)
+            for rival in self.holders.rivals(claim, author)
         ]
 
     def recalls_of(self, products: Iterable[Product], opened_ms: int | None = None) -> list[Json]:
         """Return the recalls of any of the products, without duplicates, most urgent first."""
-        found = [
+        recalls = [
             {
                 "id": notice.id.hex(),
                 "maker_name": notice.said.maker,
@@ -173,11 +179,14 @@ class ThingJudge:
             for product in products
             for notice, fit in self._recalls(product, opened_ms)
         ]
-        found.sort(key=lambda one: (one["is_makers_word"], one["sure"], one["at_ms"]), reverse=True)
-        once: dict[object, Json] = {}
-        for one in found:
-            once.setdefault(one["id"], one)
-        return list(once.values())
+        recalls.sort(
+            key=lambda recall: (recall["is_makers_word"], recall["sure"], recall["at_ms"]),
+            reverse=True,
+        )
+        by_id: dict[object, Json] = {}
+        for recall in recalls:
+            by_id.setdefault(recall["id"], recall)
+        return list(by_id.values())
 
 
 # Detection of duplicate offers: the node fetches the histories of nearby offers in the background.
@@ -206,13 +215,13 @@ RIVALS_MAX: Final = 8
 """Maximum number of duplicate offers reported for one offer, since anyone can list more."""
 RIVALS_WITHIN_S: Final = 2
 """Seconds that viewing an offer waits for the histories of new offers, to detect duplicates."""
-_YOUNG_S: Final = 16
+_NEW_OFFER_WAIT_S: Final = 16
 """Retry delay in seconds up to which an offer counts as new, so that `catch_up` retries it.
 
 All nodes request a new history at once while few have it, so the first attempts often fail.
 """
 _HOUR_S: Final = 3600
-_REACH_M: Final = 50_000
+_SCAN_RADIUS_M: Final = 50_000
 
 
 @dataclass
@@ -246,56 +255,66 @@ class Holders:
     def __init__(self, node: Participant) -> None:
         self._node, self._histories = node, node.part(Histories)
         self._watched: dict[bytes, Watched] = {}
-        self._new: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
-        self._news, self._rested = trio.Event(), trio.Event()
-        self._paid_s = float("-inf")
+        self._new_offers: deque[bytes] = deque(maxlen=OFFERS_WATCHED_MAX)
+        self._wakeup, self._round_done = trio.Event(), trio.Event()
+        self._next_fetch_s = float("-inf")
         """The trio time from which the rate limit allows further background fetches."""
-        node.chains.on_records(self._see)
+        node.chains.on_records(self._on_records)
 
-    def _see(self, records: Sequence[Record]) -> None:
-        entries = (one.entry for one in records if one.entry.body.refs)
-        if offers := [one.id for one in entries if one.body.type == EntryType.OFFER]:
-            self._new.extend(offers)
-            self._news.set()
+    def _on_records(self, records: Sequence[Record]) -> None:
+        entries = (record.entry for record in records if record.entry.body.refs)
+        if offers := [entry.id for entry in entries if entry.body.type == EntryType.OFFER]:
+            self._new_offers.extend(offers)
+            self._wakeup.set()
 
     async def run(self) -> None:
         """Watch new and nearby offers and fetch their item histories, until cancelled."""
-        market, look_s = self._node.market, trio.current_time()
+        market, next_scan_s = self._node.market, trio.current_time()
         while True:
-            self._news = trio.Event()
-            if trio.current_time() >= look_s:
-                look_s = trio.current_time() + (OFFERS_LOOK_S if market.is_whole else 1)
+            self._wakeup = trio.Event()
+            if trio.current_time() >= next_scan_s:
+                next_scan_s = trio.current_time() + (OFFERS_LOOK_S if market.is_whole else 1)
                 self._watched = {
-                    lot: one for lot, one in self._watched.items() if lot in market.offers
+                    lot: watched for lot, watched in self._watched.items() if lot in market.offers
                 }
                 if market.is_whole:
-                    near = market.near(Side.OFFER, radius_m=_REACH_M, limit=OFFERS_WATCHED_MAX)
-                    self._new.extend(lot.id for lot, _ in near if lot.id not in self._watched)
-            while self._new:
-                self._watch(self._new.popleft())
+                    near = market.near(
+                        Side.OFFER, radius_m=_SCAN_RADIUS_M, limit=OFFERS_WATCHED_MAX
+                    )
+                    self._new_offers.extend(
+                        lot.id for lot, _ in near if lot.id not in self._watched
+                    )
+            while self._new_offers:
+                self._watch(self._new_offers.popleft())
                 await trio.lowlevel.checkpoint()
             await self._fetch_some()
-            self._rested.set()
-            self._rested = trio.Event()
-            next_s = min((one.next_s for one in self._waiting()), default=look_s)
-            with trio.move_on_at(min(look_s, max(next_s, self._paid_s))):
-                await self._news.wait()
+            self._round_done.set()
+            self._round_done = trio.Event()
+            next_s = min((watched.next_s for watched in self._waiting()), default=next_scan_s)
+            with trio.move_on_at(min(next_scan_s, max(next_s, self._next_fetch_s))):
+                await self._wakeup.wait()
 
     async def _fetch_some(self) -> None:
         """Fetch a few due histories within the rate limit, those with the fewest failures first."""
-        now_s, before = trio.current_time(), self._histories.bytes_asked
-        if now_s < self._paid_s:
+        now_s, bytes_before = trio.current_time(), self._histories.bytes_asked
+        if now_s < self._next_fetch_s:
             return
-        due = (one for one in self._waiting() if one.next_s <= now_s)
+        due = (watched for watched in self._waiting() if watched.next_s <= now_s)
         async with trio.open_nursery() as nursery:
-            for one in nsmallest(ASKED_AT_ONCE, due, key=lambda one: one.wait_s):
-                nursery.start_soon(self._fetch, one)
-        cost_s = (self._histories.bytes_asked - before) / UNASKED_BYTES_PER_S
-        self._paid_s = max(self._paid_s, now_s - UNASKED_BURST / UNASKED_BYTES_PER_S) + cost_s
+            for watched in nsmallest(ASKED_AT_ONCE, due, key=lambda watched: watched.wait_s):
+                nursery.start_soon(self._fetch, watched)
+        cost_s = (self._histories.bytes_asked - bytes_before) / UNASKED_BYTES_PER_S
+        self._next_fetch_s = (
+            max(self._next_fetch_s, now_s - UNASKED_BURST / UNASKED_BYTES_PER_S) + cost_s
+        )
 
     def _waiting(self) -> list[Watched]:
         offers = self._node.market.offers
-        return [one for lot, one in self._watched.items() if one.claim is None and lot in offers]
+        return [
+            watched
+            for lot, watched in self._watched.items()
+            if watched.claim is None and lot in offers
+        ]
 
     def _watch(self, lot: bytes) -> None:
         record = self._node.chains.reader.record(lot)
@@ -304,17 +323,20 @@ class Holders:
             if len(self._watched) > OFFERS_WATCHED_MAX:
                 del self._watched[next(iter(self._watched))]
 
-    async def _fetch(self, one: Watched) -> None:
+    async def _fetch(self, watched: Watched) -> None:
         try:
-            found = await self.history(one.entry, one.author)
+            result = await self.history(watched.entry, watched.author)
         except RemoteError:
-            found, one.is_false, one.wait_s = None, True, _HOUR_S
-        one.next_s, one.wait_s = trio.current_time() + one.wait_s, min(2 * one.wait_s, _HOUR_S)
-        if found is not None:
-            one.claim, one.is_false = claim_of(*found), found[1].serial_is_true is False
+            result, watched.is_false, watched.wait_s = None, True, _HOUR_S
+        watched.next_s, watched.wait_s = (
+            trio.current_time() + watched.wait_s,
+            min(2 * watched.wait_s, _HOUR_S),
+        )
+        if result is not None:
+            watched.claim, watched.is_false = claim_of(*result), result[1].serial_is_true is False
             for other in self._watched.values():
-                if other is not one and other.claim and are_rivals(one.claim, other.claim):
-                    one.has_had_rival = other.has_had_rival = True
+                if other is not watched and other.claim and are_rivals(watched.claim, other.claim):
+                    watched.has_had_rival = other.has_had_rival = True
 
     async def history(
         self, entry: bytes, lister: bytes
@@ -324,11 +346,11 @@ class Holders:
         Raises:
             RemoteError: the history is invalid, or the item belongs to someone other than `lister`.
         """
-        found = await self._histories.get(entry, lister)
+        result = await self._histories.get(entry, lister)
         person_of = self._node.chains.reader.person_of
-        if found and person_of(found[0].thing.author) != person_of(lister):
+        if result and person_of(result[0].thing.author) != person_of(lister):
             raise RemoteError(Code.BAD_LINK, "the history of somebody else's thing")
-        return found
+        return result
 
     def watched(self, lot: bytes) -> Watched | None:
         """Return the tracked state of an offer without any network request, or None."""
@@ -339,17 +361,19 @@ class Holders:
 
         The wait lasts at most `RIVALS_WITHIN_S` seconds.
         """
-        for one in self._waiting():
-            if one.wait_s <= _YOUNG_S:
-                one.next_s = 0
-                self._news.set()
+        for watched in self._waiting():
+            if watched.wait_s <= _NEW_OFFER_WAIT_S:
+                watched.next_s = 0
+                self._wakeup.set()
         with trio.move_on_after(RIVALS_WITHIN_S):
-            while self._new or any(not one.next_s for one in self._waiting()):
-                await self._rested.wait()
+            while self._new_offers or any(not watched.next_s for watched in self._waiting()):
+                await self._round_done.wait()
 
     def claim_behind(self, entry: bytes) -> Claim | None:
         """Return the claim of an item entry, or None unless a tracked offer has supplied it."""
-        return next((one.claim for one in self._watched.values() if one.entry == entry), None)
+        return next(
+            (watched.claim for watched in self._watched.values() if watched.entry == entry), None
+        )
 
     def rivals(self, claim: Claim, author: bytes) -> list[Rival]:
         """Return the open offers by other people that claim the same item as `claim`.
@@ -357,12 +381,14 @@ class Holders:
         Offers with a weaker claim come last. At most `RIVALS_MAX` are returned.
         """
         person_of, now_ms = self._node.chains.reader.person_of, self._node.clock()
-        found = []
-        for lot, one in self._watched.items():
-            if one.claim is not None and are_rivals(claim, one.claim):
-                held = self._node.market.offers.get(lot)
-                if held is not None and held.remaining and held.until_ms > now_ms:
-                    found.append(Rival(lot, one.author, stands_against(claim, one.claim)))
-        found.sort(key=lambda one: one.is_outdone)
-        others = (one for one in found if person_of(one.author) != person_of(author))
+        duplicates = []
+        for lot, watched in self._watched.items():
+            if watched.claim is not None and are_rivals(claim, watched.claim):
+                listing = self._node.market.offers.get(lot)
+                if listing is not None and listing.remaining and listing.until_ms > now_ms:
+                    duplicates.append(
+                        Rival(lot, watched.author, stands_against(claim, watched.claim))
+                    )
+        duplicates.sort(key=lambda rival: rival.is_outdone)
+        others = (rival for rival in duplicates if person_of(rival.author) != person_of(author))
         return list(islice(others, RIVALS_MAX))

@@ -23,61 +23,63 @@ class Caution(NamedTuple):
 
 def cautions(found: dict[str, Any]) -> list[Caution]:
     """Return the warnings in an item's provenance report from the API, serious ones first."""
-    return sorted(_cautions(found), key=lambda one: not one.is_grave)
+    return sorted(_iter_cautions(found), key=lambda caution: not caution.is_grave)
 
 
-def _cautions(found: dict[str, Any]) -> Iterator[Caution]:
-    for one in found.get("recalls", ()):
-        yield Caution(recall_words(one), one["is_makers_word"])
-    if found.get("fault"):
+def _iter_cautions(report: dict[str, Any]) -> Iterator[Caution]:
+    for recall in report.get("recalls", ()):
+        yield Caution(recall_words(recall), recall["is_makers_word"])
+    if report.get("fault"):
         yield Caution(_("What is said of its life is false."), is_grave=True)
-    if found.get("serial_is_true") is False:
-        number = found["product"].get("serial", "?")
-        text = _("Its maker never gave out serial number {number}.", number=number)
+    if report.get("serial_is_true") is False:
+        serial = report["product"].get("serial", "?")
+        text = _("Its maker never gave out serial number {number}.", number=serial)
         yield Caution(text, is_grave=True)
-    if standing := [one for one in found.get("rivals", ()) if not one["is_outdone"]]:
+    if unrefuted := [rival for rival in report.get("rivals", ()) if not rival["is_outdone"]]:
         text = _(
             "{who} offers the very same thing. Only one can have it, and this offer does not show"
             " that it is the one.",
-            who=standing[0]["author_name"] or _("A neighbour"),
+            who=unrefuted[0]["author_name"] or _("A neighbour"),
         )
         yield Caution(text, is_grave=True)
-    elif found.get("rivals") and not (found["level"] == "maker" and found["maker_is_trusted"]):
+    elif report.get("rivals") and not (report["level"] == "maker" and report["maker_is_trusted"]):
         text = _(
             "{who} offers the very same thing. This offer says how it came here, but that can be"
             " staged: look at the thing itself.",
-            who=found["rivals"][0]["author_name"] or _("A neighbour"),
+            who=report["rivals"][0]["author_name"] or _("A neighbour"),
         )
         yield Caution(text, is_grave=False)
-    if found.get("is_away"):
+    if report.get("is_away"):
         text = _("Its history cannot be had now, so nobody has looked for recalls of it.")
         yield Caution(text, is_grave=False)
 
 
 def recall_words(recall: dict[str, Any]) -> str:
     """Return a sentence that gives a recall's issuer, how certainly it applies, and its text."""
-    told = {"maker": recall["maker_name"], "text": recall["text"]}
+    values = {"maker": recall["maker_name"], "text": recall["text"]}
     if not recall["is_makers_word"]:
         return _(
             "Somebody called {maker}, who may not be its maker, warns of such things: {text}",
-            **told,
+            **values,
         )
     if recall["sure"]:
-        return _("{maker} recalls this: {text}", **told)
-    return _("{maker} recalls some of these: {text}", **told)
+        return _("{maker} recalls this: {text}", **values)
+    return _("{maker} recalls some of these: {text}", **values)
 
 
 def recalled_text(thing: dict[str, Any]) -> str:
     """Return the recall text that an offer must include, or "" if the maker issued no recall."""
-    return next((recall_words(one) for one in thing["recalls"] if one["is_makers_word"]), "")
+    return next(
+        (recall_words(recall) for recall in thing["recalls"] if recall["is_makers_word"]), ""
+    )
 
 
 def offer_text(thing: dict[str, Any], text: str | None) -> str | None:
     """Return an offer's text, prefixed with the maker's recall if any. None if that is empty."""
-    return " ".join(filter(None, (recalled_text(thing)[:_RECALL_MAX], text))) or None
+    return " ".join(filter(None, (recalled_text(thing)[:_RECALL_CHARS_MAX], text))) or None
 
 
-_RECALL_MAX: Final = 400
+_RECALL_CHARS_MAX: Final = 400
 """Maximum characters of recall text in an offer, which leaves room for the seller's own text."""
 
 
@@ -87,34 +89,34 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
     `found` is the item's API JSON with its provenance report. `day` formats a Unix time in
     milliseconds as a date.
     """
-    product, signed = found["product"] or {}, [one["at_ms"] for one in found["proven"]]
+    product, signed_times = found["product"] or {}, [proof["at_ms"] for proof in found["proven"]]
     if found["serial_is_true"]:
         maker = found["maker_name"] or product.get("maker", "?")[:8]
-        told = {"maker": maker, "number": product["serial"]}
+        values = {"maker": maker, "number": product["serial"]}
         yield (
             _(
                 "Signed by its maker, {maker}: number {number}, and that its way began at {maker}.",
-                **told,
+                **values,
             )
             if found["level"] == "maker"
             else _(
                 "Signed by its maker, {maker}: only that number {number} exists. A code can be"
                 " copied, and nothing shows how this one came from them.",
-                **told,
+                **values,
             )
         )
         if not found["maker_is_trusted"]:
             yield _(
                 "Anybody can call themselves a maker, and nobody whom you trust knows this one."
             )
-    if found["owners"] > 1 and signed:
+    if found["owners"] > 1 and signed_times:
         yield gettext_plural(
             found["owners"] - 1,
             "Signed by each owner at the time: that it changed hands once since {day}. What"
             " they wrote down was not changed afterwards.",
             "Signed by each owner at the time: that it changed hands {number} times since {day}."
             " What they wrote down was not changed afterwards.",
-            day=day(min(signed)),
+            day=day(min(signed_times)),
         )
     if found["is_imported"]:
         yield _(
@@ -131,7 +133,7 @@ def levels(found: dict[str, Any], day: Callable[[int], str]) -> Iterator[str]:
         yield _("Somebody else offers the same, but this offer shows its way from the maker.")
 
 
-_SYMBOLS: Final = {
+_UNIT_SYMBOLS: Final = {
     "CEL": "°C",
     "FAH": "°F",
     "KEL": "K",
@@ -159,9 +161,9 @@ _SYMBOLS: Final = {
 
 def measure_words(value: float, unit: str | None) -> str:
     """Format a measurement for display, such as "26 °C" for the unit code "CEL"."""
-    return f"{value} {_SYMBOLS.get(unit or '', unit or '')}".strip()
+    return f"{value} {_UNIT_SYMBOLS.get(unit or '', unit or '')}".strip()
 
 
 def in_order(events: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return events sorted by date, except that the event that created the item stays first."""
-    return [*events[:1], *sorted(events[1:], key=lambda one: one["at_ms"])]
+    return [*events[:1], *sorted(events[1:], key=lambda event: event["at_ms"])]

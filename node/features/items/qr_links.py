@@ -44,7 +44,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.item_events import Happened, Life
 from passby.protocol.units import Unit
 
-_REPAIRS: Final = frozenset({Happened.REPAIRED, Happened.PART_IN, Happened.PART_OUT})
+_REPAIR_KINDS: Final = frozenset({Happened.REPAIRED, Happened.PART_IN, Happened.PART_OUT})
 _HOST_MAX: Final = 200
 
 
@@ -57,7 +57,7 @@ class ScannedThings:
     def __init__(self, node: Participant, things: OwnThings, passes: BrowserSessions) -> None:
         self._node = node
         self._things = things
-        self._passes = passes
+        self._sessions = passes
 
     def label(self, thing: str, host: str | None = None) -> Json:
         """Return the link for an item's QR label, with the details that a scan reveals.
@@ -70,22 +70,22 @@ class ScannedThings:
             RefusedError: no `host` is given and the web UI is not reachable on the LAN.
             UsageError: `host` is not a valid address.
         """
-        found = self._things.find(thing)
-        home = self._passes.home_origin()
-        if host is None and home is None:
+        item = self._things.find(thing)
+        lan_origin = self._sessions.home_origin()
+        if host is None and lan_origin is None:
             raise RefusedError(
                 _("Phones cannot reach this node’s pages yet."),
                 _("Have it show them: passby config set page_home 0.0.0.0:4481"),
             )
-        address = str(home) if host is None else _address(host)
-        product = found.life.product
-        is_numbered = product and product.gtin and is_gs1_text(product.serial or "")
-        now_ms, named = self._node.clock(), product if is_numbered else None
+        address = str(lan_origin) if host is None else _parse_base_url(host)
+        product = item.life.product
+        has_gs1_identity = product and product.gtin and is_gs1_text(product.serial or "")
+        now_ms, link_product = self._node.clock(), product if has_gs1_identity else None
         return {
-            "id": found.id.hex(),
-            "link": thing_link(address, named, found.id, now_ms, local_zone()),
+            "id": item.id.hex(),
+            "link": thing_link(address, link_product, item.id, now_ms, local_zone()),
             "at_home": host is None,
-            "shown": list(found.notes.scan_shows),
+            "shown": list(item.notes.scan_shows),
         }
 
     async def scanned(self, link: str, recalls_of: Callable[[Life], list[Json]]) -> Json:
@@ -94,13 +94,13 @@ class ScannedThings:
         `thing` is None if the link matches no item. `shown` is also None if the owner shares
         nothing.
         """
-        found = self._find(link)
-        if found is None:
+        item = self._find(link)
+        if item is None:
             return {"thing": None, "shown": None}
-        parts = found.notes.scan_shows
+        shared = item.notes.scan_shows
         return {
-            "thing": found.id.hex(),
-            "shown": await self._shown(found, set(parts), recalls_of) if parts else None,
+            "thing": item.id.hex(),
+            "shown": await self._shared_details(item, set(shared), recalls_of) if shared else None,
         }
 
     def _find(self, link: str) -> OwnThing | None:
@@ -108,55 +108,62 @@ class ScannedThings:
             code = read_code(link, self._node.clock(), local_zone())
         except UsageError:
             return None
-        found = [one for one in self._things.every() if one.is_here and _is_on(code, one)]
-        return max(found, key=lambda one: (bool(one.notes.scan_shows), one.number), default=None)
+        matches = [
+            item for item in self._things.every() if item.is_here and _identifies(code, item)
+        ]
+        return max(
+            matches, key=lambda item: (bool(item.notes.scan_shows), item.number), default=None
+        )
 
-    async def _shown(
-        self, thing: OwnThing, parts: set[ScannedPart], recalls_of: Callable[[Life], list[Json]]
+    async def _shared_details(
+        self, item: OwnThing, shared: set[ScannedPart], recalls_of: Callable[[Life], list[Json]]
     ) -> Json:
-        life, notes = thing.life, thing.notes
+        life, notes = item.life, item.notes
         product = life.product
         shown: Json = {}
-        if "name" in parts and product is not None:
+        if "name" in shared and product is not None:
             told = {name: getattr(product, name) for name in ("name", "brand", "model", "category")}
             shown["name"] = {name: value for name, value in told.items() if value}
-        if "best_before" in parts and life.best_before_ms:
+        if "best_before" in shared and life.best_before_ms:
             shown["best_before"] = life.best_before_ms
-        if "repairs" in parts:
-            steps = await self._things.steps(thing)
-            mended = events_of([step for step in steps if step.event.kind in _REPAIRS])
+        if "repairs" in shared:
+            steps = await self._things.steps(item)
+            repairs = events_of([step for step in steps if step.event.kind in _REPAIR_KINDS])
             shown["repairs"] = [
-                {name: one[name] for name in ("kind", "at_ms", "said")} for one in mended
+                {name: event[name] for name in ("kind", "at_ms", "said")} for event in repairs
             ]
-        if "recalls" in parts:
+        if "recalls" in shared:
             shown["recalls"] = recalls_of(life)
-        if "give_back" in parts and notes.give_back:
+        if "give_back" in shared and notes.give_back:
             shown["give_back"] = notes.give_back
-        if "battery" in parts and product is not None and product.battery is not None:
+        if "battery" in shared and product is not None and product.battery is not None:
             fields = msgspec.to_builtins(product.battery)
             shown["battery"] = view(fields, BatteryReader.ANYBODY)
-        if "offer" in parts and (lot := await self._offer(thing)):
+        if "offer" in shared and (lot := await self._open_offer_id(item)):
             shown["offer"] = lot
         return shown
 
-    async def _offer(self, thing: OwnThing) -> str | None:
+    async def _open_offer_id(self, item: OwnThing) -> str | None:
         reader, now_ms = self._node.chains.reader, self._node.clock()
         for lot in self._node.market.own(Side.OFFER):
             record = reader.record(lot.id)
-            named = record and thing_named(record)
-            about = reader.record(named) if named else None
-            if about is None or lot.until_ms <= now_ms:
+            entry_id = record and thing_named(record)
+            item_record = reader.record(entry_id) if entry_id else None
+            if item_record is None or lot.until_ms <= now_ms:
                 continue
-            if any(one.id == thing.id for one in await self._things.named_by(about.entry)):
+            if any(
+                candidate.id == item.id
+                for candidate in await self._things.named_by(item_record.entry)
+            ):
                 return lot.id.hex()
         return None
 
 
-def _is_on(code: ScannedCode, thing: OwnThing) -> bool:
+def _identifies(code: ScannedCode, item: OwnThing) -> bool:
     """Return whether a code identifies exactly this item, by id or by GTIN and serial number."""
     if code.thing is not None:
-        return thing.id == code.thing
-    product = thing.life.product
+        return item.id == code.thing
+    product = item.life.product
     return (
         product is not None
         and None not in (code.gtin, code.serial)
@@ -164,21 +171,21 @@ def _is_on(code: ScannedCode, thing: OwnThing) -> bool:
     )
 
 
-def _address(host: str) -> str:
+def _parse_base_url(host: str) -> str:
     """Validate a host name or base URL and return it as a URL, with https as the default."""
-    typed = host.strip().rstrip("/")
-    found = typed if typed.startswith(("https://", "http://")) else f"https://{typed}"
-    name = found.partition("://")[2]
+    stripped = host.strip().rstrip("/")
+    url = stripped if stripped.startswith(("https://", "http://")) else f"https://{stripped}"
+    name = url.partition("://")[2]
     if (
         not name
-        or len(found) > _HOST_MAX
-        or any(not one.isprintable() or one in ' "<>?#&@' for one in name)
+        or len(url) > _HOST_MAX
+        or any(not char.isprintable() or char in ' "<>?#&@' for char in name)
     ):
         raise UsageError(
             _("“{text}” is no address.", text=host[:40]),
             _("Like this: {one}", one="ada.example"),
         )
-    return found
+    return url
 
 
 # Barcode decoding for the HTTP API, from scanned or typed text or from a photo.
@@ -206,18 +213,18 @@ class ProductCodes:
         `facts` is None if the `food_facts` setting is off or the lookup finds nothing. `with_photo`
         also downloads and stores the product's photo.
         """
-        found = self._documents.scanned(text)
+        scan = self._documents.scanned(text)
         config, facts = self._config(), None
-        if config.food_facts and found["gtin"]:
-            facts = await self._facts.about(found["gtin"], config.language)
+        if config.food_facts and scan["gtin"]:
+            facts = await self._facts.about(scan["gtin"], config.language)
         if facts is None:
-            return {**found, "facts": None}
-        said = msgspec.to_builtins(facts)
+            return {**scan, "facts": None}
+        facts_json = msgspec.to_builtins(facts)
         photo = await self._facts.photo(facts) if with_photo else None
         if photo is not None:
             with suppress(UsageError):
-                said["photo"] = (await self._pictures.add(photo)).hex()
-        return {**found, "facts": said}
+                facts_json["photo"] = (await self._pictures.add(photo)).hex()
+        return {**scan, "facts": facts_json}
 
     async def in_photo(self, photo: AsyncIterable[bytes], *, with_photo: bool = False) -> Json:
         """Decode all barcodes in a photo and return their contents, the most central first.
@@ -228,14 +235,14 @@ class ProductCodes:
             UsageError: the photo is unreadable or contains no product code.
         """
         texts = await self._reader.codes(await whole_body(photo, PHOTO_MAX))
-        codes, fault = [], None
+        codes, first_error = [], None
         for text in texts:
             try:
                 codes.append({"text": text, **await self.said(text, with_photo=with_photo)})
             except UsageError as error:
-                fault = fault or error
-        if fault is not None and not codes:
-            raise fault
+                first_error = first_error or error
+        if first_error is not None and not codes:
+            raise first_error
         return {"codes": codes}
 
 
@@ -246,7 +253,7 @@ class CodeReader:
     """Reads barcodes from photos in a sandboxed process, with limited concurrency."""
 
     def __init__(self) -> None:
-        self._turn = trio.CapacityLimiter(SHRUNK_AT_ONCE)
+        self._limiter = trio.CapacityLimiter(SHRUNK_AT_ONCE)
 
     async def codes(self, photo: bytes) -> list[str]:
         """Return the text of each barcode in a photo, the most central first.
@@ -258,19 +265,19 @@ class CodeReader:
             raise UsageError(
                 _("A photo may have {size} MB.", size=PHOTO_MAX // 2**20), "Choose a smaller one."
             )
-        async with self._turn:
-            answer = await ask_reader("barcode_reader", photo)
-        if answer is None:
+        async with self._limiter:
+            output = await ask_reader("barcode_reader", photo)
+        if output is None:
             raise UsageError(
                 "This photo cannot be read.", "Photos are JPEG, PNG, WebP, GIF or AVIF."
             )
-        said = msgspec.json.decode(answer, type=list[str])
-        if not said:
+        texts = msgspec.json.decode(output, type=list[str])
+        if not texts:
             raise UsageError(
                 "There is no bar code in this photo.",
                 "Take it from nearer, in good light, or type the digits under the code.",
             )
-        return said
+        return texts
 
 
 # Product lookups in Open Food Facts, which the user has to enable.
@@ -300,9 +307,9 @@ _FIELDS: Final = (
     "product_name", "generic_name", "brands", "quantity", "product_quantity",
     "product_quantity_unit", "categories_tags", "image_front_url",
 )  # fmt: skip
-_AGENT: Final = {"User-Agent": f"passby/{metadata.version('passby')}"}
+_USER_AGENT: Final = {"User-Agent": f"passby/{metadata.version('passby')}"}
 _MINUTE_MS: Final = 60_000
-_OK, _UNKNOWN = 200, 404
+_OK, _NOT_FOUND = 200, 404
 
 
 class ProductFacts(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -346,31 +353,31 @@ class FoodFacts:
         self._kept = kept
         self._clock = clock
         self._url = url
-        self._at_home = at_home
+        self._allow_lan = at_home
         self._asked: deque[int] = deque(maxlen=FACTS_PER_MINUTE)
-        self._turn = trio.Lock()
+        self._limiter = trio.Lock()
 
     async def about(self, gtin: str, language: str) -> ProductFacts | None:
         """Look up a product by GTIN, using the cache if possible.
 
         Returns None if the product is unknown, the rate limit is reached or the request fails.
         """
-        async with self._turn:
+        async with self._limiter:
             now_ms = self._clock()
-            known = self._kept.read().get(gtin)
-            if known and (known.name or now_ms - known.asked_ms < FACTS_ASKED_AGAIN_MS):
-                return known if known.name else None
+            cached = self._kept.read().get(gtin)
+            if cached and (cached.name or now_ms - cached.asked_ms < FACTS_ASKED_AGAIN_MS):
+                return cached if cached.name else None
             if len(self._asked) == FACTS_PER_MINUTE and now_ms - self._asked[0] < _MINUTE_MS:
                 return None
             self._asked.append(now_ms)
             try:
-                found = await trio.to_thread.run_sync(
-                    partial(self._ask, gtin, language, now_ms), abandon_on_cancel=True
+                facts = await trio.to_thread.run_sync(
+                    partial(self._request_product, gtin, language, now_ms), abandon_on_cancel=True
                 )
             except LocalError:
                 return None
-            self._keep(gtin, found)
-        return found if found.name else None
+            self._keep(gtin, facts)
+        return facts if facts.name else None
 
     async def photo(self, facts: ProductFacts) -> bytes | None:
         """Download a product's photo. Return None if it has none or the download fails."""
@@ -378,78 +385,82 @@ class FoodFacts:
             return None
         try:
             return await trio.to_thread.run_sync(
-                partial(self._fetch, facts.picture), abandon_on_cancel=True
+                partial(self._download_photo, facts.picture), abandon_on_cancel=True
             )
         except LocalError:
             return None
 
-    def _fetch(self, picture: str) -> bytes:
-        host, own = urlsplit(picture).hostname or "", urlsplit(self._url).hostname or ""
+    def _download_photo(self, picture: str) -> bytes:
+        host, service_host = urlsplit(picture).hostname or "", urlsplit(self._url).hostname or ""
         # Anyone can edit the URL, so allow only the service's own hosts (prevents SSRF).
-        if host != own and not host.endswith(f".{own.removeprefix('world.')}"):
+        if host != service_host and not host.endswith(f".{service_host.removeprefix('world.')}"):
             raise LocalError("The photo lies elsewhere.")
-        place = find_place(picture, at_home=self._at_home)
-        place, path = place._replace(path=""), urlsplit(picture).path
+        endpoint = find_place(picture, at_home=self._allow_lan)
+        endpoint, path = endpoint._replace(path=""), urlsplit(picture).path
         status, data = ask_place(
-            place, path, _AGENT, within_s=FACTS_WITHIN_S, most=PRODUCT_PHOTO_MAX
+            endpoint, path, _USER_AGENT, within_s=FACTS_WITHIN_S, most=PRODUCT_PHOTO_MAX
         )
         if status != _OK:
             raise LocalError("The photo is not there.")
         return data
 
     def _keep(self, gtin: str, found: ProductFacts) -> None:
-        kept = {code: fact for code, fact in self._kept.read().items() if code != gtin}
-        while len(kept) >= FACTS_KEPT_MAX:
-            kept.pop(next(iter(kept)))
-        self._kept.write(kept | {gtin: found})
+        cache = {code: fact for code, fact in self._kept.read().items() if code != gtin}
+        while len(cache) >= FACTS_KEPT_MAX:
+            cache.pop(next(iter(cache)))
+        self._kept.write(cache | {gtin: found})
 
-    def _ask(self, gtin: str, language: str, now_ms: int) -> ProductFacts:
-        asked = urlencode({"fields": ",".join(_FIELDS), "lc": language.partition("-")[0]})
+    def _request_product(self, gtin: str, language: str, now_ms: int) -> ProductFacts:
+        query = urlencode({"fields": ",".join(_FIELDS), "lc": language.partition("-")[0]})
         status, data = ask_place(
-            find_place(self._url, at_home=self._at_home),
-            f"/api/v2/product/{gtin}?{asked}",
-            _AGENT,
+            find_place(self._url, at_home=self._allow_lan),
+            f"/api/v2/product/{gtin}?{query}",
+            _USER_AGENT,
             within_s=FACTS_WITHIN_S,
             most=FACTS_MAX,
         )
-        if status not in (_OK, _UNKNOWN):
+        if status not in (_OK, _NOT_FOUND):
             raise LocalError("Open Food Facts does not answer now.")
         try:
-            return _read(msgspec.json.decode(data), now_ms)
+            return _parse_response(msgspec.json.decode(data), now_ms)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             raise LocalError("Open Food Facts does not answer now.") from None
 
 
-def _read(answer: Any, now_ms: int) -> ProductFacts:
+def _parse_response(response: Any, now_ms: int) -> ProductFacts:
     """Parse a response from Open Food Facts, treating its user-edited fields as untrusted."""
-    product = answer.get("product") if isinstance(answer, dict) else None
+    product = response.get("product") if isinstance(response, dict) else None
     if not isinstance(product, dict):
         return ProductFacts(asked_ms=now_ms)
 
-    def text(field: str, longest: int) -> str:
-        said = product.get(field)
+    def text(field: str, max_length: int) -> str:
+        amount_text = product.get(field)
         try:
-            return clean(said, longest) if isinstance(said, str) else ""
+            return clean(amount_text, max_length) if isinstance(amount_text, str) else ""
         except UsageError:
             return ""
 
     amount = unit = None
-    measured = f"{product.get('product_quantity') or ''} {text('product_quantity_unit', 4) or 'g'}"
-    for said in (text("quantity", WORD_MAX), measured):
+    net_quantity = (
+        f"{product.get('product_quantity') or ''} {text('product_quantity_unit', 4) or 'g'}"
+    )
+    for value in (text("quantity", WORD_MAX), net_quantity):
         try:
-            amount, unit = parse_amount(said, mark=None)
+            amount, unit = parse_amount(value, mark=None)
             break
         except UsageError:
             continue
     tags = product.get("categories_tags")
-    kinds = [tag for tag in tags if isinstance(tag, str)] if isinstance(tags, list) else []
+    categories = [tag for tag in tags if isinstance(tag, str)] if isinstance(tags, list) else []
     picture = text("image_front_url", _LINK_MAX)
     return ProductFacts(
         name=text("product_name", NAME_MAX) or text("generic_name", NAME_MAX),
         brand=text("brands", NAME_MAX).partition(",")[0][:WORD_MAX],
         amount=amount,
         unit=unit,
-        tags=tuple(tag.partition(":")[2].replace("-", " ")[:WORD_MAX] for tag in kinds[:_TAGS_MAX]),
+        tags=tuple(
+            tag.partition(":")[2].replace("-", " ")[:WORD_MAX] for tag in categories[:_TAGS_MAX]
+        ),
         picture=picture if picture.startswith(("https://", "http://")) else "",
         asked_ms=now_ms,
     )

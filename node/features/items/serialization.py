@@ -18,7 +18,7 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.item_events import Happened, Life, LifeStep, is_signed
 from passby.protocol.product_description import Detail, Product
 
-_IN_HEX: Final = ("maker", "thing", "code")
+_HEX_FIELDS: Final = ("maker", "thing", "code")
 """Fields that are bytes in the binary encoding and hex strings in JSON."""
 
 
@@ -27,7 +27,7 @@ async def whole_thing(things: OwnThings, thing: OwnThing) -> Json:
     return {
         **thing_json(thing),
         "events": events_of(await things.steps(thing)),
-        "proven": _proven(await things.proven(thing)),
+        "proven": _proven_json(await things.proven(thing)),
     }
 
 
@@ -43,13 +43,13 @@ def thing_json(thing: OwnThing) -> Json:
 
 def draft_of(new: NewThing) -> ThingDraft:
     """Convert an API request for a new item into a draft, decoding any maker-signed code."""
-    coded = None if new.code is None else read_minted_code(new.code)
+    from_code = None if new.code is None else read_minted_code(new.code)
     return ThingDraft(
-        product=product_of(_said(coded.product if coded else None), new.product),
-        amount=new.amount or (coded.amount if coded else 1),
+        product=product_of(_product_fields(from_code.product if from_code else None), new.product),
+        amount=new.amount or (from_code.amount if from_code else 1),
         at_ms=new.at_ms,
         notes=notes_of(ThingNotes(), new.notes),
-        mint=coded.mint if coded else b"",
+        mint=from_code.mint if from_code else b"",
     )
 
 
@@ -62,20 +62,20 @@ def product_of(before: Json, changes: Json) -> Product:
     Raises:
         UsageError: the result is not a valid product.
     """
-    said = _changed(before, changes)
+    fields = _merge_fields(before, changes)
     if isinstance(changes.get("battery"), dict):
-        said["battery"] = _changed(before.get("battery") or {}, changes["battery"])
+        fields["battery"] = _merge_fields(before.get("battery") or {}, changes["battery"])
     try:
-        for name in _IN_HEX:
-            if isinstance(said.get(name), str):
-                said[name] = bytes.fromhex(said[name])
-        return msgspec.convert(said, Product, strict=True)
+        for name in _HEX_FIELDS:
+            if isinstance(fields.get(name), str):
+                fields[name] = bytes.fromhex(fields[name])
+        return msgspec.convert(fields, Product, strict=True)
     except (msgspec.ValidationError, ValueError) as error:
         raise UsageError(_("This thing cannot be read: {error}.", error=error)) from None
 
 
-def _changed(before: Json, changes: Json) -> Json:
-    return {name: value for name, value in {**before, **changes}.items() if value is not None}
+def _merge_fields(fields: Json, changes: Json) -> Json:
+    return {name: value for name, value in {**fields, **changes}.items() if value is not None}
 
 
 def happened_so(
@@ -90,14 +90,14 @@ def happened_so(
         UsageError: the kind is unknown or reserved for the node, or the fields are invalid.
     """
     try:
-        found = Happened(kind)
+        event_kind = Happened(kind)
     except ValueError as error:
         raise UsageError(_("This cannot be read: {error}.", error=error)) from None
-    if found not in BY_PERSON:
+    if event_kind not in BY_PERSON:
         raise UsageError("That is written down by the node itself.")
-    if found is Happened.DESCRIBED:
-        return found, product_of(_said(before), product)
-    return found, detail_of(told)
+    if event_kind is Happened.DESCRIBED:
+        return event_kind, product_of(_product_fields(before), product)
+    return event_kind, detail_of(told)
 
 
 def detail_of(said: Json) -> Detail:
@@ -126,7 +126,7 @@ def notes_of(before: ThingNotes, changes: Json) -> ThingNotes:
         raise UsageError(_("These notes cannot be read: {error}.", error=error)) from None
 
 
-def _said(product: Product | None) -> Json:
+def _product_fields(product: Product | None) -> Json:
     """Return a product's fields as a dict, leaving bytes unencoded. None gives an empty dict."""
     return {} if product is None else msgspec.to_builtins(product, builtin_types=(bytes,))
 
@@ -135,7 +135,7 @@ def life_json(life: Life) -> Json:
     """Return the JSON for an item's current state: id, description, quantity and status."""
     return {
         "id": life.thing.hex(),
-        "product": plain(_said(life.product)) if life.product else None,
+        "product": plain(_product_fields(life.product)) if life.product else None,
         "amount": life.amount,
         "whole": life.whole,
         "owners": life.owners,
@@ -153,31 +153,37 @@ def events_of(steps: Sequence[LifeStep]) -> list[Json]:
     `signed_by` is the key of the person who did the work, if the event has a valid signature.
     `said` is the event's payload, or null if it is withheld.
     """
-    found: list[Json] = []
-    thing = steps[0].id if steps else b""
+    events: list[Json] = []
+    item_id = steps[0].id if steps else b""
     for step in steps:
-        said = step.said
-        signed = None
-        if isinstance(said, Detail) and said.signed and is_signed(said, thing, step.event.at_ms):
-            signed = said.signed.by.hex()
-        told = None if said is None else plain(msgspec.to_builtins(said, builtin_types=(bytes,)))
-        if isinstance(told, dict):
-            told.pop("signed", None)
-        found.append(
+        payload = step.said
+        signer = None
+        if (
+            isinstance(payload, Detail)
+            and payload.signed
+            and is_signed(payload, item_id, step.event.at_ms)
+        ):
+            signer = payload.signed.by.hex()
+        payload_json = (
+            None if payload is None else plain(msgspec.to_builtins(payload, builtin_types=(bytes,)))
+        )
+        if isinstance(payload_json, dict):
+            payload_json.pop("signed", None)
+        events.append(
             {
                 "id": step.id.hex(),
                 "kind": step.event.kind.value,
                 "at_ms": step.event.at_ms,
                 "amount": step.event.amount,
                 "refs": [ref.hex() for ref in step.event.refs],
-                "said": told,
-                "signed_by": signed,
+                "said": payload_json,
+                "signed_by": signer,
             }
         )
-    return found
+    return events
 
 
-def _proven(proofs: Iterable[tuple[bytes, int]]) -> list[Json]:
+def _proven_json(proofs: Iterable[tuple[bytes, int]]) -> list[Json]:
     """Return the JSON for published history heads: each event id and its publication time."""
     return [{"event": event.hex(), "at_ms": at_ms} for event, at_ms in proofs]
 
@@ -192,9 +198,9 @@ def history_json(history: ThingHistory, checked: CheckedHistory) -> Json:
         **life_json(checked.life),
         "events": events_of(history.steps),
         "fault": None,
-        "proven_ms": [one.thing.at_ms for one in reversed(checked.owners)],
-        "proven": _proven(
-            (thing_head(one.thing), one.thing.at_ms) for one in reversed(checked.owners)
+        "proven_ms": [owner.thing.at_ms for owner in reversed(checked.owners)],
+        "proven": _proven_json(
+            (thing_head(owner.thing), owner.thing.at_ms) for owner in reversed(checked.owners)
         ),
         "serial_is_true": checked.serial_is_true,
         "signatures": 1 + len(history.entries),

@@ -49,9 +49,14 @@ class BatteryReader(StrEnum):
     OWNER = "owner"
 
 
-_FIRST_OF: Final = {"kind": 1, "cathode": 2, "test_reports": 3, "remaining_capacity_mah": 4}
+_FIRST_FIELD_OF_PART: Final = {
+    "kind": 1,
+    "cathode": 2,
+    "test_reports": 3,
+    "remaining_capacity_mah": 4,
+}
 """The first `Battery` field of each part of Annex XIII, mapped to the number of that part."""
-_READ_BY: Final = {
+_READABLE_PARTS: Final = {
     BatteryReader.ANYBODY: frozenset({1}),
     BatteryReader.INTERESTED: frozenset({1, 2, 4}),
     BatteryReader.AUTHORITY: frozenset({1, 2, 3}),
@@ -62,7 +67,7 @@ def _parts() -> dict[str, int]:
     parts: dict[str, int] = {}
     part = 0
     for field in Battery.__struct_fields__:
-        part = _FIRST_OF.get(field, part)
+        part = _FIRST_FIELD_OF_PART.get(field, part)
         parts[field] = part
     return parts
 
@@ -79,7 +84,7 @@ def view(fields: Mapping[str, Any], reader: BatteryReader) -> dict[str, Any]:
     """
     if reader is BatteryReader.OWNER:
         return dict(fields)
-    readable = _READ_BY[reader]
+    readable = _READABLE_PARTS[reader]
     return {name: value for name, value in fields.items() if PARTS.get(name) in readable}
 
 
@@ -97,7 +102,7 @@ _UNITS: Final = {
 """Maps the suffix of a `Battery` field name to the unit symbol shown after its value."""
 
 
-def _names() -> dict[str, str]:
+def _field_labels() -> dict[str, str]:
     return {
         "kind": _("Kind of battery"),
         "manufacturer": _("Made by"),
@@ -154,7 +159,9 @@ def _names() -> dict[str, str]:
 def battery_words(fields: Mapping[str, Any]) -> list[tuple[str, str]]:
     """Return the label and formatted value of each known battery field, in Annex XIII order."""
     return [
-        (name, _value(field, fields[field])) for field, name in _names().items() if field in fields
+        (name, _format_value(field, fields[field]))
+        for field, name in _field_labels().items()
+        if field in fields
     ]
 
 
@@ -170,29 +177,33 @@ def battery_by_reader(fields: Mapping[str, Any]) -> list[tuple[str, list[tuple[s
         (_("For authorities"), 3),
         (_("For who buys, mends or recycles it"), 4),
     )
-    found = [
+    groups = [
         (title, battery_words({name: fields[name] for name in fields if PARTS.get(name) == part}))
         for title, part in readers
     ]
-    return [(title, lines) for title, lines in found if lines]
+    return [(title, lines) for title, lines in groups if lines]
 
 
-def _value(field: str, value: Any) -> str:
+def _format_value(field: str, value: Any) -> str:
     if isinstance(value, list | tuple):
-        return ", ".join(_of_list(one) for one in value)
+        return ", ".join(_format_element(element) for element in value)
     if not isinstance(value, int):
-        return _STATUS.get(value, lambda: str(value))()
-    ending = field.rpartition("_")[2]
-    if ending in _THOUSANDTHS:
-        return f"{value / 1000:g} {_THOUSANDTHS[ending]}"
-    return f"{value} {_UNITS.get(ending, '')}".rstrip()
+        return _STATUS_LABELS.get(value, lambda: str(value))()
+    suffix = field.rpartition("_")[2]
+    if suffix in _THOUSANDTHS:
+        return f"{value / 1000:g} {_THOUSANDTHS[suffix]}"
+    return f"{value} {_UNITS.get(suffix, '')}".rstrip()
 
 
-def _of_list(one: Any) -> str:
-    return f"{one['metal']} {one['percent']} %" if isinstance(one, Mapping) else str(one)
+def _format_element(element: Any) -> str:
+    return (
+        f"{element['metal']} {element['percent']} %"
+        if isinstance(element, Mapping)
+        else str(element)
+    )
 
 
-_STATUS: Final[dict[str, Callable[[], str]]] = {
+_STATUS_LABELS: Final[dict[str, Callable[[], str]]] = {
     "original": lambda: _("as it was made"),
     "repurposed": lambda: _("serves another purpose"),
     "re-used": lambda: _("used again"),
@@ -207,15 +218,15 @@ _STATUS: Final[dict[str, Callable[[], str]]] = {
 # battery. Field names and units (kg, V, Ah, %) follow the consortium's data model
 # (github.com/batterypass/BatteryPassDataModel).
 
-_GENERAL: Final = "batteryCategory"
-_PARTS: Final = (
-    *(_GENERAL, "batteryCarbonFootprint", "batteryMaterials", "resultOfTestReport"),
+_GENERAL_PART_FIELD: Final = "batteryCategory"
+_PART_MARKERS: Final = (
+    *(_GENERAL_PART_FIELD, "batteryCarbonFootprint", "batteryMaterials", "resultOfTestReport"),
     *("supplyChainDueDiligenceReport", "dismantlingAndRemovalInformation", "batteryCondition"),
     "technicalSpecification",
 )
 """One characteristic field of each Battery Pass part, by which such a file is recognised."""
-_TEXTS: Final = {
-    "kind": _GENERAL,
+_TEXT_FIELDS: Final = {
+    "kind": _GENERAL_PART_FIELD,
     "manufacturer": "manufacturerInformation.contactName",
     "chemistry": "shortName",
     "footprint_class": "carbonFootprintPerformanceClass",
@@ -223,7 +234,7 @@ _TEXTS: Final = {
     "conformity": "declarationOfConformity",
     "safety": "safetyInstructions",
 }
-_NUMBERS: Final = {
+_NUMBER_FIELDS: Final = {
     "capacity_mah": ("ratedCapacity", 1000),
     "minimal_mv": ("minimumVoltage", 1000),
     "nominal_mv": ("nominalVoltage", 1000),
@@ -235,13 +246,13 @@ _NUMBERS: Final = {
     "charge_percent": ("stateOfChargeValue", 1),
 }
 """Maps a numeric `Battery` field to its Battery Pass name and the factor to passby's unit."""
-_DEPTH: Final = 3
+_DEPTH_MAX: Final = 3
 """Maximum nesting depth searched for fields. The deepest is in a group within a part."""
 
 
 def is_battery_pass(document: Any) -> bool:
     """Return whether a JSON value is a Battery Pass document or one part of such a document."""
-    return any(name in mapping(document) for name in _PARTS)
+    return any(name in mapping(document) for name in _PART_MARKERS)
 
 
 def battery_draft(document: Mapping[str, Any]) -> ThingDraft:
@@ -250,52 +261,59 @@ def battery_draft(document: Mapping[str, Any]) -> ThingDraft:
     Raises:
         UsageError: `document` does not include the general part, which identifies the battery.
     """
-    if _GENERAL not in document:
+    if _GENERAL_PART_FIELD not in document:
         raise UsageError(
             "This is one part of a battery passport, and does not say of which battery.",
             "Import it together with the file of its general product information.",
         )
-    said = dict(_leaves(document, "", _DEPTH))
-    told: dict[str, Any] = {
-        field: short_text(said.get(name), 512) for field, name in _TEXTS.items()
+    leaves = dict(_leaves(document, "", _DEPTH_MAX))
+    candidates: dict[str, Any] = {
+        field: short_text(leaves.get(name), 512) for field, name in _TEXT_FIELDS.items()
     }
-    told |= {field: _whole(said.get(name), times) for field, (name, times) in _NUMBERS.items()}
-    told["status"] = short_text(said.get("batteryStatus")).lower().replace("reused", "re-used")
+    candidates |= {
+        field: _scaled_int(leaves.get(name), factor)
+        for field, (name, factor) in _NUMBER_FIELDS.items()
+    }
+    candidates["status"] = (
+        short_text(leaves.get("batteryStatus")).lower().replace("reused", "re-used")
+    )
     fields: dict[str, Any] = {}
-    for field, value in told.items():
+    for field, value in candidates.items():
         with suppress(msgspec.ValidationError):  # An invalid value appears only in the notes.
             if value is not None:
                 msgspec.convert({field: value}, Battery)
                 fields[field] = value
-    named = short_text(said.get("productIdentifier"))
-    grams = _whole(said.get("batteryMass", said.get("batteryWeight")), 1000)
+    identifier = short_text(leaves.get("productIdentifier"))
+    grams = _scaled_int(leaves.get("batteryMass", leaves.get("batteryWeight")), 1000)
     product = Product(
         name=_("Battery"),
-        serial=named or None,
-        made_ms=day_start_ms(said.get("manufacturingDate"), UTC),
+        serial=identifier or None,
+        made_ms=day_start_ms(leaves.get("manufacturingDate"), UTC),
         grams=grams or None,
         battery=msgspec.convert(fields, Battery),
     )
     return ThingDraft(
         product=product,
-        notes=ThingNotes(fields=other_fields(document, _IN_PRODUCT), source=f"battery {named}"),
+        notes=ThingNotes(
+            fields=other_fields(document, _MAPPED_FIELDS), source=f"battery {identifier}"
+        ),
     )
 
 
-_IN_PRODUCT: Final = frozenset({"productIdentifier", _GENERAL})
+_MAPPED_FIELDS: Final = frozenset({"productIdentifier", _GENERAL_PART_FIELD})
 
 
-def _leaves(value: Mapping[str, Any], within: str, depth: int) -> Iterator[tuple[str, Any]]:
+def _leaves(value: Mapping[str, Any], parent: str, depth: int) -> Iterator[tuple[str, Any]]:
     """Yield each leaf of nested JSON twice: under its name, and under "parent.name"."""
-    for name, one in value.items():
-        if isinstance(one, Mapping) and depth:
-            yield from _leaves(one, name, depth - 1)
+    for name, child in value.items():
+        if isinstance(child, Mapping) and depth:
+            yield from _leaves(child, name, depth - 1)
         else:
-            yield from ((name, one), (f"{within}.{name}", one))
+            yield from ((name, child), (f"{parent}.{name}", child))
 
 
-def _whole(value: Any, times: int) -> int | None:
+def _scaled_int(value: Any, factor: int) -> int | None:
     number = as_number(value)
     return (
-        None if number is None or not 0 <= number * times <= AMOUNT_MAX else round(number * times)
+        None if number is None or not 0 <= number * factor <= AMOUNT_MAX else round(number * factor)
     )

@@ -37,7 +37,7 @@ EXPIRY, BEST_BEFORE = "17", "15"
 
 See GS1 General Specifications, sections 3.4.7 and 3.4.5.
 """
-_CENTURY_MS: Final = 48 * 365 * 86_400_000
+_TWO_DIGIT_YEAR_RANGE_MS: Final = 48 * 365 * 86_400_000
 """Maximum milliseconds between now and a date that can be written with a two-digit year.
 
 GS1 interprets such a year as at most 49 years in the past and at most 50 in the future.
@@ -45,7 +45,7 @@ GS1 interprets such a year as at most 49 years in the past and at most 50 in the
 _VOCABULARY: Final = "https://ref.gs1.org/voc/"
 _VOCABULARIES: Final = (_VOCABULARY, "https://gs1.org/voc/", "https://www.gs1.org/voc/", "gs1:")
 """URI prefixes under which GS1's web vocabulary has been published."""
-_OLD_DATES: Final = {"exp": EXPIRY, "expdt": EXPIRY}
+_LEGACY_DATE_NAMES: Final = {"exp": EXPIRY, "expdt": EXPIRY}
 
 
 class WebLink(NamedTuple):
@@ -79,14 +79,14 @@ def thing_link(host: str, product: Product | None, thing: bytes, now_ms: int, zo
     host = host.rstrip("/")
     if product is None or product.gtin is None:
         return f"{host}{OWN_PATH}{thing.hex()}"
-    numbers = ((BATCH, product.batch), (SERIAL, product.serial))
-    pairs = [(ai, value) for ai, value in numbers if value and is_gs1_text(value)]
+    qualifiers = ((BATCH, product.batch), (SERIAL, product.serial))
+    pairs = [(ai, value) for ai, value in qualifiers if value and is_gs1_text(value)]
     link = host + path_of([(GTIN, product.gtin.zfill(14)), *pairs])
-    ends_ms = product.best_before_ms
-    if ends_ms is None or abs(ends_ms - now_ms) > _CENTURY_MS:
+    best_before_ms = product.best_before_ms
+    if best_before_ms is None or abs(best_before_ms - now_ms) > _TWO_DIGIT_YEAR_RANGE_MS:
         return link
     # An item that expires at midnight is labelled with the previous day.
-    return f"{link}?{EXPIRY if product.use_by else BEST_BEFORE}={from_ms(ends_ms - 1, zone):%y%m%d}"
+    return f"{link}?{EXPIRY if product.use_by else BEST_BEFORE}={from_ms(best_before_ms - 1, zone):%y%m%d}"
 
 
 def link_numbers(url: str) -> dict[str, str] | None:
@@ -94,13 +94,13 @@ def link_numbers(url: str) -> dict[str, str] | None:
     path = link_path(url)
     if path is None:
         return None
-    said = dict(path)
+    values = dict(path)
     for part in urlsplit(url).query.replace(";", "&").split("&"):
         name, _, value = part.partition("=")
-        name = SHORT_NAMES.get(name.lower(), _OLD_DATES.get(name.lower(), name))
+        name = SHORT_NAMES.get(name.lower(), _LEGACY_DATE_NAMES.get(name.lower(), name))
         if name.isdecimal() and value:
-            said.setdefault(name, unquote_plus(value))
-    return said
+            values.setdefault(name, unquote_plus(value))
+    return values
 
 
 def linkset(anchor: str, name: str, links: Iterable[WebLink]) -> Json:
@@ -111,14 +111,14 @@ def linkset(anchor: str, name: str, links: Iterable[WebLink]) -> Json:
         name: the item's name, or "" to leave it out.
         links: the links that the owner has chosen to share.
     """
-    found: dict[str, list[Json]] = {}
+    by_relation: dict[str, list[Json]] = {}
     for link in links:
         target = {"href": link.href, "title": link.title, "type": link.media_type}
         target = {field: value for field, value in target.items() if value}
-        found.setdefault(_VOCABULARY + "defaultLink", [target])
-        found.setdefault(_VOCABULARY + link.kind, []).append(target)
-    described = {"itemDescription": name} if name else {}
-    return {"linkset": [{"anchor": anchor, **described, **found}]}
+        by_relation.setdefault(_VOCABULARY + "defaultLink", [target])
+        by_relation.setdefault(_VOCABULARY + link.kind, []).append(target)
+    description = {"itemDescription": name} if name else {}
+    return {"linkset": [{"anchor": anchor, **description, **by_relation}]}
 
 
 def read_linkset(document: Any) -> list[WebLink]:
@@ -130,25 +130,25 @@ def read_linkset(document: Any) -> list[WebLink]:
         UsageError: the document is not a linkset.
     """
     contexts = document.get("linkset") if isinstance(document, Mapping) else None
-    if not isinstance(contexts, list) or not all(isinstance(one, Mapping) for one in contexts):
+    if not isinstance(contexts, list) or not all(isinstance(item, Mapping) for item in contexts):
         raise UsageError("This is no list of links.", 'It has no "linkset" in it.')
-    found: list[WebLink] = []
+    links: list[WebLink] = []
     for context in contexts:
         for relation, targets in context.items():
-            kind = _kind(relation)
+            kind = _link_type(relation)
             if kind is None or not isinstance(targets, list):
                 continue
             for target in targets:
                 if isinstance(target, Mapping) and isinstance(target.get("href"), str):
                     title, media = target.get("title", ""), target.get("type", "")
-                    found.append(WebLink(kind, target["href"], str(title), str(media)))
-    return found[:LINKS_MAX]
+                    links.append(WebLink(kind, target["href"], str(title), str(media)))
+    return links[:LINKS_MAX]
 
 
-def _kind(relation: str) -> str | None:
+def _link_type(relation: str) -> str | None:
     """Return the GS1 link type of a relation URI, or None for `defaultLink` and other URIs."""
-    for start in _VOCABULARIES:
-        if relation.startswith(start):
-            kind = relation.removeprefix(start)
+    for prefix in _VOCABULARIES:
+        if relation.startswith(prefix):
+            kind = relation.removeprefix(prefix)
             return None if kind == "defaultLink" else kind
     return None
