@@ -1,8 +1,11 @@
-"""News: what happens in the node, as notices for its person.
+"""Create notifications for the user from trades, messages and approaching deadlines.
 
-Each party hears of an ask, a yes, a no, another day, words and prices, and of what ends without an
-answer. Nobody is told of what they did themselves. What happened while the node was down comes by
-sync, and is told then; what was on disk already is looked at again after a start.
+The parties to a trade are notified of proposals, acceptances, refusals, requests to reschedule,
+chat messages, bids and quotes, and proposals that expire unanswered. Users are not notified of
+their own actions.
+
+Events that happened while the node was offline arrive by sync and are notified then. Data that was
+already on disk is re-checked after each start.
 """
 
 from __future__ import annotations
@@ -35,13 +38,13 @@ from passby.protocol.trade import Leg, Trade, TradeState
 from passby.protocol.trade_parties import uint_fact
 
 NEWS_LOOK_S: Final = 600
-"""How often it is seen whether something ends soon: nobody minds ten minutes."""
+"""Seconds between checks for approaching deadlines. A delay of ten minutes is acceptable."""
 _AGREED = frozenset({TradeState.RESERVED, TradeState.CONFIRMED})
 _HAD = _AGREED | {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED}
 
 
 class News:
-    """Makes notices of what the parts of a node tell."""
+    """Subscribes to trade, message and ledger events and stores notifications about them."""
 
     def __init__(
         self, node: Participant, book: NoticeStore, language: Catalogue | None = None
@@ -51,9 +54,9 @@ class News:
         self._language = language
         self._threads = Threads(node.chains, node.messenger, node.market)
         self._had: dict[bytes, bytes] = {}
-        """Trade -> the first id of what this person was promised in it."""
+        """Maps the id of each accepted purchase of the user to the original id of its offer."""
         self._moved = trio.Event()
-        """Set when others' things may have changed."""
+        """Set when other people's offers may have changed, to trigger an early re-check."""
         node.desk.on_trade(self.see_trade)
         node.endings.on_ended(self._see_ending)
         node.messenger.on_heard(self._hear)
@@ -62,7 +65,7 @@ class News:
         node.chains.on_erased(self._erase)
 
     async def run(self) -> None:
-        """Look again at what came before the last stop, and at what ends soon, until cancelled."""
+        """Notify of unread messages, then poll for offer changes and deadlines until cancelled."""
         for held in sorted(self._node.messenger.every(), key=lambda held: held.message.at_ms):
             if held.unread:
                 self._hear(held.message)
@@ -85,7 +88,10 @@ class News:
     # --- trades ------------------------------------------------------------------------------
 
     def see_trade(self, trade: Trade) -> None:
-        """Tell of an ask to who offers something, and of a yes to who has asked."""
+        """Handle a trade update: notify the seller of a proposal, or the buyer of its acceptance.
+
+        Also reminds the user to offer returned goods again, or to rate a settled purchase.
+        """
         me = self._node.chains.author
         is_agreed = trade.state in _AGREED
         if trade.taker == me and trade.state in _HAD:
@@ -106,7 +112,7 @@ class News:
                 self._tell_ask(trade, own.lot, is_agreed=is_agreed)
 
     def _tell_done(self, trade: Trade) -> None:
-        """Tell of an end behind which something is left to do: to offer again, or to rate."""
+        """Remind the user to offer returned goods again, or to rate a settled purchase."""
         me, leg = self._node.chains.author, trade.legs[0]
         steps = self._node.desk.steps(trade) if trade.state is TradeState.RETURNED else []
         if leg.returned and any(one.party == me and one.type == EntryType.ADJUST for one in steps):
@@ -147,7 +153,7 @@ class News:
             named = notice_id("ended", ending.trade, ending.why)
             self._add(named, "ended", ending.text, ending.author, ending.lot, ending.trade)
 
-    # --- words and prices ---------------------------------------------------------------------
+    # --- chat messages, bids and quotes ---------------------------------------------------------
 
     def _hear(self, message: Message) -> None:
         if is_between_devices(message) or not self._book.is_news(message.at_ms):
@@ -161,7 +167,7 @@ class News:
             self._add(notice_id(message.id), kind, text, message.author, lot, trade)
 
     def _said(self, message: Message, lot: bytes) -> tuple[Kind, str] | None:
-        """Return the kind and the text of a message's notice; None for one that needs none."""
+        """Return the kind and text of the notification for a message, or None if it needs none."""
         who, thing = self._node.names.shown(message.author), thing_called(self._node, lot)
         match message.body:
             case MessageText(until_ms=int(until_ms)):
@@ -191,15 +197,15 @@ class News:
                     )
                 return "price", _("{who} would take {price} for {thing}.", **told)
             case _:
-                return None  # where to come, and how to pay: that belongs to the yes
+                return None  # pickup and payment details are part of the acceptance
 
     def _is_changed(self, quote: Message) -> bool:
-        """Tell whether a price only says that an offer was changed after this person had asked."""
+        """Return whether a quote reports an offer change since the user's unaccepted proposal."""
         asked = self._node.quotes.asked_before(quote)
         return asked is not None and not any(leg.reserves for leg in asked.legs)
 
     def _is_agreed(self, message: Message, until_ms: int) -> bool:
-        """Tell whether somebody else had asked for that day before."""
+        """Return whether a message's new deadline was also requested by another party."""
         try:
             found = self._node.desk.trade(message.about)
         except RefusedError:
@@ -214,7 +220,7 @@ class News:
         now_ms = self._node.clock()
         self._book.add(Notice(named, kind, shortened(text), now_ms, who.hex(), first, trade.hex()))
 
-    # --- others' things ------------------------------------------------------------------------
+    # --- other people's offers ------------------------------------------------------------------
 
     def _see_records(self, records: Sequence[Record]) -> None:
         if any(record.entry.body.stock for record in records) and not self._moved.is_set():
@@ -223,7 +229,7 @@ class News:
                 self._moved.set()
 
     def _erase(self, entry: Entry) -> None:
-        """Forget what notices may repeat of an erased entry: names, and words of a request."""
+        """Delete notifications that may quote an erased entry, such as a name or a proposal note."""
         self._book.forget(entry.author.hex(), entry.id.hex())
         self._moved.set()
 
@@ -232,41 +238,58 @@ class News:
 
 
 def _is_paid_last(leg: Leg) -> bool:
-    """Tell whether money was confirmed after the goods, so that their taker saw no end."""
+    """Return whether the receipt for a non-zero payment is dated after the goods receipt.
+
+    In that case the trade was not yet settled when the buyer took their last step.
+    """
     money, goods = leg.money_receipt, leg.goods_receipt
     return bool(money and goods and uint_fact(money, 1) and money.at_ms > goods.at_ms)
 
 
-# What becomes of things: those about which this person has asked, and what ends soon.
+# Notifications about offers that the user has enquired about, and about approaching deadlines.
 #
-# Both are found by looking at how things are now, so nothing is lost that happened while nobody
-# looked. The notice book knows what was told before.
+# Both are derived from the current state rather than from events, so changes that happened while
+# the node was stopped are not missed. `NoticeStore` drops the duplicates.
 
 OFFER_ENDS_MS: Final = 2 * 24 * 3600 * 1000
-"""An own offer that ends so soon is told of: people look once a day."""
+"""Milliseconds before one of the user's listings expires at which the user is notified.
+
+Two days is enough for people who check once a day.
+"""
 ANSWER_DUE_MS: Final = 3 * 3600 * 1000
-"""The same for an answer that somebody waits for: an evening is left."""
+"""Milliseconds before the deadline for answering a proposal at which the seller is notified.
+
+Three hours leaves an evening to answer.
+"""
 LOAN_DUE_MS: Final = 24 * 3600 * 1000
-"""And for what was lent to this person: it may take a way."""
+"""Milliseconds before a borrowed item is due back at which the borrower is notified.
+
+Returning the item may require a trip.
+"""
 ASKED_FOR_MS: Final = 30 * 24 * 3600 * 1000
-"""How long somebody who has asked about a thing hears what becomes of it."""
+"""Milliseconds after a chat message or bid during which the user is notified of offer changes."""
 _ASKED = frozenset({MessageKind.SAY, MessageKind.BID})
 
 
 def thing_called(node: Participant, lot: bytes) -> str:
-    """Return the name of an offer or request in quotes, as this lot has it."""
+    """Return a listing's title in quotation marks, or "something" if it is unavailable.
+
+    The title is taken from this version of the listing, even if it was edited later.
+    """
     said = said_in(node.chains.reader.record(lot))
     return _("something") if said is None else f"“{said.name}”"
 
 
 def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Notice]:
-    """Yield what has changed of others' offers, or is gone, since this person spoke of them.
+    """Yield notifications for offers that changed or ended after the user enquired about them.
 
-    What came to nothing of a proposal is told by `trade.endings`.
+    An enquiry is a recent chat message or bid, or a pending proposal. Failed proposals are reported
+    separately, by `passby.node.trade.failure_notices`.
 
     Args:
-        node: runs.
-        had: first ids of what this person was promised, or has got.
+        node: the running node.
+        had: original ids of the offers to skip, because the user has already been promised or has
+            received the goods.
     """
     me = node.chains.author
     asked = {
@@ -287,7 +310,10 @@ def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Noti
 
 
 def _spoken_of(node: Participant, proposed: Collection[bytes]) -> dict[bytes, bytes]:
-    """Return the first ids of others' things, and each as it was when last spoken of."""
+    """Return the offers by other people that the user has proposed on or recently written about.
+
+    The result maps each offer's original id to the version that the user last referred to.
+    """
     since_ms = node.clock() - ASKED_FOR_MS
     said = [
         held.message
@@ -308,7 +334,7 @@ def _spoken_of(node: Participant, proposed: Collection[bytes]) -> dict[bytes, by
 
 
 def _changed(node: Participant, first: bytes, newest: bytes) -> Iterator[Notice]:
-    """Yield how an offer stands now that was changed since; nothing if none of it is left."""
+    """Yield a notification with an edited offer's new amount and price, unless it is sold out."""
     lot = node.market.offers.get(newest)
     if lot is None or not lot.remaining:
         return
@@ -323,7 +349,7 @@ def _changed(node: Participant, first: bytes, newest: bytes) -> Iterator[Notice]
 
 
 def _is_gone(node: Participant, lot: bytes) -> bool:
-    """Tell whether nothing of an offer can be had any more, nor comes back."""
+    """Return whether an offer has no stock left, either available, reserved or paused."""
     stock, record = node.chains.reader.lot(lot), node.chains.reader.record(lot)
     if stock is None or record is None or stock.remaining or stock.reserved:
         return False
@@ -333,10 +359,10 @@ def _is_gone(node: Participant, lot: bytes) -> bool:
 
 
 def ends_soon(node: Participant) -> Iterator[Notice]:
-    """Yield own offers that leave the market soon, and answers and loans that are due."""
+    """Yield notifications for the user's expiring listings, due answers and due loan returns."""
     now_ms = node.clock()
     for lot in node.market.own(*Side):
-        # One that was meant for a short time is no surprise.
+        # Skip short-lived listings, whose expiry is no surprise.
         if 0 < lot.until_ms - now_ms <= OFFER_ENDS_MS < (lot.until_ms - lot.at_ms) // 2:
             text = _(
                 "{thing} leaves the market on {day}, unless you let it stay.",

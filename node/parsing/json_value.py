@@ -1,4 +1,4 @@
-"""Values as JSON has them, for the answers of the local API."""
+"""JSON type aliases and conversion for the local API's responses and for stored files."""
 
 from __future__ import annotations
 
@@ -8,13 +8,16 @@ from msgspec import Meta
 
 Json = dict[str, Any]
 HexText = Annotated[str, Meta(pattern=r"^([0-9a-f]{2})*\Z")]
-"""Bytes as `plain` writes them. A file of the home that holds anything else is damaged."""
+"""A byte string as lower-case hex, as `plain` writes it.
+
+If a file in the data directory has any other value in such a field, the file is corrupt.
+"""
 Latitude = Annotated[float, Meta(ge=-90, le=90)]
 Longitude = Annotated[float, Meta(ge=-180, le=180)]
 
 
 def plain(value: Any) -> Any:
-    """Return `value` as JSON can hold it: bytes become hex."""
+    """Return a JSON-serialisable copy of `value`, recursively converting bytes to hex."""
     match value:
         case bytes():
             return value.hex()

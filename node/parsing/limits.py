@@ -1,11 +1,17 @@
-"""How long a text may be that is read as an amount, a price or a time."""
+"""Length limits for text that is parsed as an amount, a price, a time or a sentence."""
 
 from __future__ import annotations
 
 from typing import Final
 
 TYPED_MAX: Final = 120
-"""Characters of an amount, price, time or code: nobody types more, and each is scanned."""
+"""Maximum length in characters of a typed amount, price, time or code.
+
+Real input is shorter, and the limit bounds the work of parsing.
+"""
 
 SENTENCE_MAX: Final = 400
-"""Characters of a sentence that is read for its parts: a name has 120, and so has each part."""
+"""Maximum length in characters of a sentence that is parsed into a name, amount, price and so on.
+
+The name and each of the other parts can have up to 120 characters.
+"""

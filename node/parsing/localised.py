@@ -1,6 +1,7 @@
-"""Amounts, money and days in the language that is spoken, for people alone.
+"""Format amounts, money and dates in the user's language, for display only.
 
-Files and rules keep what `amounts.py` and `prices.py` write, which is the same in every home.
+Files and rules must use the formatters in `amounts.py` and `prices.py` instead, whose output does
+not depend on the language.
 """
 
 from __future__ import annotations
@@ -14,7 +15,10 @@ from passby.protocol.i18n import gettext_plural
 
 
 def show_amount(amount: amounts.TypedAmount) -> str:
-    """Return "473 ml", "3 pc", "2 seats"; in German "3 Stück", which is read back as the same."""
+    """Format an amount in the user's language: "473 ml", "3 pc", "2 seats", German "3 Stück".
+
+    `parse_amount` parses the translated text as the same amount.
+    """
     plain, value = amounts.show_amount(amount), amount.value
     if plain == f"{value} pc":
         return _("{value} pc", value=value)
@@ -24,17 +28,20 @@ def show_amount(amount: amounts.TypedAmount) -> str:
 
 
 def show_money(minor: int, currency: str) -> str:
-    """Return "4.00 EUR"; "free" for 0."""
+    """Format an amount in minor units as "4.00 EUR", or zero as the translation of "free"."""
     return prices.show_money(minor, currency) if minor else _("free")
 
 
 def with_weekdays(text: str) -> str:
-    """Return a text with the weekday before each date: people plan by that, and see a slip."""
+    """Insert the translated weekday before each YYYY-MM-DD date in `text`.
+
+    People plan by weekday, and seeing it helps them to notice a wrong date.
+    """
 
     def named(found: re.Match[str]) -> str:
         try:
             weekday = _(time.strftime("%A", time.strptime(found[0], "%Y-%m-%d")))
-        except ValueError:  # the number of a part
+        except ValueError:  # not a real date, e.g. a part number
             return found[0]
         return _("{weekday} {date}", weekday=weekday, date=found[0])
 

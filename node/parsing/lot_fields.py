@@ -1,7 +1,7 @@
-"""The fields of offers and requests: their names in JSON, as options, in tables, and for people.
+"""The table of listing fields, with each field's JSON key, CLI option, table column and label.
 
-`protocol.payloads` says which values they have in an entry. Whoever reads, writes or shows all that
-a lot says goes through this table, and does for each kind of field what is to be done.
+Code that imports, exports or displays a whole listing iterates over `FIELDS` and dispatches on each
+field's `kind`. `protocol.payloads` defines the values that the fields can have in a ledger entry.
 """
 
 from __future__ import annotations
@@ -18,15 +18,16 @@ Kind = Literal[
 
 
 class LotField(NamedTuple):
-    """One field.
+    """Describes one field of a listing and its names in the different interfaces.
 
     Attributes:
-        name: in JSON, and in an entry but for `carry_to`.
-        kind: what it holds. "words" are one word each, "names" may have several. A "part" of the
-            amount is 1 where nothing is said, a "share" none.
-        option: of commands; "" where they read it in another way.
-        column: of tables; schema.org's additional properties have the same names.
-        label: before its value in a terminal.
+        name: the key in JSON and, except for `carry_to`, in an entry's payload.
+        kind: the type of the value. "words" is a list of single words, and "names" is a list of
+            phrases. "part" is a quantity that defaults to 1, and "share" is a quantity limit that
+            is unset by default.
+        option: the name of the CLI option, or "" if commands read the field in another way.
+        column: the column name in tables, also used for schema.org's additional properties.
+        label: the text shown before the value in terminal output.
     """
 
     name: str
@@ -60,13 +61,13 @@ FIELDS: Final = (
     LotField("radius_m", "distance", "radius", "radius_m"),
     LotField("text", "text", "text", "text", label="text"),
 )
-"""All but name, amount and price, which are read and shown together."""
+"""All the fields of a listing except name, amount and price, which are handled together."""
 COLUMNS: Final = tuple(dict.fromkeys(field.column for field in FIELDS if field.column))
 MOMENTS: Final = tuple(field.name for field in FIELDS if field.kind == "moment")
 
 
 def terms_json(price: Price) -> dict[str, Any]:
-    """Return a price in the form of the local API."""
+    """Return a `Price` in the JSON form that the local API uses."""
     return {
         "minor": price.minor,
         "per_amount": price.per_amount,

@@ -1,4 +1,4 @@
-"""A lot as the cells of a table, in the words that an import reads back, in whatever language."""
+"""Export a listing as a table row that can be imported again, whatever the user's language."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ from passby.protocol.units import SYMBOL, Unit
 
 
 def cells_of(lot: Json, now_ms: int) -> dict[str, Cell]:
-    """Return the price at `now_ms`, the place and all further fields of a lot, by their columns.
+    """Return a listing's price, location and optional fields as table cells, by column name.
 
-    The place stands twice: a spreadsheet that has a comma before decimals spoils degrees.
+    A price that changes over time is written as its schedule if possible, and otherwise as its
+    value at `now_ms`. The location is written both as coordinates and as an H3 cell, because a
+    spreadsheet that uses decimal commas can corrupt the coordinates.
     """
     latitude, longitude = centre_of(parse_cell(lot["cell"]))
     return {
@@ -32,12 +34,15 @@ def cells_of(lot: Json, now_ms: int) -> dict[str, Cell]:
 
 
 def photo_name(picture: str) -> str:
-    """Return where the copy of an offer's photo lies, seen from the table that names it."""
+    """Return the path of an exported photo, relative to the table that refers to it.
+
+    `picture` is the photo's hash in hex.
+    """
     return f"photos/{picture[:16]}.jpg"
 
 
 def written(field: LotField, lot: Json) -> str:
-    """Return what a field of a lot says; "" for nothing."""
+    """Format one field of a listing as cell text, or return "" if it is unset or the default."""
     value = lot.get(field.name)
     if not value or (field.kind == "part" and value == 1):
         return ""
@@ -59,7 +64,7 @@ def written(field: LotField, lot: Json) -> str:
 
 
 def utc_time(at_ms: int | None) -> str | None:
-    """Return a moment in UTC; None if there is none, or it is beyond the year 9999."""
+    """Format Unix milliseconds as ISO 8601 in UTC. Return None for None or after year 9999."""
     try:
         return None if at_ms is None else from_ms(at_ms, UTC).isoformat(timespec="seconds")
     except UsageError:
@@ -74,10 +79,13 @@ def _price(lot: Json, now_ms: int) -> str:
 
 
 def moving_price(lot: Json) -> str:
-    """Return a price that moves; "" for a fixed one."""
+    """Format a listing's time-dependent price as text that `parse_terms` accepts.
+
+    Returns "" if the price is fixed or cannot be formatted.
+    """
     price = price_from(lot["price"])
     knots = [(utc_time(at_ms), decimal(minor, price.currency)) for at_ms, minor in price.knots]
-    if len(knots) < 2 or not all(at for at, _ in knots):  # from one to another
+    if len(knots) < 2 or not all(at for at, _ in knots):  # a schedule needs two valid times
         return ""
     (start, first), *later = knots
     try:

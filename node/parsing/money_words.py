@@ -1,6 +1,6 @@
-"""The words of prices in English, German, Dutch, French and Spanish.
+"""Words for currencies and prices in English, German, Dutch, French and Spanish.
 
-All are in lower case, as `str.casefold` leaves them.
+The tables are loaded from `money_words.txt`. All words are case-folded as by `str.casefold`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Months of the calendar, which have no fixed length: how many, and which day comes after them."""
+"""Calendar-month arithmetic, for durations such as "3 months" that have no fixed length."""
 
 from __future__ import annotations
 
@@ -12,11 +12,17 @@ if TYPE_CHECKING:
     from datetime import datetime
 
 MONTH_S: Final = 2_629_746
-"""The mean month. Who says so many seconds, or twice as many, means months of the calendar."""
+"""Length of the mean Gregorian month in seconds.
+
+By convention, a duration that is an exact multiple of this value means that many calendar months.
+"""
 
 
 def months_said(plain: str) -> int:
-    """Return how many months "3 months" or "a year" are; 0 for any other length."""
+    """Return the number of months in a duration such as "3 months" or "a year".
+
+    Returns 0 if the text is not a whole number of months.
+    """
     count, _, unit = plain.partition(" ")
     number = int(count) if count.isdecimal() else NUMBERS.get(count, 0)
     size = {"months": 1, "years": 12}.get(LENGTHS.get(unit, ""), 0)
@@ -24,17 +30,21 @@ def months_said(plain: str) -> int:
 
 
 def months_in(span_s: int) -> int:
-    """Return for how many months a number of seconds stands; 0 if it is just seconds."""
+    """Return the number of calendar months that a duration in seconds encodes.
+
+    Returns 0 unless the duration is an exact multiple of `MONTH_S`.
+    """
     return 0 if span_s % MONTH_S else span_s // MONTH_S
 
 
 def months_later(at: datetime, months: int, day: int = 0) -> datetime:
-    """Return the same hour so many months later.
+    """Add calendar months to a datetime, keeping the time of day.
 
     Args:
-        at: from when to count.
-        months: how many.
-        day: of the month, if not that of `at`; a month that is shorter ends before.
+        at: the datetime to start from.
+        months: the number of months to add.
+        day: the day of the month in the result, or 0 for the day of `at`. It is clamped to the
+            length of the month.
     """
     years, month = divmod(at.month - 1 + months, 12)
     year = at.year + years

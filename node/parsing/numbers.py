@@ -1,4 +1,4 @@
-"""Numbers as people write them: 0.5, 0,5, 1.249,50, 1'249.50, ½, "two and a half"."""
+"""Parse numbers with any common decimal and thousands separators: 0.5, 0,5, 1.249,50, 1'249.50."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 DIGITS: Final = r"[0-9]+(?:[.,'’\u00a0\u202f][0-9]{3}(?![0-9]))*(?:[.,][0-9]+)?"
-"""A number in digits, for the expressions that look for one."""
+"""Regex fragment that matches a number in digits, with optional separators."""
 _DIGITS: Final = re.compile(DIGITS)
 _GROUPED: Final = re.compile(r"(?<=[0-9])['’\u00a0\u202f ](?=[0-9]{3}(?![0-9]))")
 _WITH_MARK: Final = {
@@ -24,7 +24,10 @@ _WITH_MARK: Final = {
 
 
 def meanings(text: str) -> tuple[Fraction | None, Fraction | None]:
-    """Return what `text` is with a point before decimals, and with a comma; None for neither."""
+    """Parse `text` twice: with a point as the decimal separator, and with a comma.
+
+    Returns both values. A value is None if the text is not a valid number under that convention.
+    """
     plain = _GROUPED.sub("", text) if len(text) <= TYPED_MAX else ""
     point = comma = None
     if _WITH_MARK["."].fullmatch(plain):
@@ -35,14 +38,14 @@ def meanings(text: str) -> tuple[Fraction | None, Fraction | None]:
 
 
 def parse_number(text: str, mark: Mark | None = None) -> Fraction:
-    """Return the number in `text`, a point or a comma before its decimals.
+    """Parse a number whose decimal separator may be a point or a comma.
 
-    "1.500" is one and a half unless `mark` is a comma, since passby itself writes litres and
-    kilograms so.
+    `mark` gives the decimal separator for ambiguous input. "1.500" is one and a half unless `mark`
+    is a comma, because passby itself writes litres and kilograms that way.
 
     Raises:
-        TwoReadings: one like 1,000 that means two things, without a `mark`.
-        UsageError: not such a number.
+        TwoReadings: the number is ambiguous, such as "1,000", and `mark` is None.
+        UsageError: the text is not a number.
     """
     text = text.strip()
     point, comma = meanings(text)
@@ -61,9 +64,10 @@ def parse_number(text: str, mark: Mark | None = None) -> Fraction:
 
 
 def mark_of(texts: Iterable[str]) -> Mark | None:
-    """Return what stands before decimals in most of `texts`; None where none of them shows it.
+    """Infer the decimal separator from the numbers in `texts`, by majority.
 
-    "3,50" and "1.249,50" show a comma, "1.500" shows nothing.
+    "3,50" and "1.249,50" indicate a comma, whereas "1.500" is ambiguous and is ignored. Returns
+    None if there is no evidence or there is a tie.
     """
     found: Counter[Mark] = Counter()
     for text in texts:
@@ -77,7 +81,7 @@ def mark_of(texts: Iterable[str]) -> Mark | None:
 
 
 def shown(text: str) -> str:
-    """Return `text` shortened and printable, to quote it in an error."""
+    """Truncate `text` and replace its non-printable characters, for quoting in an error."""
     short = text if len(text) <= _SHOWN_MAX else text[: _SHOWN_MAX - 1] + "…"
     return "".join(
         letter if letter.isprintable() else "\N{REPLACEMENT CHARACTER}" for letter in short

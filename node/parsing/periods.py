@@ -1,4 +1,4 @@
-"""Stretches of the past as people name them: "this year", "last month", "march", "2026"."""
+"""Parse reporting periods such as "this year", "last month", "march" or "2026"."""
 
 from __future__ import annotations
 
@@ -27,23 +27,26 @@ _DAY: Final = timedelta(days=1)
 _FIRST: Final = date(1970, 1, 1)
 _LAST_DAYS: Final = re.compile(r"(?:the )?last ([0-9]{1,4}) (day|week|month|year)s?")
 _BETWEEN: Final = (" to ", " until ", " till ", " - ", " – ", "..", "/")
-"""What stands between a beginning and an end."""
+"""Separators between the start and the end of a date range."""
 _SLASHED: Final = re.compile(r"[0-9]{1,2}/[0-9]{4}")
 
 
 class Period(NamedTuple):
-    """A stretch of time in Unix milliseconds: `from_ms` is in it, `until_ms` no longer."""
+    """A half-open time range in Unix milliseconds: includes `from_ms`, excludes `until_ms`."""
 
     from_ms: int
     until_ms: int
 
 
 def parse_period(text: str, now_ms: int, tz: tzinfo) -> Period:
-    """Return the stretch of whole days that `text` names, on the calendar of `tz`.
+    """Parse a period of whole days, using the calendar of the time zone `tz`.
 
-    Understands "today", "this week", "last month", "last 30 days", "2026", "march", "march 2025",
-    "2026-03", "2026-03-14", "since march", "since sunday", "january to march" and "all". A month
-    without a year, and a weekday, is the last one that has begun.
+    Accepts forms such as "today", "this week", "last month", "last 30 days", "2026", "march",
+    "march 2025", "2026-03", "2026-03-14", "since march", "since sunday", "january to march" and
+    "all". A weekday, or a month without a year, means the most recent one that has begun.
+
+    Raises:
+        UsageError: the text is not a valid period.
     """
     plain = " ".join(text.casefold().replace(",", " ").split())
     plain = _IN_ENGLISH.get(folded(plain).removeprefix("in "), plain)
@@ -63,7 +66,7 @@ def parse_period(text: str, now_ms: int, tz: tzinfo) -> Period:
 
 
 def _days(plain: str, today: date) -> tuple[date, date] | None:
-    """Return the first day, and the day behind the last."""
+    """Parse a period into its first day and the day after its last, or return None."""
     if plain in _ALL:
         return _FIRST, today + _DAY
     if plain.startswith("since "):
@@ -80,13 +83,14 @@ def _from_to(first: str, last: str, today: date) -> tuple[date, date] | None:
     end = _days(last, today)
     if end is None:
         return None
-    # "november to january" begins in the year before.
+    # Resolve the start relative to the end, so that "november to january" begins in the previous
+    # year.
     start = _days(first, min(end[1] - _DAY, today))
     return None if start is None else (start[0], end[1])
 
 
 def _counted(plain: str, today: date) -> tuple[date, date] | None:
-    """Read "last 30 days", which end today."""
+    """Parse a period that ends today, such as "last 30 days", or return None."""
     found = _LAST_DAYS.fullmatch(plain)
     if found is None:
         return None
@@ -128,7 +132,7 @@ def _named(plain: str, today: date) -> tuple[date, date] | None:
 
 
 def _dated(plain: str, today: date) -> tuple[date, date] | None:
-    """Read a year, a month or a day by its number or name."""
+    """Parse a year, month, date or weekday into a half-open range of dates, or return None."""
     if (weekday := WEEKDAYS.get(plain.removeprefix("last "))) is not None and plain[2:]:
         day = today - _DAY * ((today.weekday() - weekday) % 7)
         return day, day + _DAY

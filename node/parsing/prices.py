@@ -1,7 +1,7 @@
-"""Prices as people write them, and back: "4EUR per l", "free", "4EUR falling to 0 by friday".
+"""Parse and format prices such as "4EUR per l", "free" or "4EUR falling to 0 by friday".
 
-Money is counted in whole minor units (cents) of an ISO 4217 currency, and never rounded: a price
-with more decimals than its currency has is refused.
+Money is counted in whole minor units (cents) of an ISO 4217 currency. It is never rounded: a price
+with more decimals than its currency allows is rejected.
 """
 
 from __future__ import annotations
@@ -29,27 +29,31 @@ DECIMALS: Final = {
     "HUF": 2, "INR": 2, "JPY": 0, "KRW": 0, "MXN": 2, "NOK": 2, "NZD": 2, "PLN": 2, "RON": 2,
     "SEK": 2, "SGD": 2, "TRY": 2, "USD": 2, "ZAR": 2,
 }  # fmt: skip
-"""Decimals of the most common currencies, so that the ISO 4217 table is seldom loaded."""
+"""Number of decimal places of common currencies, which avoids loading the full ISO 4217 table."""
 
 _LIKE: Final = 'write it like "4EUR", "4.50 EUR per l" or "free"'
 
 
-class UnclearCurrency(UsageError):  # noqa: N818 - a question to the user more than an error
-    """Money in one of several currencies, or in none; `code` is one that may be meant."""
+class UnclearCurrency(UsageError):  # noqa: N818 - more a question to the user than an error
+    """Raised when a price names no currency, or a symbol that several currencies share.
+
+    `code` is an ISO 4217 code to suggest to the user.
+    """
 
     def __init__(self, message: str, hint: str, code: str) -> None:
         super().__init__(message, hint)
         self.code = code
 
 
-# --- one price ---------------------------------------------------------------------------
+# --- fixed prices ------------------------------------------------------------------------
 
 
 class TypedPrice(NamedTuple):
-    """A price as it was typed: `minor` units of `currency`, and for how much.
+    """A parsed price that has not yet been applied to a listing's amount.
 
-    `per` is the amount that was named, "all" for "in all", or None if nothing was said. `knots` are
-    those of a price that moves, as `Price` has them.
+    `minor` is the price in minor units of `currency`. `per` is the quantity that the price is for,
+    "all" for a total price, or None if the text did not say. `knots` is the schedule of a
+    time-dependent price, in the format of `Price.knots`.
     """
 
     minor: int
@@ -58,13 +62,13 @@ class TypedPrice(NamedTuple):
     knots: tuple[tuple[int, int], ...] = ()
 
     def price(self, amount: TypedAmount) -> Price:
-        """Return the price of a lot of `amount`.
+        """Return the `Price` for a listing of the given `amount`.
 
-        If nothing was said, pieces and seats are priced each, and what is measured (millilitres,
-        grams, minutes, metres) as a whole.
+        If the text did not say what the price is for, pieces and seats are priced individually, and
+        measured goods (millilitres, grams, minutes, metres) are priced as a whole.
 
         Raises:
-            UsageError: the price is for another kind of unit than `amount`.
+            UsageError: the price is per a different unit from that of `amount`.
         """
         if self.per is None:
             each = amount.unit in (Unit.PIECE, Unit.SEAT)
@@ -89,16 +93,19 @@ def parse_price(
     measure: Measure | None = None,
     mark: Mark | None = None,
 ) -> TypedPrice:
-    """Return the price that `text` names, exactly.
+    """Parse a fixed price, without rounding.
 
-    Understands "4EUR", "3 euro", "€4", "50 cents", "5,-", "4EUR per l", "30 euro an hour", "2 for
-    5 EUR", "4EUR each", "4EUR in all", "free" and "0", in any letter case. A number alone is in
-    `default_currency`, which also says whose dollars are meant. `mark` stands before decimals.
+    Accepts forms such as "4EUR", "3 euro", "€4", "50 cents", "5,-", "4EUR per l", "30 euro an
+    hour", "2 for 5 EUR", "4EUR each", "4EUR in all", "free" and "0", in any letter case.
+    `default_currency` applies to a bare number and resolves shared symbols such as "$". `mark` is
+    the decimal separator.
 
     Raises:
-        TwoReadings: one like 2.500 EUR, without a `mark`.
-        UsageError: an unknown currency, or none; more decimals than it has; too much.
-        AmbiguousMeasure: a price per quart, pint, gallon or fluid ounce without a `measure`.
+        TwoReadings: the number is ambiguous, as in "2.500 EUR", and `mark` is None.
+        UsageError: the currency is unknown or missing, or the price has too many decimals or is too
+            large.
+        AmbiguousMeasure: the price is per quart, pint, gallon or fluid ounce, and `measure` is
+            None.
     """
     plain = " ".join(text.split(" ")).strip()
     if len(plain) > TYPED_MAX:
@@ -112,18 +119,21 @@ def parse_price(
     is_zero = not found.number.strip("0.,")
     currency = _currency(found, default_currency or ("EUR" if is_zero else None))
     if mark is None and isinstance(per, TypedAmount) and per.unit not in (Unit.PIECE, Unit.SEAT):
-        mark = "."  # 1.499 EUR per l is how filling stations write it
+        mark = "."  # fuel prices are written like "1.499 EUR per l"
     return TypedPrice(_minor(found, currency, mark), currency, per)
 
 
 def _for_what(
     plain: str, money: Money, measure: Measure | None
 ) -> TypedAmount | Literal["all"] | None:
-    """Return what the words around the money say that it is for."""
+    """Parse the quantity that a price is for from the words around the sum, as in "per l".
+
+    Returns "all" for a total price, and None if there are no such words.
+    """
     before, after = plain[: money.start].split(), plain[money.end :].strip(" ,.").split()
     while before and before[0].casefold() in ONLY | FOR:
         before = before[1:]
-    if before and before[-1].casefold() in FOR:  # 2 for 5 EUR
+    if before and before[-1].casefold() in FOR:  # "2 for 5 EUR"
         before = before[:-1]
     rest = " ".join(before or after)
     if (before and after) or not (rest[:1].isalnum() or rest[:1] in "/½"):
@@ -140,7 +150,7 @@ def _for_what(
     joined = FOR if low.split()[0] in FOR else PER
     if low in joined or (after and low.split()[0] not in joined and rest[0] != "/"):
         raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _LIKE)
-    for joining in (FOR, PER):  # for the pair
+    for joining in (FOR, PER):  # "for the pair"
         word, __, more = rest.removeprefix("/").strip().partition(" ")
         rest = more if more and word.casefold() in joining else rest.removeprefix("/").strip()
     first = rest.partition(" ")[0].casefold()
@@ -149,7 +159,10 @@ def _for_what(
 
 
 def _currency(money: Money, default: str | None) -> str:
-    """Return the ISO 4217 code of what was typed, or the default where nothing was."""
+    """Return the ISO 4217 code of the currency in `money`, or `default` if it names none.
+
+    Raises `UnclearCurrency` if the currency is missing or ambiguous.
+    """
     word = money.currency.casefold()
     several = (CENTS if money.is_cents else CURRENCIES).get(word)
     if not word or (money.is_cents and default is None):
@@ -171,7 +184,7 @@ def _currency(money: Money, default: str | None) -> str:
 
 
 def _minor(money: Money, currency: str, mark: Mark | None) -> int:
-    """Return the minor units that were typed, where one reading is left."""
+    """Convert `money` to minor units, or raise `TwoReadings` if its number is ambiguous."""
     if money.is_cents:
         return to_minor(parse_number(money.number, mark) / 100, currency)
     point, comma = meanings(money.number)
@@ -180,7 +193,7 @@ def _minor(money: Money, currency: str, mark: Mark | None) -> int:
         return to_minor(((comma if point is None else point) or 0) + cents, currency)
     decimals = decimals_of(currency)
     if mark is None and "." in money.number and decimals == _GROUP:
-        mark = "."  # 1.234 KWD
+        mark = "."  # "1.234 KWD" has three decimals
     if mark is None:
         exact = [value for value in (point, comma) if (value * 10**decimals).denominator == 1]
         if len(exact) == 2:
@@ -202,10 +215,10 @@ def _minor(money: Money, currency: str, mark: Mark | None) -> int:
 
 
 _GROUP: Final = 3
-"""Digits of a thousand."""
+"""Number of digits in a thousands group."""
 
 
-# --- a price that moves ------------------------------------------------------------------
+# --- time-dependent prices ---------------------------------------------------------------
 
 _LIKE_MOVING: Final = (
     'write it like "4EUR falling to 0 by friday" or '
@@ -217,7 +230,7 @@ _FALLS: Final = re.compile(
     r"(?:bis\s+(?P<by>.+?)\s+auf\s+(?P<to>.+)|auf\s+(?P<price>.+?)\s+bis\s+(?P<until>.+))",
     re.IGNORECASE,
 )
-"""The same in German: "4 Euro, fällt bis 20:00 auf 1 Euro"."""
+"""Matches a time-dependent price in German, such as "4 Euro, fällt bis 20:00 auf 1 Euro"."""
 _STEPS: Final = re.compile(r"\s*,?\s+then\s+(?:to\s+)?", re.IGNORECASE)
 _STEP: Final = re.compile(r"(?P<price>.+?)\s+by\s+(?P<by>.+)", re.IGNORECASE)
 _FROM: Final = re.compile(r"from\s+(?P<start>.+?)\s+to\s+(?P<rest>.+)", re.IGNORECASE)
@@ -232,14 +245,17 @@ def parse_terms(
     measure: Measure | None = None,
     mark: Mark | None = None,
 ) -> Price:
-    """Return the price of a lot of `amount`, which may move with time.
+    """Parse a fixed or time-dependent price for a listing of the given `amount`.
 
-    A moving price goes in straight lines from now, or from the time after "from", through each
-    "PRICE by TIME". Later prices are in the currency and for the amount of the first.
+    A time-dependent price is interpolated linearly. It starts at `now_ms`, or at the time after
+    "from", and passes through each "PRICE by TIME". The later prices use the currency and quantity
+    of the first.
 
     Raises:
-        UsageError: no such price or time, times that are not in order, or too many of them.
-        AmbiguousMeasure: a price per quart, pint, gallon or fluid ounce without a `measure`.
+        UsageError: a price or time is invalid, the times are not increasing, or there are too many
+            steps.
+        AmbiguousMeasure: the price is per quart, pint, gallon or fluid ounce, and `measure` is
+            None.
     """
     plain = text.strip()
     if len(plain) > TYPED_MAX:
@@ -279,7 +295,10 @@ def parse_terms(
 
 
 def _later(text: str, first: TypedPrice, measure: Measure | None, mark: Mark | None) -> int:
-    """Return the minor units of a later price, in the first one's currency and measure."""
+    """Parse a later price in a schedule into minor units.
+
+    Its currency and quantity must be omitted or match those of the `first` price.
+    """
     later = parse_price(text, first.currency, measure, mark)
     if later.per not in (None, first.per):
         raise UsageError(
@@ -292,18 +311,18 @@ def _later(text: str, first: TypedPrice, measure: Measure | None, mark: Mark | N
     return later.minor
 
 
-# --- money -------------------------------------------------------------------------------
+# --- currencies and formatting -----------------------------------------------------------
 
 
 def decimals_of(currency: str) -> int:
-    """Return how many decimals the ISO 4217 `currency` has: EUR 2, JPY 0, KWD 3.
+    """Return the number of decimal places of an ISO 4217 currency: EUR 2, JPY 0, KWD 3.
 
     Raises:
-        UsageError: no such currency, or one that nobody pays in (gold, test codes).
+        UsageError: the code is unknown or has no minor unit, like gold and the test codes.
     """
     if currency in DECIMALS:
         return DECIMALS[currency]
-    from iso4217 import Currency  # 40 ms: it reads the published table anew
+    from iso4217 import Currency  # lazy: takes 40 ms to parse the published table
 
     try:
         exponent = Currency(currency).exponent
@@ -318,10 +337,11 @@ def decimals_of(currency: str) -> int:
 
 
 def to_minor(number: Fraction, currency: str) -> int:
-    """Return `number` of `currency` in its minor units, exactly.
+    """Convert a sum in `currency` to minor units (cents), without rounding.
 
     Raises:
-        UsageError: an unknown currency, a negative number, too much, or a part of a minor unit.
+        UsageError: the currency is unknown, or the sum is negative, too large or not a whole number
+            of minor units.
     """
     decimals = decimals_of(currency)
     minor = number * 10**decimals
@@ -337,19 +357,19 @@ def to_minor(number: Fraction, currency: str) -> int:
 
 
 def show_money(minor: int, currency: str) -> str:
-    """Return `minor` units of `currency` for people: "4.00 EUR", "400 JPY"; "free" for 0."""
+    """Format a sum in minor units as "4.00 EUR" or "400 JPY", or zero as "free"."""
     if minor == 0:
         return "free"
     try:
         decimals = decimals_of(currency)
-    except UsageError:  # a neighbour may name a currency that does not exist
+    except UsageError:  # a peer's listing may name an unknown currency
         return _("{minor} minor units of {currency}", minor=minor, currency=currency)
     whole, rest = divmod(minor, 10**decimals)
     return f"{whole}.{rest:0{decimals}} {currency}" if decimals else f"{whole} {currency}"
 
 
 def show_price(price: Price, unit: Unit, at_ms: int) -> str:
-    """Return `price` as it is at `at_ms`: "4.00 EUR per 946 ml", "2.00 EUR each", "free"."""
+    """Format a price as of `at_ms`, such as "4.00 EUR per 946 ml", "2.00 EUR each" or "free"."""
     money = show_money(price.minor_at(at_ms), price.currency)
     if money == "free":
         return money
@@ -358,19 +378,19 @@ def show_price(price: Price, unit: Unit, at_ms: int) -> str:
     return f"{money} per {show_amount(TypedAmount(price.per_amount, unit)).removeprefix('1 ')}"
 
 
-# Where in a text money stands: a number with a sign, a code or a word beside it.
+# Locating a sum of money in text: a number next to a currency symbol, code or word.
 
 
 class Money(NamedTuple):
-    """What was typed, and from where to where.
+    """A sum of money found in a text, with its position.
 
     Args:
-        start: the index of its first letter.
-        end: the index behind its last.
-        number: in digits, as typed.
-        currency: the word or sign beside it, or nothing.
-        is_cents: `currency` names a hundredth part: "50 cents".
-        cents: two digits behind the currency: "3 euro 50".
+        start: the index of its first character.
+        end: the index after its last character.
+        number: the number in digits, with its separators as typed.
+        currency: the adjacent currency word, code or symbol, or "".
+        is_cents: whether `currency` names the minor unit, as in "50 cents".
+        cents: the two digits after the currency in a form such as "3 euro 50", or "".
     """
 
     start: int
@@ -386,22 +406,26 @@ _TOKEN: Final = re.compile(
     r"|[^\W\d_]+|[.,]?\s?[-–—]+|\S"
 )
 _CODE: Final = 3
-"""Letters of an ISO 4217 code."""
+"""Number of letters in an ISO 4217 currency code."""
 _NO_CODES: Final = PER | FOR | ONLY | frozenset({"all", "and", "und", "ea", "lot", "tot"})
 
 
 def find_money(text: str) -> Money | None:
-    """Return the money in `text`: digits beside a currency, else words, else the only number."""
+    """Locate the sum of money in `text`, or return None if there is none.
+
+    The candidates, in order of preference, are digits next to a currency, a number word before a
+    currency, and a bare number. A number with a currency on both sides gives None.
+    """
     tokens = [(found.start(), found.end(), found[0]) for found in _TOKEN.finditer(text)]
     digits = [at for at, (_, _, token) in enumerate(tokens) if token[0].isdecimal()]
     for at in digits:
-        sign = at - 1 - (at > 1 and tokens[at - 1][2] == ".")  # Fr. 45.50
+        sign = at - 1 - (at > 1 and tokens[at - 1][2] == ".")  # "Fr. 45.50"
         before = tokens[sign][2] if at else ""
         after = tokens[at + 1][2] if at + 1 < len(tokens) else ""
         end = at + 1
-        if after.strip(" .,-–—") == "" and after[-1:] in ("-", "–", "—"):  # 5,-
+        if after.strip(" .,-–—") == "" and after[-1:] in ("-", "–", "—"):  # "5,-"
             after, end = tokens[at + 2][2] if at + 2 < len(tokens) else "", at + 2
-            first, last, typed = tokens[at]  # without cents 14.500,- is a whole number
+            first, last, typed = tokens[at]  # ",-" means no cents, so "14.500,-" is 14500
             tokens[at] = first, last, re.sub("[.,](?=[0-9]{3}(?![0-9]))", "", typed)
         if _names(before) and _names(after):
             return None
@@ -419,7 +443,10 @@ def find_money(text: str) -> Money | None:
 
 
 def _names(word: str, *, known: bool = False) -> bool:
-    """Tell whether `word` names a currency, or may be a code of one."""
+    """Return whether `word` is a currency word or symbol, or could be a three-letter code.
+
+    With `known`, only the words and symbols in the currency tables count.
+    """
     low = word.casefold()
     if low in CURRENCIES or low in CENTS:
         return True
@@ -430,7 +457,7 @@ def _names(word: str, *, known: bool = False) -> bool:
 def _with_cents(
     tokens: list[tuple[int, int, str]], first: int, at: int, last: int, currency: str
 ) -> Money:
-    """Return the money from token `first` to `last`, and two digits of cents that follow it."""
+    """Build a `Money` from the tokens `first` to `last`, adding any two-digit cents that follow."""
     is_cents = currency.casefold() in CENTS and currency.casefold() not in CURRENCIES
     cents = tokens[last + 1][2] if last + 1 < len(tokens) and last > at else ""
     if is_cents or not re.fullmatch("[0-9]{2}", cents) or not tokens[at][2].isdecimal():
@@ -442,7 +469,10 @@ def _with_cents(
 
 
 def _bare(tokens: list[tuple[int, int, str]], digits: list[int]) -> Money | None:
-    """Return the number that is a price without a currency: the second of "2 for 5"."""
+    """Return the number that is the price in a text without a currency, or None.
+
+    This is the first number, except in a form such as "2 for 5", where it is the second.
+    """
     if not digits:
         return None
     at = digits[0]
@@ -451,6 +481,6 @@ def _bare(tokens: list[tuple[int, int, str]], digits: list[int]) -> Money | None
     ):
         at = digits[1]
     start, end, number = tokens[at]
-    if at + 1 < len(tokens) and tokens[at + 1][2][-1] in "-–—":  # 5,-
+    if at + 1 < len(tokens) and tokens[at + 1][2][-1] in "-–—":  # "5,-"
         end = tokens[at + 1][1]
     return Money(start, end, number)

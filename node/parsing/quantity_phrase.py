@@ -1,4 +1,8 @@
-"""How much of what: "three jars of jam" are 3 jars of jam, "7 Wonders" is one game."""
+"""Separate the quantity from the product name in a phrase such as "three jars of jam".
+
+Heuristics distinguish quantities from numbers that are part of a name ("7 Wonders" is one game) or
+that give a size ("backpack, 40 l").
+"""
 
 from __future__ import annotations
 
@@ -39,21 +43,24 @@ _DIGITS: Final = re.compile(r"[0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾]|[0-9]+/
 _JOINED: Final = re.compile(r"([0-9]+(?:[.,][0-9]+)?)([^\W\d_]+)")
 _TIMES: Final = re.compile(r"([0-9]{1,2})\s?[x×]\s?([0-9]{1,2})")
 _TIMES_MAX: Final = 12
-"""2x6 eggs are a dozen; 90x200 and 20x30 are sizes."""
+"""Largest number that is assumed to be a count rather than a size.
+
+"2x6 eggs" is a dozen eggs, whereas "90x200" and "20x30" are dimensions.
+"""
 _LONE: Final = re.compile(
     r"[,;\n]\s*((?:about|around|ca\.?|circa|etwa|ungefähr|ongeveer) )?([1-9][0-9]{0,2})"
     r"( (?:left|remaining|übrig|over))?(?=\s*(?:[,;\n]|$))",
     re.IGNORECASE,
 )
-"""Only a number between two commas: "bricks, about 200, free"."""
+"""Matches a number that stands alone between commas, as in "bricks, about 200, free"."""
 _PIECES: Final = re.compile(r"(?<=\s)([1-9][0-9]{0,3}) (?:Stück|Stk\.?|stuks)(?=\s)", re.IGNORECASE)
 _YEARS: Final = range(1900, 2100)
 _LONG: Final = 5
-"""Words of an amount at most: "two and a half litres"."""
+"""Maximum number of words in an amount, as in "two and a half litres"."""
 
 
 class Much(NamedTuple):
-    """An amount, and the text without it."""
+    """The result of `take_amount`: the amount, or None, and the text with the amount removed."""
 
     amount: TypedAmount | None
     text: str
@@ -62,13 +69,15 @@ class Much(NamedTuple):
 def take_amount(
     text: str, measure: Measure | None, mark: Mark | None, priced_in: Unit | None = None
 ) -> Much:
-    """Return how much `text` names, and the rest; None where no number counts anything.
+    """Extract the quantity from a product phrase and return it with the remaining text.
 
-    What is `priced_in` metres is sold by them: "fabric 3 m, 2 euro a metre".
+    The amount is None if no number in the text is a quantity. `priced_in` is the unit of the price.
+    If it is metres, a length counts as the quantity rather than as a size, as in "fabric 3 m, 2
+    euro a metre".
 
     Raises:
-        AmbiguousMeasure: quarts and the like without a `measure`.
-        UsageError: more than can be counted, or nothing.
+        AmbiguousMeasure: the unit is quarts or a similar unit, and `measure` is None.
+        UsageError: the amount is zero or too large.
     """
     words = words_in(text)
     if not words:
@@ -79,10 +88,10 @@ def take_amount(
         if length:
             return Much(parse_amount(length[0], measure, mark), cut(text, *length.span()))
     bracket = re.search(r"\(([1-9][0-9]{0,3})\)", text)
-    if bracket and is_plural(parts[0]):  # moving boxes (30)
+    if bracket and is_plural(parts[0]):  # "moving boxes (30)"
         return Much(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
     pieces = _PIECES.search(text)
-    if pieces and IN_PIECES.isdisjoint(word.low for word in words):  # tyres, 4 Stück 195/65
+    if pieces and IN_PIECES.isdisjoint(word.low for word in words):  # "tyres, 4 Stück 195/65"
         return Much(TypedAmount(int(pieces[1]), Unit.PIECE), cut(text, *pieces.span()))
     lone = _LONE.search(text)
     if lone and _is_counting(lone, parts[0], priced_in):
@@ -102,7 +111,10 @@ def take_amount(
 
 
 def _is_counting(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | None) -> bool:
-    """Tell "tickets, 2, 10 euro each" and "kittens, 2 left" from a size or a year."""
+    """Return whether a lone number is a quantity rather than a size or a year.
+
+    It is a quantity in "tickets, 2, 10 euro each" and in "kittens, 2 left".
+    """
     if lone[3]:
         return True
     if not is_plural(name) or not WORN.isdisjoint(word.low for word in name):
@@ -111,7 +123,7 @@ def _is_counting(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | No
 
 
 def _parts(words: list[SaidWord]) -> list[list[SaidWord]]:
-    """Return the words between commas, brackets and gaps."""
+    """Split `words` into clauses at commas, brackets and the gaps left by extracted phrases."""
     parts: list[list[SaidWord]] = [[]]
     for word in words:
         parts[-1].append(word)
@@ -125,7 +137,7 @@ def _is_number(word: SaidWord) -> bool:
 
 
 def _unit(word: SaidWord) -> str | None:
-    """Return the code of a unit, "" for a container, None for any other word."""
+    """Return the unit code of a word, "" for a container such as "jar", or None otherwise."""
     joined = _JOINED.fullmatch(word.text)
     low = joined[2].casefold() if joined else word.low
     return "" if low in CONTAINERS else UNITS.get(low) or ("QT" if low in _POURED else None)
@@ -135,14 +147,14 @@ _POURED: Final = frozenset(["quart", "quarts", "pint", "pints", "gallon", "gallo
 
 
 def _is_amount(words: list[SaidWord]) -> bool:
-    """Tell whether `words` are numbers and one unit, and nothing else."""
+    """Return whether `words` consist only of a number followed by one unit or container."""
     *numbers, last = words
     if _unit(last) is None or last.low == "x":
         return False
     if _JOINED.fullmatch(last.text):
         return not numbers
     if last.low in ENGLISH_CONTAINERS and not last.low.endswith("s") and last.text not in _SAME:
-        # 15 bar and a 4 pack are no containers
+        # In "15 bar" and "a 4 pack", the singular word is not a container.
         return bool(numbers) and all(
             word.low in ONES | PARTS.keys() | OF or word.text in ("1", "1/2") for word in numbers
         )
@@ -155,11 +167,11 @@ def _is_amount(words: list[SaidWord]) -> bool:
 
 
 _SAME: Final = frozenset({"loaf", "Sack"})
-"""They count as more than one: "half a loaf", "2 Sack Zement"."""
+"""Container words that are treated like plurals, as in "half a loaf" and "2 Sack Zement"."""
 
 
 def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
-    """Tell whether an amount in `unit` says how large a thing is: "backpack, 40 l", "tree 2 m"."""
+    """Return whether `unit` gives the product's size, as in "backpack, 40 l" or "tree 2 m"."""
     name = {word.low for word in words if word is not unit}
     code = _unit(unit)
     return (
@@ -170,13 +182,16 @@ def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
     )
 
 
-# --- in front of the name ----------------------------------------------------------------
+# --- quantity before the name ------------------------------------------------------------
 
 
 def _leading(
     text: str, part: list[SaidWord], measure: Measure | None, mark: Mark | None
 ) -> Much | None:
-    """Return the amount with which `part` begins; of "a ladder" only the article goes."""
+    """Extract a quantity from the start of `clause`, or return None if nothing there matches.
+
+    For "a ladder", the article is removed and the amount is None.
+    """
     if _is_title(part) or _is_list(part):
         return Much(None, text)
     for size in range(min(_LONG, len(part)), 0, -1):
@@ -187,11 +202,11 @@ def _leading(
             except AmbiguousMeasure:
                 raise
             except UsageError:
-                continue  # 2 six packs
+                continue  # "2 six packs"
             rest = part[size:]
             if not rest:
                 return Much(amount, text[: part[0].start] + text[part[size - 1].start :])
-            if rest[0].low in WITH:  # "two pots with rosemary" are pots
+            if rest[0].low in WITH:  # in "two pots with rosemary", the product is the pots
                 return Much(amount, text[: part[0].start] + text[part[size - 1].start :])
             start = rest[1].start if rest[0].low in OF and len(rest) > 1 else rest[0].start
             start += 2 * bool(re.match(r"[dD]['’]", text[start:]))
@@ -200,7 +215,7 @@ def _leading(
 
 
 def _is_list(part: list[SaidWord]) -> bool:
-    """Tell whether `part` counts two kinds of things: "2 chairs and a table"."""
+    """Return whether `clause` counts two different products, as in "2 chairs and a table"."""
     if not _is_number(part[0]):
         return False
     return any(
@@ -220,14 +235,18 @@ _ARTICLES: Final = ONES - {"one", "1", "eins"}
 
 
 def _is_of(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
-    """Tell "2 kg apples" from "10 kg dumbbells", and "a can of paint" from "a can opener"."""
+    """Return whether `amount` is a quantity of the product in `rest`, not part of its name.
+
+    It is a quantity in "2 kg apples" and "a can of paint", but not in "10 kg dumbbells" or "a can
+    opener".
+    """
     last, first = amount[-1], amount[0]
     code = _unit(last)
     is_single = (
         last.text not in _SAME and last.low in ENGLISH_CONTAINERS and not last.low.endswith("s")
     )
     if is_single and last.low in ATTRIBUTES and first.low not in ONES:
-        return False  # a six pack of beer
+        return False  # "a six pack of beer"
     if rest and (rest[0].low in OF or re.match(r"d['’]", rest[0].low)):
         return code != "PR" or last.low == "couple"
     is_one = first.low in ONES or first.text == "1"
@@ -255,7 +274,7 @@ _SEATS: Final = frozenset(["seats", "sitzplätze", "plätze", "zitplaatsen", "pl
 
 
 def _counted(text: str, part: list[SaidWord]) -> Much | None:
-    """Return how many things a plain number in front counts: "4 chairs", "2x6 eggs", "6x eggs"."""
+    """Extract a leading count without a unit, as in "4 chairs", "2x6 eggs" or "6x eggs"."""
     first, rest = part[0], part[1:]
     if not rest:
         return None
@@ -281,7 +300,7 @@ def _counted(text: str, part: list[SaidWord]) -> Much | None:
     if rest[0].low in ("x", "×") and len(rest) > 1 and rest[1].text[0].isalpha():
         return _pieces(many, text, first, text[rest[1].start :])
     if rest[0].low in OF and len(rest) > 2 and many > 1 and is_plural(rest[2:]):
-        return _pieces(many, text, first, text[rest[2].start :])  # two of my chairs
+        return _pieces(many, text, first, text[rest[2].start :])  # "two of my chairs"
     if many in _YEARS or rest[0].low in ATTRIBUTES or not is_plural(rest):
         return None
     return _pieces(many, text, first, after)
@@ -292,7 +311,7 @@ def _pieces(many: int, text: str, first: SaidWord, after: str) -> Much | None:
 
 
 def is_plural(words: list[SaidWord]) -> bool:
-    """Tell whether `words` begin with several things, as far as their endings show it."""
+    """Return whether `words` seem to start with a plural noun phrase, judging by word endings."""
     for word in words:
         low = word.low
         if low in LOOSE or not low[0].isalpha():
@@ -302,7 +321,7 @@ def is_plural(words: list[SaidWord]) -> bool:
         if low in NO_PLURALS or low.endswith(("ss", "us", "is")):
             continue
         endings: tuple[str, ...] = ("s", "en", "aux", "eux")
-        if word.text[0].isupper():  # German nouns
+        if word.text[0].isupper():  # German nouns are capitalised
             endings += ("e", "er", "ln", "rn")
         if len(low) > 2 and low.endswith(endings):
             return True
@@ -310,19 +329,22 @@ def is_plural(words: list[SaidWord]) -> bool:
 
 
 def count_things(name: str) -> int:
-    """Return how many things `name` lists: 2 for "kettle and toaster"; 1 where nobody can tell."""
+    """Return the number of objects that a product name lists: 2 for "kettle and toaster".
+
+    Returns 1 if the number is unclear.
+    """
     things = [words_in(thing) for thing in _LISTING.split(name)]
     if len(things) == _TWO and not _JOINING.search(name):
-        return 1  # lamp, white
+        return 1  # "lamp, white"
     if things[0] and len(things[0]) == 1 and things[0][0].low in COLOURS:
-        return 1  # black and white cat toy
+        return 1  # "black and white cat toy"
     total = 0
     for words in things:
         if not words or len(words) > _LONG:
             return 1
         number = NUMBERS.get(words[0].low)
         if words[1:] and words[1].low in UNITS and (number or words[0].text.isdecimal()):
-            total += 1  # 500 g honey
+            total += 1  # "500 g honey"
         elif words[0].text.isdecimal() and len(words) > 1:
             total += int(words[0].text[:3])
         elif number is not None and len(words) > 1:
@@ -339,13 +361,13 @@ _JOINING: Final = re.compile(r",? (?:and|und|en|et|y) ", re.IGNORECASE)
 _LISTING: Final = re.compile(r",? (?:and|und|en|et|y) |, ", re.IGNORECASE)
 
 
-# --- behind the name ---------------------------------------------------------------------
+# --- quantity after the name -------------------------------------------------------------
 
 
 def _trailing(
     text: str, part: list[SaidWord], measure: Measure | None, mark: Mark | None
 ) -> Much | None:
-    """Return the amount at the end of `part`: "milk 1 l", "eggs x6", "jam 3 jars"."""
+    """Extract a quantity from the end of `clause`, as in "milk 1 l", "eggs x6" or "jam 3 jars"."""
     last = part[-1]
     times = re.fullmatch(r"[x×]([1-9][0-9]{0,5})|([1-9][0-9]{0,5})[x×]", last.text)
     if times and len(part) > 1:
@@ -363,7 +385,7 @@ def _trailing(
                 found = parse_amount(said, measure, mark)
             except UsageError:
                 if size > 2:
-                    continue  # DOT 4 500 ml
+                    continue  # "DOT 4 500 ml"
                 raise
             return Much(found, cut(text, amount[0].start, last.end))
     return None
@@ -372,11 +394,15 @@ def _trailing(
 _LIMITS: Final = frozenset(
     ["bis", "until", "to", "tot", "over", "under", "über", "unter", "jusqu'à", "hasta", "max"]
 )
-"""After these an amount is what a thing bears: a seat for children up to 18 kg."""
+"""Words that introduce a capacity rather than a quantity, as in "child seat up to 18 kg"."""
 
 
 def tidy_name(text: str) -> str:
-    """Return what is left of a sentence as a name, without the words that led to what was cut."""
+    """Turn the remainder of a parsed sentence into a product name.
+
+    Removes the punctuation and connecting words that are left dangling where an amount, price or
+    other phrase was cut out.
+    """
     pieces = text.split(GAP)
     last = len(pieces) - 1
     tidied = (_tidied(piece, at > 0, at < last) for at, piece in enumerate(pieces))
@@ -388,13 +414,17 @@ def tidy_name(text: str) -> str:
 
 
 _ONLY: Final = frozenset({"only", "nur", "alleen"})
-"""A word behind it is a condition: "only cash"."""
+"""Words for "only". They stay in the name when one word follows them, as in "only cash"."""
 _LED: Final = frozenset({"only", "solo", "erst", "seulement", "uniquement"})
-"""Alone between two parts that were read, they led to one of them: "solo hoy"."""
+"""Words that are dropped when left alone, because they introduced an extracted phrase.
+
+An example is "solo" in "solo hoy".
+"""
 
 
-def _tidied(piece: str, is_behind: bool, is_before: bool) -> str:  # noqa: FBT001 - of one gap each
-    """Return `piece` without loose words and punctuation where something was cut out beside it."""
+# one flag for the gap on each side
+def _tidied(piece: str, is_behind: bool, is_before: bool) -> str:  # noqa: FBT001
+    """Strip dangling words and punctuation from the sides of `fragment` that border on a gap."""
     piece, tidier = "", piece.strip(" ,;")
     while piece != tidier:
         piece = tidier
@@ -421,7 +451,11 @@ _LAST_PART: Final = re.compile(r"(?:^|[,;(]\s*|\s[-–—]\s)([^,;(]*)$")
 
 
 def _is_length(words: list[str]) -> bool:
-    """Tell whether "a month" or the like stands behind money, which passby cannot price."""
+    """Return whether the first word is a unit of weeks, months or years.
+
+    passby cannot represent a price per such a period, so a phrase such as "a month" stays in the
+    name.
+    """
     return bool(words) and LENGTHS.get(words[0].strip(",").casefold()) in (
         "months",
         "years",

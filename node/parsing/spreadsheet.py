@@ -1,4 +1,4 @@
-"""Cells of tables that people open in a spreadsheet: text stays text there, and numbers numbers."""
+"""Escape values for CSV export, so that a spreadsheet neither runs nor reinterprets them."""
 
 from __future__ import annotations
 
@@ -10,18 +10,19 @@ from passby.node.parsing.prices import decimals_of
 from passby.protocol.errors import UsageError
 
 _FORMULA: Final = ("=", "+", "-", "@", "\t", "\r", "\n", "\0", "＝", "＋", "－", "＠")  # noqa: RUF001
-"""A spreadsheet runs a cell that begins so as a formula, and a neighbour chooses a lot's name.
+"""Leading characters that make a spreadsheet evaluate a cell as a formula (CSV injection).
 
-These are the characters that OWASP names for CSV injection, full-width ones too.
+Listing names come from other people, so they must be escaped. This is the list that OWASP
+recommends, including the full-width variants.
 """
 Cell = str | int | float | None
 
 
 def cell(value: object) -> str:
-    """Return a value as a cell; text that a spreadsheet would run begins with an apostrophe."""
+    """Format a value as a CSV cell, prefixing an apostrophe to text that looks like a formula."""
     text = "" if value is None else str(value)
     is_number = isinstance(value, int | float)
-    # Some programs cut off blanks at the beginning, and look then.
+    # Some programs strip leading whitespace before they check for a formula.
     is_formula = text.startswith(_FORMULA) or text.lstrip().startswith(_FORMULA)
     return f"'{text}" if is_formula and not is_number else text
 
@@ -31,10 +32,10 @@ _WITH_MONTH: Final = re.compile(r"(?:[0-9]+\W+)?([^\W\d_]+)\W+[0-9]+")
 
 
 def text_cell(value: object) -> str:
-    """Return words as a cell that stays as it is when a spreadsheet saves it again.
+    """Format text as a CSV cell that survives being opened and saved in a spreadsheet.
 
-    A thing called "1/2", "007" or "May 31" would come back as a date or another number, so it
-    begins with an apostrophe as well.
+    In addition to formulas, this prefixes an apostrophe to text such as "1/2", "007" or "May 31",
+    which a spreadsheet would convert to a date or a number.
     """
     text = cell(value)
     month = _WITH_MONTH.fullmatch(text)
@@ -43,15 +44,15 @@ def text_cell(value: object) -> str:
 
 
 def plain_text(found: str) -> str:
-    """Return what a cell says, without the apostrophe of `text_cell`."""
+    """Undo `text_cell`: remove a leading apostrophe if it was added as an escape."""
     return found[1:] if found[:1] == "'" and text_cell(found[1:]) == found else found
 
 
 def decimal(minor: int, currency: str) -> str:
-    """Return money as a number, exactly: 4.00; the currency stands elsewhere."""
+    """Format a sum in minor units as an exact decimal such as "4.00", without the currency."""
     try:
         decimals = decimals_of(currency)
     except UsageError:
-        decimals = 0  # a neighbour may name a currency that does not exist
+        decimals = 0  # a peer's listing may name an unknown currency
     whole, rest = divmod(minor, 10**decimals)
     return f"{whole}.{rest:0{decimals}}" if decimals else str(whole)

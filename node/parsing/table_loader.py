@@ -1,7 +1,7 @@
-"""Tables of words are written as text; this reads them.
+"""Load the word tables that are stored in text files next to the parser modules.
 
-`amount_words.txt` stands beside `amount_words.py` and holds its tables. "[units]" begins one, and
-behind it stands what it means.
+For example, `amount_words.txt` contains the tables of `amount_words.py`. Each table starts with a
+header line such as "[units]", and the rest of that line is a comment that describes the table.
 """
 
 from __future__ import annotations
@@ -13,28 +13,29 @@ from passby.protocol import text_folding
 
 
 def tables(module_file: str) -> dict[str, str]:
-    """Return the tables of the text that stands beside a module, by their names.
+    """Read the `.txt` file next to a module and return the text of each table by name.
 
     Args:
         module_file: the module's `__file__`.
     """
-    with open(f"{module_file.removesuffix('.py')}.txt", encoding="utf-8") as file:  # noqa: PTH123  # quick
+    # faster
+    with open(f"{module_file.removesuffix('.py')}.txt", encoding="utf-8") as file:  # noqa: PTH123
         _, *parts = file.read().split("\n[")
     return {part.partition("]")[0]: part.partition("\n")[2] for part in parts}
 
 
 def words(text: str) -> frozenset[str]:
-    """Return the words of `text`, which blanks part."""
+    """Return the set of whitespace-separated words in `text`."""
     return frozenset(text.split())
 
 
 def phrases(text: str) -> frozenset[str]:
-    """Return the phrases of `text`, which "|" parts."""
+    """Return the set of "|"-separated phrases in `text`, with their whitespace normalised."""
     return frozenset(" ".join(phrase.split()) for phrase in text.split("|"))
 
 
 def meanings_of(lines: str) -> dict[str, str]:
-    """Return each word of lines like "2: two zwei" with what stands before its colon."""
+    """Parse lines such as "2: two zwei" into a map from each word to its key ("2")."""
     found = {}
     for line in lines.strip().splitlines():
         meaning, _, listed = line.strip().partition(":")
@@ -43,20 +44,27 @@ def meanings_of(lines: str) -> dict[str, str]:
 
 
 def lines_of(text: str) -> dict[str, str]:
-    """Return what stands before the first colon of each line, with what stands behind it.
+    """Parse "key: value" lines into a dict.
 
-    A line that begins with blanks belongs to the one before.
+    A line that is indented by at least three spaces continues the previous line.
     """
     return dict(line.split(": ", 1) for line in text.strip().replace("\n   ", "").splitlines())
 
 
 def either(text: str) -> str:
-    """Return the phrases of `text` as an expression that fits any of them, the first one first."""
+    """Turn "|"-separated phrases into a regex alternation, preserving their order.
+
+    Whitespace is normalised, and the phrases are not escaped.
+    """
     return "|".join(" ".join(phrase.split()) for phrase in text.split("|"))
 
 
 def folded(text: str) -> list[str]:
-    """Return the words of `text` without accents, capitals and signs; "ue" is "ü"."""
+    """Split `text` into normalised words for matching, without accents or capitals.
+
+    CamelCase is split, punctuation is dropped except for currency signs, "/" and "%", and spellings
+    such as "ue" and "ü" become equal.
+    """
     short = _POINTED.sub(lambda found: found[0].replace(".", ""), text)
     apart = re.sub(r"(?<=[a-zß-ÿ])(?=[A-Z][a-z])", " ", short)
     plain = text_folding.folded(apart)
@@ -64,10 +72,10 @@ def folded(text: str) -> list[str]:
 
 
 def folded_words(text: str) -> frozenset[str]:
-    """Return the words of `text`, as `folded` leaves them."""
+    """Return the set of words in `text`, normalised by `folded`."""
     return frozenset(folded(text))
 
 
 _POINTED: Final = re.compile(r"(?<![^\W_])(?:[^\W\d_]\.){2,}")
-"""Letters with points: "P.U." is the same as "PU"."""
+"""Matches a dotted abbreviation such as "P.U.", which is normalised to "PU"."""
 _UMLAUT: Final = re.compile("([aou])e(?!r?$)")
