@@ -39,8 +39,8 @@ from passby.protocol.trade_parties import uint_fact
 
 NEWS_LOOK_S: Final = 600
 """Seconds between checks for approaching deadlines. A delay of ten minutes is acceptable."""
-_AGREED = frozenset({TradeState.RESERVED, TradeState.CONFIRMED})
-_HAD = _AGREED | {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED}
+_ACCEPTED = frozenset({TradeState.RESERVED, TradeState.CONFIRMED})
+_ACCEPTED_OR_LATER = _ACCEPTED | {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED}
 
 
 class News:
@@ -52,23 +52,23 @@ class News:
         self._node = node
         self._book = book
         self._language = language
-        self._threads = Threads(node.chains, node.messenger, node.market)
-        self._had: dict[bytes, bytes] = {}
+        self._conversations = Threads(node.chains, node.messenger, node.market)
+        self._purchased_offers: dict[bytes, bytes] = {}
         """Maps the id of each accepted purchase of the user to the original id of its offer."""
         self._moved = trio.Event()
         """Set when other people's offers may have changed, to trigger an early re-check."""
         node.desk.on_trade(self.see_trade)
-        node.endings.on_ended(self._see_ending)
-        node.messenger.on_heard(self._hear)
-        node.chains.on_records(self._see_records)
-        node.chains.on_bulk(self._see_bulk)
-        node.chains.on_erased(self._erase)
+        node.endings.on_ended(self._on_ending)
+        node.messenger.on_heard(self._on_message)
+        node.chains.on_records(self._on_records)
+        node.chains.on_bulk(self._on_bulk_ingest)
+        node.chains.on_erased(self._on_erased)
 
     async def run(self) -> None:
         """Notify of unread messages, then poll for offer changes and deadlines until cancelled."""
-        for held in sorted(self._node.messenger.every(), key=lambda held: held.message.at_ms):
-            if held.unread:
-                self._hear(held.message)
+        for stored in sorted(self._node.messenger.every(), key=lambda stored: stored.message.at_ms):
+            if stored.unread:
+                self._on_message(stored.message)
         while True:
             self._look()
             await self._book.try_save()
@@ -80,7 +80,7 @@ class News:
     def _look(self) -> None:
         with use_catalogue(self._language):
             for notice in (
-                *things_spoken_of(self._node, set(self._had.values())),
+                *things_spoken_of(self._node, set(self._purchased_offers.values())),
                 *ends_soon(self._node),
             ):
                 self._book.add(notice)
@@ -93,147 +93,185 @@ class News:
         Also reminds the user to offer returned goods again, or to rate a settled purchase.
         """
         me = self._node.chains.author
-        is_agreed = trade.state in _AGREED
-        if trade.taker == me and trade.state in _HAD:
-            self._had[trade.id] = first_id(self._node.chains, trade.legs[0].lot)
+        is_agreed = trade.state in _ACCEPTED
+        if trade.taker == me and trade.state in _ACCEPTED_OR_LATER:
+            self._purchased_offers[trade.id] = first_id(self._node.chains, trade.legs[0].lot)
         else:
-            self._had.pop(trade.id, None)
+            self._purchased_offers.pop(trade.id, None)
         with use_catalogue(self._language):
-            self._tell_done(trade)
+            self._notify_follow_up(trade)
             if trade.state is not TradeState.PROPOSED and not is_agreed:
                 return
             if trade.taker == me:
-                yes = [leg for leg in trade.legs if leg.reserve and leg.lister != me]
-                if is_agreed and yes and yes[-1].reserve:
-                    self._tell_yes(trade, yes[-1].reserve)
+                reserved_legs = [leg for leg in trade.legs if leg.reserve and leg.lister != me]
+                if is_agreed and reserved_legs and reserved_legs[-1].reserve:
+                    self._notify_accepted(trade, reserved_legs[-1].reserve)
                 return
-            own = next((leg for leg in trade.legs if leg.lister == me), None)
-            if own is not None and not self._node.blocking.has(trade.taker):
-                self._tell_ask(trade, own.lot, is_agreed=is_agreed)
+            own_leg = next((leg for leg in trade.legs if leg.lister == me), None)
+            if own_leg is not None and not self._node.blocking.has(trade.taker):
+                self._notify_proposal(trade, own_leg.lot, is_agreed=is_agreed)
 
-    def _tell_done(self, trade: Trade) -> None:
+    def _notify_follow_up(self, trade: Trade) -> None:
         """Remind the user to offer returned goods again, or to rate a settled purchase."""
         me, leg = self._node.chains.author, trade.legs[0]
         steps = self._node.desk.steps(trade) if trade.state is TradeState.RETURNED else []
-        if leg.returned and any(one.party == me and one.type == EntryType.ADJUST for one in steps):
-            thing = thing_called(self._node, leg.lot)
-            text = _("{thing} is back. It is on offer again when you say so.", thing=thing)
-            self._tell_step("reminder", leg.lot, leg.returned, text, trade)
+        if leg.returned and any(
+            step.party == me and step.type == EntryType.ADJUST for step in steps
+        ):
+            title = thing_called(self._node, leg.lot)
+            text = _("{thing} is back. It is on offer again when you say so.", thing=title)
+            self._notify_step("reminder", leg.lot, leg.returned, text, trade)
         elif trade.state is TradeState.SETTLED and trade.taker == me and _is_paid_last(leg):
             assert leg.money_receipt is not None
-            who = self._node.names.shown(leg.money_receipt.author)
-            thing = thing_called(self._node, leg.lot)
-            text = _("{who} has your money for {thing}. You can rate it.", who=who, thing=thing)
-            self._tell_step("reminder", leg.lot, leg.money_receipt, text, trade)
+            sender_name = self._node.names.shown(leg.money_receipt.author)
+            title = thing_called(self._node, leg.lot)
+            text = _(
+                "{who} has your money for {thing}. You can rate it.", who=sender_name, thing=title
+            )
+            self._notify_step("reminder", leg.lot, leg.money_receipt, text, trade)
 
-    def _tell_yes(self, trade: Trade, reserve: Entry) -> None:
+    def _notify_accepted(self, trade: Trade, reserve: Entry) -> None:
         lot = trade.legs[0].lot
-        who, thing = self._node.names.shown(reserve.author), thing_called(self._node, lot)
-        text = _("{who} says yes: {thing} is set aside for you.", who=who, thing=thing)
-        self._tell_step("yes", lot, reserve, text, trade)
+        seller_name, title = self._node.names.shown(reserve.author), thing_called(self._node, lot)
+        text = _("{who} says yes: {thing} is set aside for you.", who=seller_name, thing=title)
+        self._notify_step("yes", lot, reserve, text, trade)
 
-    def _tell_ask(self, trade: Trade, lot: bytes, *, is_agreed: bool) -> None:
-        who, thing = self._node.names.shown(trade.taker), thing_called(self._node, lot)
+    def _notify_proposal(self, trade: Trade, lot: bytes, *, is_agreed: bool) -> None:
+        buyer_name, title = self._node.names.shown(trade.taker), thing_called(self._node, lot)
         text = (
-            _("{who} has asked for {thing}, and your node has said yes.", who=who, thing=thing)
+            _(
+                "{who} has asked for {thing}, and your node has said yes.",
+                who=buyer_name,
+                thing=title,
+            )
             if is_agreed
-            else _("{who} asks for {thing}.", who=who, thing=thing)
+            else _("{who} asks for {thing}.", who=buyer_name, thing=title)
         )
         propose = self._node.chains.reader.record(trade.id)
-        if propose is not None and (words := self._node.desk.words(propose)):
-            text = f"{text} {words}"
-        self._tell_step("ask", lot, trade.propose, text, trade)
+        if propose is not None and (note := self._node.desk.words(propose)):
+            text = f"{text} {note}"
+        self._notify_step("ask", lot, trade.propose, text, trade)
 
-    def _tell_step(self, kind: Kind, lot: bytes, by: Entry, text: str, trade: Trade) -> None:
-        if self._book.is_news(by.at_ms):
-            self._add(notice_id(kind, trade.id), kind, text, by.author, lot, trade.id)
+    def _notify_step(self, kind: Kind, lot: bytes, entry: Entry, text: str, trade: Trade) -> None:
+        if self._book.is_news(entry.at_ms):
+            self._add(notice_id(kind, trade.id), kind, text, entry.author, lot, trade.id)
 
-    def _see_ending(self, ending: Ending) -> None:
+    def _on_ending(self, ending: Ending) -> None:
         if self._book.is_news(ending.at_ms):
-            named = notice_id("ended", ending.trade, ending.why)
-            self._add(named, "ended", ending.text, ending.author, ending.lot, ending.trade)
+            notification_id = notice_id("ended", ending.trade, ending.why)
+            self._add(
+                notification_id, "ended", ending.text, ending.author, ending.lot, ending.trade
+            )
 
     # --- chat messages, bids and quotes ---------------------------------------------------------
 
-    def _hear(self, message: Message) -> None:
+    def _on_message(self, message: Message) -> None:
         if is_between_devices(message) or not self._book.is_news(message.at_ms):
             return
-        lot = self._threads.thing_of(message)
+        lot = self._conversations.thing_of(message)
         with use_catalogue(self._language):
-            found = self._said(message, lot)
-        if found is not None:
-            kind, text = found
-            trade = message.about if self._threads.is_trade(message.about) else b""
+            kind_and_text = self._describe_message(message, lot)
+        if kind_and_text is not None:
+            kind, text = kind_and_text
+            trade = message.about if self._conversations.is_trade(message.about) else b""
             self._add(notice_id(message.id), kind, text, message.author, lot, trade)
 
-    def _said(self, message: Message, lot: bytes) -> tuple[Kind, str] | None:
+    def _describe_message(self, message: Message, lot: bytes) -> tuple[Kind, str] | None:
         """Return the kind and text of the notification for a message, or None if it needs none."""
-        who, thing = self._node.names.shown(message.author), thing_called(self._node, lot)
+        sender_name, title = self._node.names.shown(message.author), thing_called(self._node, lot)
         match message.body:
             case MessageText(until_ms=int(until_ms)):
                 day = show_moment(until_ms, local_zone())
-                if self._is_agreed(message, until_ms):
+                if self._confirms_new_deadline(message, until_ms):
                     return "day", _(
                         "{who} agrees to another day for {thing}: {day}.",
-                        who=who,
-                        thing=thing,
+                        who=sender_name,
+                        thing=title,
                         day=day,
                     )
                 return "day", _(
-                    "{who} asks for another day for {thing}: {day}.", who=who, thing=thing, day=day
+                    "{who} asks for another day for {thing}: {day}.",
+                    who=sender_name,
+                    thing=title,
+                    day=day,
                 )
             case MessageText(text=text) if message.kind is MessageKind.SAY:
-                return "message", _("{who}, about {thing}: {text}", who=who, thing=thing, text=text)
+                return "message", _(
+                    "{who}, about {thing}: {text}", who=sender_name, thing=title, text=text
+                )
             case Bid(total_minor=minor, currency=currency):
                 price = show_money(minor, currency)
                 return "price", _(
-                    "{who} would give {price} for {thing}.", who=who, price=price, thing=thing
+                    "{who} would give {price} for {thing}.",
+                    who=sender_name,
+                    price=price,
+                    thing=title,
                 )
             case Quote(total_minor=minor, currency=currency):
-                told = {"who": who, "thing": thing, "price": show_money(minor, currency)}
-                if self._is_changed(message):
+                fields = {"who": sender_name, "thing": title, "price": show_money(minor, currency)}
+                if self._reports_offer_change(message):
                     return "price", _(
-                        "{who} has changed {thing}, which you asked for. It is {price} now.", **told
+                        "{who} has changed {thing}, which you asked for. It is {price} now.",
+                        **fields,
                     )
-                return "price", _("{who} would take {price} for {thing}.", **told)
+                return "price", _("{who} would take {price} for {thing}.", **fields)
             case _:
                 return None  # pickup and payment details are part of the acceptance
 
-    def _is_changed(self, quote: Message) -> bool:
+    def _reports_offer_change(self, quote: Message) -> bool:
         """Return whether a quote reports an offer change since the user's unaccepted proposal."""
-        asked = self._node.quotes.asked_before(quote)
-        return asked is not None and not any(leg.reserves for leg in asked.legs)
+        earlier_trade = self._node.quotes.asked_before(quote)
+        return earlier_trade is not None and not any(leg.reserves for leg in earlier_trade.legs)
 
-    def _is_agreed(self, message: Message, until_ms: int) -> bool:
+    def _confirms_new_deadline(self, message: Message, until_ms: int) -> bool:
         """Return whether a message's new deadline was also requested by another party."""
         try:
-            found = self._node.desk.trade(message.about)
+            trade = self._node.desk.trade(message.about)
         except RefusedError:
             return False
-        asked = self._node.another_day.asked(found)
-        return any(who != message.author and at_ms == until_ms for who, at_ms in asked.items())
+        requested_deadlines = self._node.another_day.asked(trade)
+        return any(
+            party != message.author and at_ms == until_ms
+            for party, at_ms in requested_deadlines.items()
+        )
 
     def _add(
-        self, named: str, kind: Kind, text: str, who: bytes, lot: bytes, trade: bytes = b""
+        self,
+        notification_id: str,
+        kind: Kind,
+        text: str,
+        author: bytes,
+        lot: bytes,
+        trade: bytes = b"",
     ) -> None:
-        first = first_id(self._node.chains, lot).hex()
+        original_id = first_id(self._node.chains, lot).hex()
         now_ms = self._node.clock()
-        self._book.add(Notice(named, kind, shortened(text), now_ms, who.hex(), first, trade.hex()))
+        self._book.add(
+            Notice(
+                notification_id,
+                kind,
+                shortened(text),
+                now_ms,
+                author.hex(),
+                original_id,
+                trade.hex(),
+            )
+        )
 
     # --- other people's offers ------------------------------------------------------------------
 
-    def _see_records(self, records: Sequence[Record]) -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         if any(record.entry.body.stock for record in records) and not self._moved.is_set():
-            written_to = {held.message.to for held in self._node.messenger.every()}
-            if any(record.entry.author in written_to for record in records):
+            recipients = {stored.message.to for stored in self._node.messenger.every()}
+            if any(record.entry.author in recipients for record in records):
                 self._moved.set()
 
-    def _erase(self, entry: Entry) -> None:
+    def _on_erased(self, entry: Entry) -> None:
         """Delete notifications that may quote an erased entry, such as a name or a proposal note."""
         self._book.forget(entry.author.hex(), entry.id.hex())
         self._moved.set()
 
-    async def _see_bulk(self, _places: Places) -> None:
+    async def _on_bulk_ingest(self, _places: Places) -> None:
         self._moved.set()
 
 
@@ -268,7 +306,7 @@ Returning the item may require a trip.
 """
 ASKED_FOR_MS: Final = 30 * 24 * 3600 * 1000
 """Milliseconds after a chat message or bid during which the user is notified of offer changes."""
-_ASKED = frozenset({MessageKind.SAY, MessageKind.BID})
+_ENQUIRY_KINDS = frozenset({MessageKind.SAY, MessageKind.BID})
 
 
 def thing_called(node: Participant, lot: bytes) -> str:
@@ -276,8 +314,8 @@ def thing_called(node: Participant, lot: bytes) -> str:
 
     The title is taken from this version of the listing, even if it was edited later.
     """
-    said = said_in(node.chains.reader.record(lot))
-    return _("something") if said is None else f"“{said.name}”"
+    listing = said_in(node.chains.reader.record(lot))
+    return _("something") if listing is None else f"“{listing.name}”"
 
 
 def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Notice]:
@@ -292,48 +330,50 @@ def things_spoken_of(node: Participant, had: Collection[bytes]) -> Iterator[Noti
             received the goods.
     """
     me = node.chains.author
-    asked = {
+    proposed_lots = {
         leg.lot
         for trade in node.desk.open_trades()
         if trade.taker == me and trade.state is TradeState.PROPOSED
         for leg in trade.legs
     }
-    for first, lot in _spoken_of(node, asked).items():
-        if first in had:
+    for original_id, lot in _enquired_offers(node, proposed_lots).items():
+        if original_id in had:
             continue
         newest = newest_id(node.chains, node.market, lot)
         if newest != lot:
-            yield from _changed(node, first, newest)
-        elif lot not in asked and _is_gone(node, lot):
+            yield from _offer_change_notices(node, original_id, newest)
+        elif lot not in proposed_lots and _is_gone(node, lot):
             text = _("{thing} is no longer on offer.", thing=thing_called(node, lot))
-            yield _notice(node, "gone", lot, text, first)
+            yield _make_notice(node, "gone", lot, text, original_id)
 
 
-def _spoken_of(node: Participant, proposed: Collection[bytes]) -> dict[bytes, bytes]:
+def _enquired_offers(node: Participant, proposed: Collection[bytes]) -> dict[bytes, bytes]:
     """Return the offers by other people that the user has proposed on or recently written about.
 
     The result maps each offer's original id to the version that the user last referred to.
     """
     since_ms = node.clock() - ASKED_FOR_MS
-    said = [
-        held.message
-        for held in node.messenger.every()
-        if held.message.author == node.chains.author
-        and held.message.kind in _ASKED
-        and held.message.at_ms >= since_ms
+    enquiries = [
+        stored.message
+        for stored in node.messenger.every()
+        if stored.message.author == node.chains.author
+        and stored.message.kind in _ENQUIRY_KINDS
+        and stored.message.at_ms >= since_ms
     ]
-    about = [message.about for message in sorted(said, key=lambda message: message.at_ms)]
-    found: dict[bytes, bytes] = {}
-    for lot in dict.fromkeys([*proposed, *reversed(about)]):
+    subject_ids = [
+        message.about for message in sorted(enquiries, key=lambda message: message.at_ms)
+    ]
+    lots_by_original_id: dict[bytes, bytes] = {}
+    for lot in dict.fromkeys([*proposed, *reversed(subject_ids)]):
         record = node.chains.reader.record(lot)
         if record is None or record.entry.body.type != EntryType.OFFER:
             continue
         if record.entry.author not in node.circle.own:
-            found.setdefault(first_id(node.chains, lot), lot)
-    return found
+            lots_by_original_id.setdefault(first_id(node.chains, lot), lot)
+    return lots_by_original_id
 
 
-def _changed(node: Participant, first: bytes, newest: bytes) -> Iterator[Notice]:
+def _offer_change_notices(node: Participant, original_id: bytes, newest: bytes) -> Iterator[Notice]:
     """Yield a notification with an edited offer's new amount and price, unless it is sold out."""
     lot = node.market.offers.get(newest)
     if lot is None or not lot.remaining:
@@ -345,7 +385,7 @@ def _changed(node: Participant, first: bytes, newest: bytes) -> Iterator[Notice]
         amount=show_amount(TypedAmount(lot.remaining, lot.unit)),
         price=show_money(lot.price.total_minor(lot.remaining, node.clock()), lot.price.currency),
     )
-    yield _notice(node, "changed", newest, text, first)
+    yield _make_notice(node, "changed", newest, text, original_id)
 
 
 def _is_gone(node: Participant, lot: bytes) -> bool:
@@ -353,9 +393,9 @@ def _is_gone(node: Participant, lot: bytes) -> bool:
     stock, record = node.chains.reader.lot(lot), node.chains.reader.record(lot)
     if stock is None or record is None or stock.remaining or stock.reserved:
         return False
-    last = node.chains.reader.record_at(record.entry.author, stock.last_seq)
-    is_adjust = last is not None and last.entry.body.type == EntryType.ADJUST
-    return stock.closed or last is None or not (is_adjust and paused_by(last))
+    last_record = node.chains.reader.record_at(record.entry.author, stock.last_seq)
+    is_adjust = last_record is not None and last_record.entry.body.type == EntryType.ADJUST
+    return stock.closed or last_record is None or not (is_adjust and paused_by(last_record))
 
 
 def ends_soon(node: Participant) -> Iterator[Notice]:
@@ -369,12 +409,12 @@ def ends_soon(node: Participant) -> Iterator[Notice]:
                 thing=thing_called(node, lot.id),
                 day=show_moment(lot.until_ms, local_zone()),
             )
-            yield _notice(node, "ends", lot.id, text, str(lot.until_ms))
+            yield _make_notice(node, "ends", lot.id, text, str(lot.until_ms))
     for trade in node.desk.open_trades():
-        yield from _due(node, trade, now_ms)
+        yield from _deadline_notices(node, trade, now_ms)
 
 
-def _due(node: Participant, trade: Trade, now_ms: int) -> Iterator[Notice]:
+def _deadline_notices(node: Participant, trade: Trade, now_ms: int) -> Iterator[Notice]:
     me = node.chains.author
     if trade.state is TradeState.PROPOSED and trade.taker != me:
         span_ms = trade.respond_by_ms - trade.propose.at_ms
@@ -385,24 +425,24 @@ def _due(node: Participant, trade: Trade, now_ms: int) -> Iterator[Notice]:
                 thing=thing_called(node, trade.legs[0].lot),
                 day=show_moment(trade.respond_by_ms, local_zone()),
             )
-            yield _notice(node, "ends", trade.legs[0].lot, text, trade.id, trade=trade.id)
+            yield _make_notice(node, "ends", trade.legs[0].lot, text, trade.id, trade=trade.id)
     for leg in trade.legs if trade.taker == me else ():
-        back_ms = node.another_day.back_by_ms(trade, leg)
-        if back_ms is not None and 0 < back_ms - now_ms <= LOAN_DUE_MS:
+        due_ms = node.another_day.back_by_ms(trade, leg)
+        if due_ms is not None and 0 < due_ms - now_ms <= LOAN_DUE_MS:
             text = _(
                 "{thing} is to be back by {day}.",
                 thing=thing_called(node, leg.lot),
-                day=show_moment(back_ms, local_zone()),
+                day=show_moment(due_ms, local_zone()),
             )
-            yield _notice(node, "ends", leg.lot, text, str(back_ms), trade=trade.id)
+            yield _make_notice(node, "ends", leg.lot, text, str(due_ms), trade=trade.id)
 
 
-def _notice(
-    node: Participant, kind: Kind, lot: bytes, text: str, *named: bytes | str, trade: bytes = b""
+def _make_notice(
+    node: Participant, kind: Kind, lot: bytes, text: str, *id_parts: bytes | str, trade: bytes = b""
 ) -> Notice:
     record = node.chains.reader.record(lot)
     return Notice(
-        notice_id(kind, lot, *named),
+        notice_id(kind, lot, *id_parts),
         kind,
         shortened(text),
         node.clock(),

@@ -19,12 +19,12 @@ def show_amount(amount: amounts.TypedAmount) -> str:
 
     `parse_amount` parses the translated text as the same amount.
     """
-    plain, value = amounts.show_amount(amount), amount.value
-    if plain == f"{value} pc":
+    english, value = amounts.show_amount(amount), amount.value
+    if english == f"{value} pc":
         return _("{value} pc", value=value)
-    if plain in {f"{value} seat", f"{value} seats"}:
+    if english in {f"{value} seat", f"{value} seats"}:
         return gettext_plural(value, "{value} seat", "{value} seats", value=value)
-    return plain
+    return english
 
 
 def show_money(minor: int, currency: str) -> str:
@@ -38,11 +38,11 @@ def with_weekdays(text: str) -> str:
     People plan by weekday, and seeing it helps them to notice a wrong date.
     """
 
-    def named(found: re.Match[str]) -> str:
+    def add_weekday(match: re.Match[str]) -> str:
         try:
-            weekday = _(time.strftime("%A", time.strptime(found[0], "%Y-%m-%d")))
+            weekday = _(time.strftime("%A", time.strptime(match[0], "%Y-%m-%d")))
         except ValueError:  # not a real date, e.g. a part number
-            return found[0]
-        return _("{weekday} {date}", weekday=weekday, date=found[0])
+            return match[0]
+        return _("{weekday} {date}", weekday=weekday, date=match[0])
 
-    return re.sub(r"(?<![\w-])20\d\d-\d\d-\d\d(?![\w-])", named, text)
+    return re.sub(r"(?<![\w-])20\d\d-\d\d-\d\d(?![\w-])", add_weekday, text)

@@ -26,7 +26,7 @@ def cells_of(lot: Json, now_ms: int) -> dict[str, Cell]:
     latitude, longitude = centre_of(parse_cell(lot["cell"]))
     return {
         **{field.column: text for field in FIELDS if (text := written(field, lot))},
-        "price": moving_price(lot) or _price(lot, now_ms),
+        "price": moving_price(lot) or _format_price(lot, now_ms),
         "lat": round(latitude, 5),
         "lon": round(longitude, 5),
         "cell": lot["cell"],
@@ -58,7 +58,7 @@ def written(field: LotField, lot: Json) -> str:
         case "words":
             return " ".join(value)
         case "swap":
-            return _swap(value)
+            return _format_swap(value)
         case _:
             return str(value)
 
@@ -71,7 +71,7 @@ def utc_time(at_ms: int | None) -> str | None:
         return None
 
 
-def _price(lot: Json, now_ms: int) -> str:
+def _format_price(lot: Json, now_ms: int) -> str:
     try:
         return show_price(price_from(lot["price"]), Unit(lot["unit"]), now_ms)
     except (UsageError, ValueError):
@@ -85,21 +85,26 @@ def moving_price(lot: Json) -> str:
     """
     price = price_from(lot["price"])
     knots = [(utc_time(at_ms), decimal(minor, price.currency)) for at_ms, minor in price.knots]
-    if len(knots) < 2 or not all(at for at, _ in knots):  # a schedule needs two valid times
+    if len(knots) < 2 or not all(
+        time_text for time_text, _ in knots
+    ):  # a schedule needs two valid times
         return ""
-    (start, first), *later = knots
+    (start, first_price), *later = knots
     try:
         unit = SYMBOL[Unit(lot["unit"])]
     except ValueError:
         return ""
-    steps = ", then ".join(f"{told} {price.currency} by {at}" for at, told in later)
-    return f"{first} {price.currency} per {price.per_amount} {unit} falling from {start} to {steps}"
+    steps = ", then ".join(
+        f"{price_text} {price.currency} by {time_text}" for time_text, price_text in later
+    )
+    return f"{first_price} {price.currency} per {price.per_amount} {unit} falling from {start} to {steps}"
 
 
-def _swap(wanted: Sequence[Json]) -> str:
+def _format_swap(wanted: Sequence[Json]) -> str:
     try:
         return "; ".join(
-            f"{one['amount']} {SYMBOL[Unit(one['unit'])]} of {one['category']}" for one in wanted
+            f"{swap_option['amount']} {SYMBOL[Unit(swap_option['unit'])]} of {swap_option['category']}"
+            for swap_option in wanted
         )
     except ValueError:
         return ""

@@ -25,8 +25,8 @@ def months_said(plain: str) -> int:
     """
     count, _, unit = plain.partition(" ")
     number = int(count) if count.isdecimal() else NUMBERS.get(count, 0)
-    size = {"months": 1, "years": 12}.get(LENGTHS.get(unit, ""), 0)
-    return int(number * size) if number * size % 1 == 0 else 0
+    months_per_unit = {"months": 1, "years": 12}.get(LENGTHS.get(unit, ""), 0)
+    return int(number * months_per_unit) if number * months_per_unit % 1 == 0 else 0
 
 
 def months_in(span_s: int) -> int:
@@ -48,5 +48,5 @@ def months_later(at: datetime, months: int, day: int = 0) -> datetime:
     """
     years, month = divmod(at.month - 1 + months, 12)
     year = at.year + years
-    last = monthrange(year, month + 1)[1]
-    return at.replace(year=year, month=month + 1, day=min(day or at.day, last))
+    last_day = monthrange(year, month + 1)[1]
+    return at.replace(year=year, month=month + 1, day=min(day or at.day, last_day))

@@ -16,8 +16,8 @@ from passby.protocol.i18n import gettext as _
 DIGITS: Final = r"[0-9]+(?:[.,'’\u00a0\u202f][0-9]{3}(?![0-9]))*(?:[.,][0-9]+)?"
 """Regex fragment that matches a number in digits, with optional separators."""
 _DIGITS: Final = re.compile(DIGITS)
-_GROUPED: Final = re.compile(r"(?<=[0-9])['’\u00a0\u202f ](?=[0-9]{3}(?![0-9]))")
-_WITH_MARK: Final = {
+_GROUP_SEPARATOR: Final = re.compile(r"(?<=[0-9])['’\u00a0\u202f ](?=[0-9]{3}(?![0-9]))")
+_NUMBER_BY_DECIMAL_MARK: Final = {
     ".": re.compile(r"(?:[1-9][0-9]{0,2}(?:,[0-9]{3})+|[0-9]+)(?:\.[0-9]+)?"),
     ",": re.compile(r"(?:[1-9][0-9]{0,2}(?:\.[0-9]{3})+|[0-9]+)(?:,[0-9]+)?"),
 }
@@ -28,12 +28,12 @@ def meanings(text: str) -> tuple[Fraction | None, Fraction | None]:
 
     Returns both values. A value is None if the text is not a valid number under that convention.
     """
-    plain = _GROUPED.sub("", text) if len(text) <= TYPED_MAX else ""
+    ungrouped = _GROUP_SEPARATOR.sub("", text) if len(text) <= TYPED_MAX else ""
     point = comma = None
-    if _WITH_MARK["."].fullmatch(plain):
-        point = Fraction(plain.replace(",", ""))
-    if _WITH_MARK[","].fullmatch(plain):
-        comma = Fraction(plain.replace(".", "").replace(",", "."))
+    if _NUMBER_BY_DECIMAL_MARK["."].fullmatch(ungrouped):
+        point = Fraction(ungrouped.replace(",", ""))
+    if _NUMBER_BY_DECIMAL_MARK[","].fullmatch(ungrouped):
+        comma = Fraction(ungrouped.replace(".", "").replace(",", "."))
     return point, comma
 
 
@@ -50,12 +50,12 @@ def parse_number(text: str, mark: Mark | None = None) -> Fraction:
     text = text.strip()
     point, comma = meanings(text)
     if point is None or comma is None:
-        found = comma if point is None else point
-        if found is None:
+        value = comma if point is None else point
+        if value is None:
             raise UsageError(
                 _('"{text}" is not a number', text=shown(text)), 'write it like "3" or "0.5"'
             )
-        return found
+        return value
     if point == comma or mark == "." or (mark is None and "." in text):
         return point
     if mark == ",":
@@ -69,23 +69,23 @@ def mark_of(texts: Iterable[str]) -> Mark | None:
     "3,50" and "1.249,50" indicate a comma, whereas "1.500" is ambiguous and is ignored. Returns
     None if there is no evidence or there is a tie.
     """
-    found: Counter[Mark] = Counter()
+    votes: Counter[Mark] = Counter()
     for text in texts:
         for digits in _DIGITS.findall(text[:TYPED_MAX]):
             point, comma = meanings(digits)
             if (point is None) != (comma is None):
-                found["." if comma is None else ","] += 1
-    if found["."] == found[","]:
+                votes["." if comma is None else ","] += 1
+    if votes["."] == votes[","]:
         return None
-    return "." if found["."] > found[","] else ","
+    return "." if votes["."] > votes[","] else ","
 
 
 def shown(text: str) -> str:
     """Truncate `text` and replace its non-printable characters, for quoting in an error."""
-    short = text if len(text) <= _SHOWN_MAX else text[: _SHOWN_MAX - 1] + "…"
+    truncated = text if len(text) <= _QUOTED_LENGTH_MAX else text[: _QUOTED_LENGTH_MAX - 1] + "…"
     return "".join(
-        letter if letter.isprintable() else "\N{REPLACEMENT CHARACTER}" for letter in short
+        char if char.isprintable() else "\N{REPLACEMENT CHARACTER}" for char in truncated
     )
 
 
-_SHOWN_MAX: Final = 60
+_QUOTED_LENGTH_MAX: Final = 60

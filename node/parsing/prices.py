@@ -31,7 +31,7 @@ DECIMALS: Final = {
 }  # fmt: skip
 """Number of decimal places of common currencies, which avoids loading the full ISO 4217 table."""
 
-_LIKE: Final = 'write it like "4EUR", "4.50 EUR per l" or "free"'
+_FORMAT_HINT: Final = 'write it like "4EUR", "4.50 EUR per l" or "free"'
 
 
 class UnclearCurrency(UsageError):  # noqa: N818 - more a question to the user than an error
@@ -71,8 +71,8 @@ class TypedPrice(NamedTuple):
             UsageError: the price is per a different unit from that of `amount`.
         """
         if self.per is None:
-            each = amount.unit in (Unit.PIECE, Unit.SEAT)
-            return Price(self.minor, 1 if each else amount.value, self.currency, self.knots)
+            is_per_piece = amount.unit in (Unit.PIECE, Unit.SEAT)
+            return Price(self.minor, 1 if is_per_piece else amount.value, self.currency, self.knots)
         if self.per == "all":
             return Price(self.minor, amount.value, self.currency, self.knots)
         if self.per.unit is not amount.unit:
@@ -109,18 +109,18 @@ def parse_price(
     """
     plain = " ".join(text.split(" ")).strip()
     if len(plain) > TYPED_MAX:
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _LIKE)
+        raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
     if " ".join(plain.casefold().split()) in GIFTS:
         return TypedPrice(0, default_currency or "EUR")
-    found = find_money(plain)
-    if found is None:
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _LIKE)
-    per = _for_what(plain, found, measure)
-    is_zero = not found.number.strip("0.,")
-    currency = _currency(found, default_currency or ("EUR" if is_zero else None))
+    money = find_money(plain)
+    if money is None:
+        raise UsageError(_('"{text}" is not a price', text=shown(text)), _FORMAT_HINT)
+    per = _for_what(plain, money, measure)
+    is_zero = not money.number.strip("0.,")
+    currency = _currency(money, default_currency or ("EUR" if is_zero else None))
     if mark is None and isinstance(per, TypedAmount) and per.unit not in (Unit.PIECE, Unit.SEAT):
         mark = "."  # fuel prices are written like "1.499 EUR per l"
-    return TypedPrice(_minor(found, currency, mark), currency, per)
+    return TypedPrice(_minor_units(money, currency, mark), currency, per)
 
 
 def _for_what(
@@ -137,25 +137,31 @@ def _for_what(
         before = before[:-1]
     rest = " ".join(before or after)
     if (before and after) or not (rest[:1].isalnum() or rest[:1] in "/½"):
-        raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _LIKE)
-    low = rest.casefold()
-    if not low:
+        raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _FORMAT_HINT)
+    folded = rest.casefold()
+    if not folded:
         return None
-    if low in EACH:
+    if folded in EACH:
         return TypedAmount(1, Unit.PIECE)
-    if low in WHOLE:
+    if folded in WHOLE:
         return "all"
     rest = re.sub(r"^(?:de )?l['’]", "la ", rest, flags=re.IGNORECASE)
-    low = rest.casefold()
-    joined = FOR if low.split()[0] in FOR else PER
-    if low in joined or (after and low.split()[0] not in joined and rest[0] != "/"):
-        raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _LIKE)
-    for joining in (FOR, PER):  # "for the pair"
-        word, __, more = rest.removeprefix("/").strip().partition(" ")
-        rest = more if more and word.casefold() in joining else rest.removeprefix("/").strip()
-    first = rest.partition(" ")[0].casefold()
-    counted = first[:1].isdecimal() or first in NUMBERS or first in PARTS
-    return parse_amount(rest if counted else f"1 {rest}", measure)
+    folded = rest.casefold()
+    prepositions = FOR if folded.split()[0] in FOR else PER
+    if folded in prepositions or (
+        after and folded.split()[0] not in prepositions and rest[0] != "/"
+    ):
+        raise UsageError(_('"{plain}" is not a price', plain=shown(plain)), _FORMAT_HINT)
+    for skippable in (FOR, PER):  # "for the pair"
+        word, __, remainder = rest.removeprefix("/").strip().partition(" ")
+        rest = (
+            remainder
+            if remainder and word.casefold() in skippable
+            else rest.removeprefix("/").strip()
+        )
+    first_word = rest.partition(" ")[0].casefold()
+    has_number = first_word[:1].isdecimal() or first_word in NUMBERS or first_word in PARTS
+    return parse_amount(rest if has_number else f"1 {rest}", measure)
 
 
 def _currency(money: Money, default: str | None) -> str:
@@ -164,26 +170,26 @@ def _currency(money: Money, default: str | None) -> str:
     Raises `UnclearCurrency` if the currency is missing or ambiguous.
     """
     word = money.currency.casefold()
-    several = (CENTS if money.is_cents else CURRENCIES).get(word)
+    candidates = (CENTS if money.is_cents else CURRENCIES).get(word)
     if not word or (money.is_cents and default is None):
         code = default
-    elif several is None:
+    elif candidates is None:
         code = word.upper()
-    elif default in several or len(several) == 1:
-        code = default if default in several else several[0]
+    elif default in candidates or len(candidates) == 1:
+        code = default if default in candidates else candidates[0]
     else:
         raise UnclearCurrency(
             _('"{currency}" stands for several currencies', currency=money.currency),
-            _("write the code of three letters, such as {value}", value=several[0]),
-            several[0],
+            _("write the code of three letters, such as {value}", value=candidates[0]),
+            candidates[0],
         )
     if code is None:
-        raise UnclearCurrency("the price names no currency", _LIKE, "EUR")
+        raise UnclearCurrency("the price names no currency", _FORMAT_HINT, "EUR")
     decimals_of(code)
     return code
 
 
-def _minor(money: Money, currency: str, mark: Mark | None) -> int:
+def _minor_units(money: Money, currency: str, mark: Mark | None) -> int:
     """Convert `money` to minor units, or raise `TwoReadings` if its number is ambiguous."""
     if money.is_cents:
         return to_minor(parse_number(money.number, mark) / 100, currency)
@@ -192,13 +198,13 @@ def _minor(money: Money, currency: str, mark: Mark | None) -> int:
     if point is None or comma is None or point == comma:
         return to_minor(((comma if point is None else point) or 0) + cents, currency)
     decimals = decimals_of(currency)
-    if mark is None and "." in money.number and decimals == _GROUP:
+    if mark is None and "." in money.number and decimals == _GROUP_DIGITS:
         mark = "."  # "1.234 KWD" has three decimals
     if mark is None:
         exact = [value for value in (point, comma) if (value * 10**decimals).denominator == 1]
         if len(exact) == 2:
-            many, few = max(exact), min(exact)
-            readings = (str(many), f"{float(few):.{decimals}f}")
+            larger, smaller = max(exact), min(exact)
+            readings = (str(larger), f"{float(smaller):.{decimals}f}")
             raise TwoReadings(
                 money.number,
                 readings,
@@ -214,24 +220,26 @@ def _minor(money: Money, currency: str, mark: Mark | None) -> int:
     return to_minor(point if mark == "." else comma, currency)
 
 
-_GROUP: Final = 3
+_GROUP_DIGITS: Final = 3
 """Number of digits in a thousands group."""
 
 
 # --- time-dependent prices ---------------------------------------------------------------
 
-_LIKE_MOVING: Final = (
+_SCHEDULE_HINT: Final = (
     'write it like "4EUR falling to 0 by friday" or '
     '"4EUR falling from tomorrow to 2EUR by friday, then 0 by sunday"'
 )
-_MOVES: Final = re.compile(r"\s+(?:falling|rising|going)\s+(?=(?:from|to)\s)", re.IGNORECASE)
-_FALLS: Final = re.compile(
+_SCHEDULE_START: Final = re.compile(
+    r"\s+(?:falling|rising|going)\s+(?=(?:from|to)\s)", re.IGNORECASE
+)
+_GERMAN_SCHEDULE: Final = re.compile(
     r"(?P<first>.+?)\s*,?\s+(?:fällt|fallend|sinkt|steigt)\s+"
     r"(?:bis\s+(?P<by>.+?)\s+auf\s+(?P<to>.+)|auf\s+(?P<price>.+?)\s+bis\s+(?P<until>.+))",
     re.IGNORECASE,
 )
 """Matches a time-dependent price in German, such as "4 Euro, fällt bis 20:00 auf 1 Euro"."""
-_STEPS: Final = re.compile(r"\s*,?\s+then\s+(?:to\s+)?", re.IGNORECASE)
+_STEP_SEPARATOR: Final = re.compile(r"\s*,?\s+then\s+(?:to\s+)?", re.IGNORECASE)
 _STEP: Final = re.compile(r"(?P<price>.+?)\s+by\s+(?P<by>.+)", re.IGNORECASE)
 _FROM: Final = re.compile(r"from\s+(?P<start>.+?)\s+to\s+(?P<rest>.+)", re.IGNORECASE)
 
@@ -259,25 +267,25 @@ def parse_terms(
     """
     plain = text.strip()
     if len(plain) > TYPED_MAX:
-        raise UsageError(_('"{text}" is not a price', text=shown(text)), _LIKE_MOVING)
-    if falls := _FALLS.fullmatch(plain):
-        to, by = falls["to"] or falls["price"], falls["by"] or falls["until"]
-        plain = f"{falls['first']} falling to {to} by {by}"
-    first_text, *moves = _MOVES.split(plain, maxsplit=1)
+        raise UsageError(_('"{text}" is not a price', text=shown(text)), _SCHEDULE_HINT)
+    if german := _GERMAN_SCHEDULE.fullmatch(plain):
+        to, by = german["to"] or german["price"], german["by"] or german["until"]
+        plain = f"{german['first']} falling to {to} by {by}"
+    first_text, *schedule = _SCHEDULE_START.split(plain, maxsplit=1)
     first = parse_price(first_text, default_currency, measure, mark)
-    if not moves:
+    if not schedule:
         return first.price(amount)
-    start_ms, rest = now_ms, re.sub(r"^to\s+", "", moves[0], flags=re.IGNORECASE)
-    begins = _FROM.fullmatch(moves[0])
-    if begins:
-        start_ms, rest = parse_moment(begins["start"], now_ms, tz), begins["rest"]
+    start_ms, rest = now_ms, re.sub(r"^to\s+", "", schedule[0], flags=re.IGNORECASE)
+    start_match = _FROM.fullmatch(schedule[0])
+    if start_match:
+        start_ms, rest = parse_moment(start_match["start"], now_ms, tz), start_match["rest"]
     knots = [(start_ms, first.minor)]
-    for step_text in _STEPS.split(rest):
+    for step_text in _STEP_SEPARATOR.split(rest):
         step = _STEP.fullmatch(step_text)
         if step is None:
             raise UsageError(
                 _('"{step_text}" is not a price and a time', step_text=shown(step_text)),
-                _LIKE_MOVING,
+                _SCHEDULE_HINT,
             )
         at_ms = parse_moment(step["by"], now_ms, tz)
         if at_ms <= knots[-1][0]:
@@ -346,13 +354,13 @@ def to_minor(number: Fraction, currency: str) -> int:
     decimals = decimals_of(currency)
     minor = number * 10**decimals
     if minor.denominator != 1:
-        have = {0: "no decimals", 1: "one decimal"}.get(decimals, f"{decimals} decimals")
+        allowed = {0: "no decimals", 1: "one decimal"}.get(decimals, f"{decimals} decimals")
         raise UsageError(
-            _("{currency} has {have}, the price has more", currency=currency, have=have),
+            _("{currency} has {have}, the price has more", currency=currency, have=allowed),
             'round it, or give the price of a larger amount, as in "4.99 EUR per 10 pieces"',
         )
     if not 0 <= minor <= AMOUNT_MAX:
-        raise UsageError("the price is below 0 or beyond counting", _LIKE)
+        raise UsageError("the price is below 0 or beyond counting", _FORMAT_HINT)
     return int(minor)
 
 
@@ -405,9 +413,9 @@ _TOKEN: Final = re.compile(
     rf"[1-9][0-9]{{0,2}}(?: [0-9]{{3}})+(?![0-9])(?:[.,][0-9]+)?|{DIGITS}|[^\W\d_]*[$€£¥₹₺₩¢]"
     r"|[^\W\d_]+|[.,]?\s?[-–—]+|\S"
 )
-_CODE: Final = 3
+_CODE_LENGTH: Final = 3
 """Number of letters in an ISO 4217 currency code."""
-_NO_CODES: Final = PER | FOR | ONLY | frozenset({"all", "and", "und", "ea", "lot", "tot"})
+_NOT_CURRENCY_CODES: Final = PER | FOR | ONLY | frozenset({"all", "and", "und", "ea", "lot", "tot"})
 
 
 def find_money(text: str) -> Money | None:
@@ -416,30 +424,30 @@ def find_money(text: str) -> Money | None:
     The candidates, in order of preference, are digits next to a currency, a number word before a
     currency, and a bare number. A number with a currency on both sides gives None.
     """
-    tokens = [(found.start(), found.end(), found[0]) for found in _TOKEN.finditer(text)]
-    digits = [at for at, (_, _, token) in enumerate(tokens) if token[0].isdecimal()]
-    for at in digits:
-        sign = at - 1 - (at > 1 and tokens[at - 1][2] == ".")  # "Fr. 45.50"
-        before = tokens[sign][2] if at else ""
-        after = tokens[at + 1][2] if at + 1 < len(tokens) else ""
-        end = at + 1
+    tokens = [(match.start(), match.end(), match[0]) for match in _TOKEN.finditer(text)]
+    number_indexes = [index for index, (_, _, token) in enumerate(tokens) if token[0].isdecimal()]
+    for index in number_indexes:
+        symbol_index = index - 1 - (index > 1 and tokens[index - 1][2] == ".")  # "Fr. 45.50"
+        before = tokens[symbol_index][2] if index else ""
+        after = tokens[index + 1][2] if index + 1 < len(tokens) else ""
+        end = index + 1
         if after.strip(" .,-–—") == "" and after[-1:] in ("-", "–", "—"):  # "5,-"
-            after, end = tokens[at + 2][2] if at + 2 < len(tokens) else "", at + 2
-            first, last, typed = tokens[at]  # ",-" means no cents, so "14.500,-" is 14500
-            tokens[at] = first, last, re.sub("[.,](?=[0-9]{3}(?![0-9]))", "", typed)
+            after, end = tokens[index + 2][2] if index + 2 < len(tokens) else "", index + 2
+            first, last, number_text = tokens[index]  # ",-" means no cents, so "14.500,-" is 14500
+            tokens[index] = first, last, re.sub("[.,](?=[0-9]{3}(?![0-9]))", "", number_text)
         if _names(before) and _names(after):
             return None
         if _names(after):
-            return _with_cents(tokens, at, at, end, after)
+            return _with_cents(tokens, index, index, end, after)
         if _names(before):
-            return _with_cents(tokens, sign, at, end - 1, before)
-    for at, (start, __, token) in enumerate(tokens[:-1]):
+            return _with_cents(tokens, symbol_index, index, end - 1, before)
+    for index, (start, __, token) in enumerate(tokens[:-1]):
         number = NUMBERS.get(token.casefold())
-        beside = tokens[at + 1][2]
-        if number is not None and number.denominator == 1 and _names(beside, known=True):
-            is_cents = beside.casefold() in CENTS
-            return Money(start, tokens[at + 1][1], str(number), beside, is_cents)
-    return _bare(tokens, digits)
+        next_token = tokens[index + 1][2]
+        if number is not None and number.denominator == 1 and _names(next_token, known=True):
+            is_cents = next_token.casefold() in CENTS
+            return Money(start, tokens[index + 1][1], str(number), next_token, is_cents)
+    return _bare_number(tokens, number_indexes)
 
 
 def _names(word: str, *, known: bool = False) -> bool:
@@ -447,40 +455,46 @@ def _names(word: str, *, known: bool = False) -> bool:
 
     With `known`, only the words and symbols in the currency tables count.
     """
-    low = word.casefold()
-    if low in CURRENCIES or low in CENTS:
+    folded = word.casefold()
+    if folded in CURRENCIES or folded in CENTS:
         return True
-    is_code = len(low) == _CODE and low.isalpha() and (low not in _NO_CODES or word == "ALL")
+    is_code = (
+        len(folded) == _CODE_LENGTH
+        and folded.isalpha()
+        and (folded not in _NOT_CURRENCY_CODES or word == "ALL")
+    )
     return is_code and not known
 
 
 def _with_cents(
-    tokens: list[tuple[int, int, str]], first: int, at: int, last: int, currency: str
+    tokens: list[tuple[int, int, str]], first: int, number_index: int, last: int, currency: str
 ) -> Money:
     """Build a `Money` from the tokens `first` to `last`, adding any two-digit cents that follow."""
     is_cents = currency.casefold() in CENTS and currency.casefold() not in CURRENCIES
-    cents = tokens[last + 1][2] if last + 1 < len(tokens) and last > at else ""
-    if is_cents or not re.fullmatch("[0-9]{2}", cents) or not tokens[at][2].isdecimal():
+    cents = tokens[last + 1][2] if last + 1 < len(tokens) and last > number_index else ""
+    if is_cents or not re.fullmatch("[0-9]{2}", cents) or not tokens[number_index][2].isdecimal():
         cents = ""
     else:
         last += 1
         last += last + 1 < len(tokens) and tokens[last + 1][2].casefold() in CENTS
-    return Money(tokens[first][0], tokens[last][1], tokens[at][2], currency, is_cents, cents)
+    return Money(
+        tokens[first][0], tokens[last][1], tokens[number_index][2], currency, is_cents, cents
+    )
 
 
-def _bare(tokens: list[tuple[int, int, str]], digits: list[int]) -> Money | None:
+def _bare_number(tokens: list[tuple[int, int, str]], number_indexes: list[int]) -> Money | None:
     """Return the number that is the price in a text without a currency, or None.
 
     This is the first number, except in a form such as "2 for 5", where it is the second.
     """
-    if not digits:
+    if not number_indexes:
         return None
-    at = digits[0]
-    if len(digits) > 1 and any(
-        token.casefold() in FOR for _, _, token in tokens[digits[0] : digits[1]]
+    index = number_indexes[0]
+    if len(number_indexes) > 1 and any(
+        token.casefold() in FOR for _, _, token in tokens[number_indexes[0] : number_indexes[1]]
     ):
-        at = digits[1]
-    start, end, number = tokens[at]
-    if at + 1 < len(tokens) and tokens[at + 1][2][-1] in "-–—":  # "5,-"
-        end = tokens[at + 1][1]
+        index = number_indexes[1]
+    start, end, number = tokens[index]
+    if index + 1 < len(tokens) and tokens[index + 1][2][-1] in "-–—":  # "5,-"
+        end = tokens[index + 1][1]
     return Money(start, end, number)

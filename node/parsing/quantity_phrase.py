@@ -40,14 +40,14 @@ from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 
 _DIGITS: Final = re.compile(r"[0-9]+(?:[.,][0-9]+)?|[0-9]*[½⅓⅔¼¾]|[0-9]+/[0-9]+")
-_JOINED: Final = re.compile(r"([0-9]+(?:[.,][0-9]+)?)([^\W\d_]+)")
-_TIMES: Final = re.compile(r"([0-9]{1,2})\s?[x×]\s?([0-9]{1,2})")
-_TIMES_MAX: Final = 12
+_NUMBER_WITH_UNIT: Final = re.compile(r"([0-9]+(?:[.,][0-9]+)?)([^\W\d_]+)")
+_MULTIPLICATION: Final = re.compile(r"([0-9]{1,2})\s?[x×]\s?([0-9]{1,2})")
+_SMALL_COUNT_MAX: Final = 12
 """Largest number that is assumed to be a count rather than a size.
 
 "2x6 eggs" is a dozen eggs, whereas "90x200" and "20x30" are dimensions.
 """
-_LONE: Final = re.compile(
+_LONE_NUMBER: Final = re.compile(
     r"[,;\n]\s*((?:about|around|ca\.?|circa|etwa|ungefähr|ongeveer) )?([1-9][0-9]{0,2})"
     r"( (?:left|remaining|übrig|over))?(?=\s*(?:[,;\n]|$))",
     re.IGNORECASE,
@@ -55,7 +55,7 @@ _LONE: Final = re.compile(
 """Matches a number that stands alone between commas, as in "bricks, about 200, free"."""
 _PIECES: Final = re.compile(r"(?<=\s)([1-9][0-9]{0,3}) (?:Stück|Stk\.?|stuks)(?=\s)", re.IGNORECASE)
 _YEARS: Final = range(1900, 2100)
-_LONG: Final = 5
+_AMOUNT_WORDS_MAX: Final = 5
 """Maximum number of words in an amount, as in "two and a half litres"."""
 
 
@@ -82,35 +82,37 @@ def take_amount(
     words = words_in(text)
     if not words:
         return Much(None, text)
-    parts = _parts(words)
+    clauses = _parts(words)
     if priced_in is Unit.METRE:
         length = re.search(r"\b([0-9]+(?:[.,][0-9]+)?) ?(?:m|metres?|meters?)\b", text)
         if length:
             return Much(parse_amount(length[0], measure, mark), cut(text, *length.span()))
     bracket = re.search(r"\(([1-9][0-9]{0,3})\)", text)
-    if bracket and is_plural(parts[0]):  # "moving boxes (30)"
+    if bracket and is_plural(clauses[0]):  # "moving boxes (30)"
         return Much(TypedAmount(int(bracket[1]), Unit.PIECE), cut(text, *bracket.span()))
     pieces = _PIECES.search(text)
     if pieces and IN_PIECES.isdisjoint(word.low for word in words):  # "tyres, 4 Stück 195/65"
         return Much(TypedAmount(int(pieces[1]), Unit.PIECE), cut(text, *pieces.span()))
-    lone = _LONE.search(text)
-    if lone and _is_counting(lone, parts[0], priced_in):
-        return Much(TypedAmount(int(lone[2]), Unit.PIECE), cut(text, *lone.span()))
-    for part in parts if len(parts) > 1 else []:
-        if _is_amount(part) and not _is_size(part[-1], words):
-            said = text[part[0].start : part[-1].end]
-            return Much(parse_amount(said, measure, mark), cut(text, part[0].start, part[-1].end))
-    first = _leading(text, parts[0], measure, mark)
-    if first is not None:
-        return first
-    for part in parts:
-        last = _trailing(text, part, measure, mark)
-        if last is not None:
-            return last
+    lone_number = _LONE_NUMBER.search(text)
+    if lone_number and _is_quantity(lone_number, clauses[0], priced_in):
+        return Much(TypedAmount(int(lone_number[2]), Unit.PIECE), cut(text, *lone_number.span()))
+    for clause in clauses if len(clauses) > 1 else []:
+        if _is_amount(clause) and not _is_size(clause[-1], words):
+            amount_text = text[clause[0].start : clause[-1].end]
+            return Much(
+                parse_amount(amount_text, measure, mark), cut(text, clause[0].start, clause[-1].end)
+            )
+    leading = _take_leading(text, clauses[0], measure, mark)
+    if leading is not None:
+        return leading
+    for clause in clauses:
+        trailing = _take_trailing(text, clause, measure, mark)
+        if trailing is not None:
+            return trailing
     return Much(None, text)
 
 
-def _is_counting(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | None) -> bool:
+def _is_quantity(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | None) -> bool:
     """Return whether a lone number is a quantity rather than a size or a year.
 
     It is a quantity in "tickets, 2, 10 euro each" and in "kittens, 2 left".
@@ -119,133 +121,146 @@ def _is_counting(lone: re.Match[str], name: list[SaidWord], priced_in: Unit | No
         return True
     if not is_plural(name) or not WORN.isdisjoint(word.low for word in name):
         return False
-    return priced_in is Unit.PIECE or lone[1] is not None or int(lone[2]) <= _TIMES_MAX
+    return priced_in is Unit.PIECE or lone[1] is not None or int(lone[2]) <= _SMALL_COUNT_MAX
 
 
 def _parts(words: list[SaidWord]) -> list[list[SaidWord]]:
     """Split `words` into clauses at commas, brackets and the gaps left by extracted phrases."""
-    parts: list[list[SaidWord]] = [[]]
+    clauses: list[list[SaidWord]] = [[]]
     for word in words:
-        parts[-1].append(word)
+        clauses[-1].append(word)
         if word.is_last:
-            parts.append([])
-    return [part for part in parts if part]
+            clauses.append([])
+    return [clause for clause in clauses if clause]
 
 
 def _is_number(word: SaidWord) -> bool:
     return bool(_DIGITS.fullmatch(word.text)) or word.low in NUMBERS or word.low in PARTS
 
 
-def _unit(word: SaidWord) -> str | None:
+def _unit_code(word: SaidWord) -> str | None:
     """Return the unit code of a word, "" for a container such as "jar", or None otherwise."""
-    joined = _JOINED.fullmatch(word.text)
-    low = joined[2].casefold() if joined else word.low
-    return "" if low in CONTAINERS else UNITS.get(low) or ("QT" if low in _POURED else None)
+    attached = _NUMBER_WITH_UNIT.fullmatch(word.text)
+    folded = attached[2].casefold() if attached else word.low
+    return (
+        ""
+        if folded in CONTAINERS
+        else UNITS.get(folded) or ("QT" if folded in _LIQUID_UNITS else None)
+    )
 
 
-_POURED: Final = frozenset(["quart", "quarts", "pint", "pints", "gallon", "gallons"])
+_LIQUID_UNITS: Final = frozenset(["quart", "quarts", "pint", "pints", "gallon", "gallons"])
 
 
 def _is_amount(words: list[SaidWord]) -> bool:
     """Return whether `words` consist only of a number followed by one unit or container."""
     *numbers, last = words
-    if _unit(last) is None or last.low == "x":
+    if _unit_code(last) is None or last.low == "x":
         return False
-    if _JOINED.fullmatch(last.text):
+    if _NUMBER_WITH_UNIT.fullmatch(last.text):
         return not numbers
-    if last.low in ENGLISH_CONTAINERS and not last.low.endswith("s") and last.text not in _SAME:
+    if (
+        last.low in ENGLISH_CONTAINERS
+        and not last.low.endswith("s")
+        and last.text not in _UNINFLECTED_CONTAINERS
+    ):
         # In "15 bar" and "a 4 pack", the singular word is not a container.
         return bool(numbers) and all(
             word.low in ONES | PARTS.keys() | OF or word.text in ("1", "1/2") for word in numbers
         )
-    joining = AND | OF | {"x", "×"}
+    connectors = AND | OF | {"x", "×"}
     return (
-        1 <= len(numbers) < _LONG
+        1 <= len(numbers) < _AMOUNT_WORDS_MAX
         and _is_number(numbers[0])
-        and all(_is_number(word) or word.low in joining for word in numbers)
+        and all(_is_number(word) or word.low in connectors for word in numbers)
     )
 
 
-_SAME: Final = frozenset({"loaf", "Sack"})
+_UNINFLECTED_CONTAINERS: Final = frozenset({"loaf", "Sack"})
 """Container words that are treated like plurals, as in "half a loaf" and "2 Sack Zement"."""
 
 
 def _is_size(unit: SaidWord, words: list[SaidWord]) -> bool:
     """Return whether `unit` gives the product's size, as in "backpack, 40 l" or "tree 2 m"."""
-    name = {word.low for word in words if word is not unit}
-    code = _unit(unit)
+    other_words = {word.low for word in words if word is not unit}
+    code = _unit_code(unit)
     return (
         code in ("PR", "MTR", "KMT")
         or unit.low in ("cc", "ccm")
-        or (code == "H87" and not IN_PIECES.isdisjoint(name))
-        or (code not in ("", "H87", "DZN", "IE") and not HOLDERS.isdisjoint(name))
+        or (code == "H87" and not IN_PIECES.isdisjoint(other_words))
+        or (code not in ("", "H87", "DZN", "IE") and not HOLDERS.isdisjoint(other_words))
     )
 
 
 # --- quantity before the name ------------------------------------------------------------
 
 
-def _leading(
-    text: str, part: list[SaidWord], measure: Measure | None, mark: Mark | None
+def _take_leading(
+    text: str, clause: list[SaidWord], measure: Measure | None, mark: Mark | None
 ) -> Much | None:
     """Extract a quantity from the start of `clause`, or return None if nothing there matches.
 
     For "a ladder", the article is removed and the amount is None.
     """
-    if _is_title(part) or _is_list(part):
+    if _is_title(clause) or _is_list(clause):
         return Much(None, text)
-    for size in range(min(_LONG, len(part)), 0, -1):
-        if _is_amount(part[:size]) and _is_of(part[:size], part[size:]):
-            said = text[part[0].start : part[size - 1].end]
+    for size in range(min(_AMOUNT_WORDS_MAX, len(clause)), 0, -1):
+        if _is_amount(clause[:size]) and _quantifies(clause[:size], clause[size:]):
+            amount_text = text[clause[0].start : clause[size - 1].end]
             try:
-                amount = parse_amount(said, measure, mark)
+                amount = parse_amount(amount_text, measure, mark)
             except AmbiguousMeasure:
                 raise
             except UsageError:
                 continue  # "2 six packs"
-            rest = part[size:]
+            rest = clause[size:]
             if not rest:
-                return Much(amount, text[: part[0].start] + text[part[size - 1].start :])
+                return Much(amount, text[: clause[0].start] + text[clause[size - 1].start :])
             if rest[0].low in WITH:  # in "two pots with rosemary", the product is the pots
-                return Much(amount, text[: part[0].start] + text[part[size - 1].start :])
+                return Much(amount, text[: clause[0].start] + text[clause[size - 1].start :])
             start = rest[1].start if rest[0].low in OF and len(rest) > 1 else rest[0].start
             start += 2 * bool(re.match(r"[dD]['’]", text[start:]))
-            return Much(amount, text[: part[0].start] + text[start:])
-    return _counted(text, part)
+            return Much(amount, text[: clause[0].start] + text[start:])
+    return _take_count(text, clause)
 
 
-def _is_list(part: list[SaidWord]) -> bool:
+def _is_list(clause: list[SaidWord]) -> bool:
     """Return whether `clause` counts two different products, as in "2 chairs and a table"."""
-    if not _is_number(part[0]):
+    if not _is_number(clause[0]):
         return False
     return any(
-        word.low in AND and _is_number(then) and after.low not in PARTS and then.low not in PARTS
-        for word, then, after in zip(part[2:], part[3:], part[4:], strict=False)
+        word.low in AND
+        and _is_number(next_word)
+        and second_next.low not in PARTS
+        and next_word.low not in PARTS
+        for word, next_word, second_next in zip(clause[2:], clause[3:], clause[4:], strict=False)
     )
 
 
-def _is_title(part: list[SaidWord]) -> bool:
-    number = NUMBERS.get(part[0].low)
-    first = part[0].low if number is None or part[0].low in _ARTICLES else str(number)
-    said = " ".join([first, *(word.low for word in part[1:4])]) + " "
-    return any(said.startswith(f"{title} ") for title in TITLES)
+def _is_title(clause: list[SaidWord]) -> bool:
+    number = NUMBERS.get(clause[0].low)
+    first = clause[0].low if number is None or clause[0].low in _ARTICLES else str(number)
+    opening = " ".join([first, *(word.low for word in clause[1:4])]) + " "
+    return any(opening.startswith(f"{title} ") for title in TITLES)
 
 
 _ARTICLES: Final = ONES - {"one", "1", "eins"}
 
 
-def _is_of(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
+def _quantifies(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
     """Return whether `amount` is a quantity of the product in `rest`, not part of its name.
 
     It is a quantity in "2 kg apples" and "a can of paint", but not in "10 kg dumbbells" or "a can
     opener".
     """
     last, first = amount[-1], amount[0]
-    code = _unit(last)
-    is_single = (
-        last.text not in _SAME and last.low in ENGLISH_CONTAINERS and not last.low.endswith("s")
+    code = _unit_code(last)
+    is_singular = (
+        last.text not in _UNINFLECTED_CONTAINERS
+        and last.low in ENGLISH_CONTAINERS
+        and not last.low.endswith("s")
     )
-    if is_single and last.low in ATTRIBUTES and first.low not in ONES:
+    if is_singular and last.low in ATTRIBUTES and first.low not in ONES:
         return False  # "a six pack of beer"
     if rest and (rest[0].low in OF or re.match(r"d['’]", rest[0].low)):
         return code != "PR" or last.low == "couple"
@@ -261,69 +276,77 @@ def _is_of(amount: list[SaidWord], rest: list[SaidWord]) -> bool:
         return code == "IE" and last.low in _SEATS
     if code == "DZN":
         return True
-    low = [word.low for word in rest]
+    rest_words = [word.low for word in rest]
     if code == "H87":
-        return last.low not in ("piece", "unit", "item", "x") and not IN_PIECES.intersection(low)
+        return last.low not in ("piece", "unit", "item", "x") and not IN_PIECES.intersection(
+            rest_words
+        )
     if code in ("HUR", "MIN"):
         return last.low in ("hours", "minutes", "stunden", "minuten", "uren", "heures", "horas")
     is_adjective = last.low in ("litre", "liter", "gram", "pound", "gallon", "pint") and not is_one
-    return not HOLDERS.intersection(low) and not (is_adjective and first.text.isdecimal())
+    return not HOLDERS.intersection(rest_words) and not (is_adjective and first.text.isdecimal())
 
 
 _SEATS: Final = frozenset(["seats", "sitzplätze", "plätze", "zitplaatsen", "plazas", "asientos"])
 
 
-def _counted(text: str, part: list[SaidWord]) -> Much | None:
+def _take_count(text: str, clause: list[SaidWord]) -> Much | None:
     """Extract a leading count without a unit, as in "4 chairs", "2x6 eggs" or "6x eggs"."""
-    first, rest = part[0], part[1:]
+    first, rest = clause[0], clause[1:]
     if not rest:
         return None
-    after = text[rest[0].start :]
+    remaining_text = text[rest[0].start :]
     if first.low in ONES:
-        is_name = first.text in ("A", "An", "One") and sum(w.text[0].isupper() for w in rest) > 1
+        is_name = (
+            first.text in ("A", "An", "One") and sum(word.text[0].isupper() for word in rest) > 1
+        )
         is_name |= first.low == "one" and rest[0].low in ATTRIBUTES
-        return None if is_name else Much(None, text[: first.start] + after)
-    times = _TIMES.fullmatch(first.text)
+        return None if is_name else Much(None, text[: first.start] + remaining_text)
+    times = _MULTIPLICATION.fullmatch(first.text)
     if times and is_plural(rest) and first.text not in ("4x4", "2x4"):
-        one, other = int(times[1]), int(times[2])
-        is_size = max(one, other) > _TIMES_MAX or not one * other
-        return None if is_size else _pieces(one * other, text, first, after)
+        packs, per_pack = int(times[1]), int(times[2])
+        is_size = max(packs, per_pack) > _SMALL_COUNT_MAX or not packs * per_pack
+        return None if is_size else _as_pieces(packs * per_pack, text, first, remaining_text)
     if re.fullmatch("[0-9]{1,6}[x×]", first.text):
-        return _pieces(int(first.text[:-1]), text, first, after)
+        return _as_pieces(int(first.text[:-1]), text, first, remaining_text)
     number = NUMBERS.get(first.low)
     if first.text.isdecimal() and len(first.text) <= 6:
-        many = int(first.text)
+        count = int(first.text)
     elif number is not None and number.denominator == 1:
-        many = int(number)
+        count = int(number)
     else:
         return None
     if rest[0].low in ("x", "×") and len(rest) > 1 and rest[1].text[0].isalpha():
-        return _pieces(many, text, first, text[rest[1].start :])
-    if rest[0].low in OF and len(rest) > 2 and many > 1 and is_plural(rest[2:]):
-        return _pieces(many, text, first, text[rest[2].start :])  # "two of my chairs"
-    if many in _YEARS or rest[0].low in ATTRIBUTES or not is_plural(rest):
+        return _as_pieces(count, text, first, text[rest[1].start :])
+    if rest[0].low in OF and len(rest) > 2 and count > 1 and is_plural(rest[2:]):
+        return _as_pieces(count, text, first, text[rest[2].start :])  # "two of my chairs"
+    if count in _YEARS or rest[0].low in ATTRIBUTES or not is_plural(rest):
         return None
-    return _pieces(many, text, first, after)
+    return _as_pieces(count, text, first, remaining_text)
 
 
-def _pieces(many: int, text: str, first: SaidWord, after: str) -> Much | None:
-    return Much(TypedAmount(many, Unit.PIECE), text[: first.start] + after) if many else None
+def _as_pieces(count: int, text: str, first: SaidWord, remaining_text: str) -> Much | None:
+    return (
+        Much(TypedAmount(count, Unit.PIECE), text[: first.start] + remaining_text)
+        if count
+        else None
+    )
 
 
 def is_plural(words: list[SaidWord]) -> bool:
     """Return whether `words` seem to start with a plural noun phrase, judging by word endings."""
     for word in words:
-        low = word.low
-        if low in LOOSE or not low[0].isalpha():
+        folded = word.low
+        if folded in LOOSE or not folded[0].isalpha():
             return False
-        if low in PLURALS:
+        if folded in PLURALS:
             return True
-        if low in NO_PLURALS or low.endswith(("ss", "us", "is")):
+        if folded in NO_PLURALS or folded.endswith(("ss", "us", "is")):
             continue
         endings: tuple[str, ...] = ("s", "en", "aux", "eux")
         if word.text[0].isupper():  # German nouns are capitalised
             endings += ("e", "er", "ln", "rn")
-        if len(low) > 2 and low.endswith(endings):
+        if len(folded) > 2 and folded.endswith(endings):
             return True
     return False
 
@@ -333,14 +356,14 @@ def count_things(name: str) -> int:
 
     Returns 1 if the number is unclear.
     """
-    things = [words_in(thing) for thing in _LISTING.split(name)]
-    if len(things) == _TWO and not _JOINING.search(name):
+    products = [words_in(phrase) for phrase in _LIST_SEPARATOR.split(name)]
+    if len(products) == _TWO and not _CONJUNCTION.search(name):
         return 1  # "lamp, white"
-    if things[0] and len(things[0]) == 1 and things[0][0].low in COLOURS:
+    if products[0] and len(products[0]) == 1 and products[0][0].low in COLOURS:
         return 1  # "black and white cat toy"
     total = 0
-    for words in things:
-        if not words or len(words) > _LONG:
+    for words in products:
+        if not words or len(words) > _AMOUNT_WORDS_MAX:
             return 1
         number = NUMBERS.get(words[0].low)
         if words[1:] and words[1].low in UNITS and (number or words[0].text.isdecimal()):
@@ -357,41 +380,41 @@ def count_things(name: str) -> int:
 
 
 _TWO: Final = 2
-_JOINING: Final = re.compile(r",? (?:and|und|en|et|y) ", re.IGNORECASE)
-_LISTING: Final = re.compile(r",? (?:and|und|en|et|y) |, ", re.IGNORECASE)
+_CONJUNCTION: Final = re.compile(r",? (?:and|und|en|et|y) ", re.IGNORECASE)
+_LIST_SEPARATOR: Final = re.compile(r",? (?:and|und|en|et|y) |, ", re.IGNORECASE)
 
 
 # --- quantity after the name -------------------------------------------------------------
 
 
-def _trailing(
-    text: str, part: list[SaidWord], measure: Measure | None, mark: Mark | None
+def _take_trailing(
+    text: str, clause: list[SaidWord], measure: Measure | None, mark: Mark | None
 ) -> Much | None:
     """Extract a quantity from the end of `clause`, as in "milk 1 l", "eggs x6" or "jam 3 jars"."""
-    last = part[-1]
+    last = clause[-1]
     times = re.fullmatch(r"[x×]([1-9][0-9]{0,5})|([1-9][0-9]{0,5})[x×]", last.text)
-    if times and len(part) > 1:
-        many = int(times[1] or times[2])
-        return Much(TypedAmount(many, Unit.PIECE), cut(text, last.start, last.end))
-    if _unit(last) in (None, "IE", "DAY", "HUR", "MIN") or _is_size(last, part):
+    if times and len(clause) > 1:
+        count = int(times[1] or times[2])
+        return Much(TypedAmount(count, Unit.PIECE), cut(text, last.start, last.end))
+    if _unit_code(last) in (None, "IE", "DAY", "HUR", "MIN") or _is_size(last, clause):
         return None
-    for size in range(min(_LONG, len(part) - 1), 0, -1):
-        amount = part[-size:]
-        if part[-size - 1].low in _LIMITS:
+    for size in range(min(_AMOUNT_WORDS_MAX, len(clause) - 1), 0, -1):
+        amount = clause[-size:]
+        if clause[-size - 1].low in _CAPACITY_WORDS:
             return None
         if _is_amount(amount) and amount[0].low not in ONES:
-            said = text[amount[0].start : last.end]
+            amount_text = text[amount[0].start : last.end]
             try:
-                found = parse_amount(said, measure, mark)
+                parsed = parse_amount(amount_text, measure, mark)
             except UsageError:
                 if size > 2:
                     continue  # "DOT 4 500 ml"
                 raise
-            return Much(found, cut(text, amount[0].start, last.end))
+            return Much(parsed, cut(text, amount[0].start, last.end))
     return None
 
 
-_LIMITS: Final = frozenset(
+_CAPACITY_WORDS: Final = frozenset(
     ["bis", "until", "to", "tot", "over", "under", "über", "unter", "jusqu'à", "hasta", "max"]
 )
 """Words that introduce a capacity rather than a quantity, as in "child seat up to 18 kg"."""
@@ -403,19 +426,22 @@ def tidy_name(text: str) -> str:
     Removes the punctuation and connecting words that are left dangling where an amount, price or
     other phrase was cut out.
     """
-    pieces = text.split(GAP)
-    last = len(pieces) - 1
-    tidied = (_tidied(piece, at > 0, at < last) for at, piece in enumerate(pieces))
+    fragments = text.split(GAP)
+    last = len(fragments) - 1
+    trimmed = (
+        _trim_fragment(fragment, index > 0, index < last)
+        for index, fragment in enumerate(fragments)
+    )
     return ", ".join(
-        piece
-        for piece in tidied
-        if re.search(r"[\w\ue000]", piece) and piece.casefold() not in _LED
+        fragment
+        for fragment in trimmed
+        if re.search(r"[\w\ue000]", fragment) and fragment.casefold() not in _INTRODUCING_WORDS
     )
 
 
 _ONLY: Final = frozenset({"only", "nur", "alleen"})
 """Words for "only". They stay in the name when one word follows them, as in "only cash"."""
-_LED: Final = frozenset({"only", "solo", "erst", "seulement", "uniquement"})
+_INTRODUCING_WORDS: Final = frozenset({"only", "solo", "erst", "seulement", "uniquement"})
 """Words that are dropped when left alone, because they introduced an extracted phrase.
 
 An example is "solo" in "solo hoy".
@@ -423,34 +449,34 @@ An example is "solo" in "solo hoy".
 
 
 # one flag for the gap on each side
-def _tidied(piece: str, is_behind: bool, is_before: bool) -> str:  # noqa: FBT001
+def _trim_fragment(fragment: str, follows_gap: bool, precedes_gap: bool) -> str:  # noqa: FBT001
     """Strip dangling words and punctuation from the sides of `fragment` that border on a gap."""
-    piece, tidier = "", piece.strip(" ,;")
-    while piece != tidier:
-        piece = tidier
-        if is_before:
-            tidier = _END.sub("", tidier)
-            part = _LAST_PART.search(tidier)
-            if part and part[1].casefold() in GONE:
-                tidier = tidier[: part.start()]
-            elif tidier.rpartition(" ")[2].casefold() in LOOSE:
-                tidier = tidier.rpartition(" ")[0]
-        if is_behind:
-            tidier = _START.sub("", tidier)
-            word, _, rest = tidier.partition(" ")
-            is_limit = word in _LIMITS and rest[:1].isdecimal()
+    fragment, trimmed = "", fragment.strip(" ,;")
+    while fragment != trimmed:
+        fragment = trimmed
+        if precedes_gap:
+            trimmed = _TRAILING_PUNCTUATION.sub("", trimmed)
+            last_clause = _LAST_CLAUSE.search(trimmed)
+            if last_clause and last_clause[1].casefold() in GONE:
+                trimmed = trimmed[: last_clause.start()]
+            elif trimmed.rpartition(" ")[2].casefold() in LOOSE:
+                trimmed = trimmed.rpartition(" ")[0]
+        if follows_gap:
+            trimmed = _LEADING_PUNCTUATION.sub("", trimmed)
+            word, _, rest = trimmed.partition(" ")
+            is_limit = word in _CAPACITY_WORDS and rest[:1].isdecimal()
             is_limit |= word.casefold() in _ONLY and " " not in rest.strip() and bool(rest)
-            if word in LOOSE and not is_limit and not _is_length(rest.split()[:1]):
-                tidier = rest
-    return piece
+            if word in LOOSE and not is_limit and not _is_long_period(rest.split()[:1]):
+                trimmed = rest
+    return fragment
 
 
-_END: Final = re.compile(r"(?:[\s,;:(=/–—-]|\.\.+)+$")
-_START: Final = re.compile(r"^[\s,;:)=/!.–—-]+")
-_LAST_PART: Final = re.compile(r"(?:^|[,;(]\s*|\s[-–—]\s)([^,;(]*)$")
+_TRAILING_PUNCTUATION: Final = re.compile(r"(?:[\s,;:(=/–—-]|\.\.+)+$")
+_LEADING_PUNCTUATION: Final = re.compile(r"^[\s,;:)=/!.–—-]+")
+_LAST_CLAUSE: Final = re.compile(r"(?:^|[,;(]\s*|\s[-–—]\s)([^,;(]*)$")
 
 
-def _is_length(words: list[str]) -> bool:
+def _is_long_period(words: list[str]) -> bool:
     """Return whether the first word is a unit of weeks, months or years.
 
     passby cannot represent a price per such a period, so a phrase such as "a month" stays in the

@@ -9,7 +9,7 @@ from passby.node.parsing.calendar_words import MONTHS
 from passby.node.parsing.prices import decimals_of
 from passby.protocol.errors import UsageError
 
-_FORMULA: Final = ("=", "+", "-", "@", "\t", "\r", "\n", "\0", "＝", "＋", "－", "＠")  # noqa: RUF001
+_FORMULA_PREFIXES: Final = ("=", "+", "-", "@", "\t", "\r", "\n", "\0", "＝", "＋", "－", "＠")  # noqa: RUF001
 """Leading characters that make a spreadsheet evaluate a cell as a formula (CSV injection).
 
 Listing names come from other people, so they must be escaped. This is the list that OWASP
@@ -23,12 +23,12 @@ def cell(value: object) -> str:
     text = "" if value is None else str(value)
     is_number = isinstance(value, int | float)
     # Some programs strip leading whitespace before they check for a formula.
-    is_formula = text.startswith(_FORMULA) or text.lstrip().startswith(_FORMULA)
+    is_formula = text.startswith(_FORMULA_PREFIXES) or text.lstrip().startswith(_FORMULA_PREFIXES)
     return f"'{text}" if is_formula and not is_number else text
 
 
-_COUNTED: Final = re.compile(r"[\W\d_]*[0-9][\W\d_]*(?:E[0-9]+)?", re.IGNORECASE)
-_WITH_MONTH: Final = re.compile(r"(?:[0-9]+\W+)?([^\W\d_]+)\W+[0-9]+")
+_LOOKS_NUMERIC: Final = re.compile(r"[\W\d_]*[0-9][\W\d_]*(?:E[0-9]+)?", re.IGNORECASE)
+_LOOKS_LIKE_DATE: Final = re.compile(r"(?:[0-9]+\W+)?([^\W\d_]+)\W+[0-9]+")
 
 
 def text_cell(value: object) -> str:
@@ -38,9 +38,9 @@ def text_cell(value: object) -> str:
     which a spreadsheet would convert to a date or a number.
     """
     text = cell(value)
-    month = _WITH_MONTH.fullmatch(text)
-    is_taken = _COUNTED.fullmatch(text) or (month and month[1].casefold() in MONTHS)
-    return f"'{text}" if is_taken and text == value else text
+    month = _LOOKS_LIKE_DATE.fullmatch(text)
+    would_be_converted = _LOOKS_NUMERIC.fullmatch(text) or (month and month[1].casefold() in MONTHS)
+    return f"'{text}" if would_be_converted and text == value else text
 
 
 def plain_text(found: str) -> str:

@@ -20,8 +20,8 @@ def tables(module_file: str) -> dict[str, str]:
     """
     # faster
     with open(f"{module_file.removesuffix('.py')}.txt", encoding="utf-8") as file:  # noqa: PTH123
-        _, *parts = file.read().split("\n[")
-    return {part.partition("]")[0]: part.partition("\n")[2] for part in parts}
+        _, *sections = file.read().split("\n[")
+    return {section.partition("]")[0]: section.partition("\n")[2] for section in sections}
 
 
 def words(text: str) -> frozenset[str]:
@@ -36,11 +36,11 @@ def phrases(text: str) -> frozenset[str]:
 
 def meanings_of(lines: str) -> dict[str, str]:
     """Parse lines such as "2: two zwei" into a map from each word to its key ("2")."""
-    found = {}
+    meanings = {}
     for line in lines.strip().splitlines():
-        meaning, _, listed = line.strip().partition(":")
-        found.update(dict.fromkeys(listed.split(), meaning))
-    return found
+        meaning, _, synonyms = line.strip().partition(":")
+        meanings.update(dict.fromkeys(synonyms.split(), meaning))
+    return meanings
 
 
 def lines_of(text: str) -> dict[str, str]:
@@ -65,10 +65,10 @@ def folded(text: str) -> list[str]:
     CamelCase is split, punctuation is dropped except for currency signs, "/" and "%", and spellings
     such as "ue" and "ü" become equal.
     """
-    short = _POINTED.sub(lambda found: found[0].replace(".", ""), text)
-    apart = re.sub(r"(?<=[a-zß-ÿ])(?=[A-Z][a-z])", " ", short)
-    plain = text_folding.folded(apart)
-    return [_UMLAUT.sub(r"\1", word) for word in re.findall(r"[^\W_]+|[$€£¥₹₺/%]", plain)]
+    undotted = _DOTTED_ABBREVIATION.sub(lambda match: match[0].replace(".", ""), text)
+    split_text = re.sub(r"(?<=[a-zß-ÿ])(?=[A-Z][a-z])", " ", undotted)
+    normalised = text_folding.folded(split_text)
+    return [_UMLAUT.sub(r"\1", word) for word in re.findall(r"[^\W_]+|[$€£¥₹₺/%]", normalised)]
 
 
 def folded_words(text: str) -> frozenset[str]:
@@ -76,6 +76,6 @@ def folded_words(text: str) -> frozenset[str]:
     return frozenset(folded(text))
 
 
-_POINTED: Final = re.compile(r"(?<![^\W_])(?:[^\W\d_]\.){2,}")
+_DOTTED_ABBREVIATION: Final = re.compile(r"(?<![^\W_])(?:[^\W\d_]\.){2,}")
 """Matches a dotted abbreviation such as "P.U.", which is normalised to "PU"."""
 _UMLAUT: Final = re.compile("([aou])e(?!r?$)")
