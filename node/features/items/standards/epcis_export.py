@@ -1,7 +1,8 @@
-"""The life of a thing as a document of EPCIS 2.0, in which trade and industry tell what happened.
+"""Export of an item history as EPCIS 2.0, the GS1 standard for supply chain events.
 
-Each event of the life is one event there, in the words that `epcis_words` lists. Beside them stands
-the step itself in an own field, so that `epcis_in` gets back the same life, word for word.
+Each item event becomes one EPCIS event, using the terms in `epcis_vocabulary`. The original event
+is embedded in an extension field, so that `epcis_import` can restore the history exactly. This
+module also computes EPCIS event ids.
 """
 
 from __future__ import annotations
@@ -33,26 +34,32 @@ from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import Unit
 
 PROOF: Final = "passby:proof"
-"""The signed entries that bear a life out, as `ledger.thing_history` writes them, in base64url."""
+"""Name of the document field with the signed ledger entries that prove the history.
+
+Its value is in the encoding of `ledger.item_provenance`, in base64url.
+"""
 _LAST_MS: Final = 253_402_300_799_999
-"""The end of the year 9999, after which no time can be written. The step keeps the true one."""
+"""The end of the year 9999, to which later times are clamped.
+
+Later times cannot be formatted. The embedded event keeps the true time.
+"""
 
 
 def epcis_document(
     steps: Sequence[LifeStep], now_ms: int, proof: ThingHistory | None = None
 ) -> Json:
-    """Return a life as an EPCIS document, ready for JSON.
+    """Return an item history as an EPCIS document, ready to be serialised as JSON.
 
-    Owners stand there by their number, never by name or key. With a `proof` anybody can check that
-    each has signed, and sees which chains are theirs.
+    Owners are identified by their position in the history, never by name or key. A `proof` lets
+    anyone verify each owner's signature, but it reveals the owners' chains.
 
     Args:
-        steps: of one life; words that are withheld stay so.
-        now_ms: when the document is made, Unix milliseconds. It changes no event and no id.
-        proof: whose signed entries go along; its steps do not.
+        steps: the events of one history. Withheld payloads stay withheld.
+        now_ms: the document's creation time in Unix milliseconds. It affects no event or event id.
+        proof: a history whose signed entries are embedded. Its own steps are not included.
 
     Raises:
-        RemoteError: steps that do not follow each other.
+        RemoteError: the steps do not form a valid history.
     """
     life: Life | None = None
     events: list[Json] = []
@@ -91,7 +98,7 @@ def _event(step: LifeStep, before: Life, life: Life) -> Json:
 
 
 def _about(step: LifeStep, before: Life, life: Life) -> Json:
-    """Return which thing an event is about, how much of it, and whose it was."""
+    """Return the EPCIS fields that identify an event's item, quantity and owners."""
     kind, amount = step.event.kind, step.event.amount
     match kind:
         case Happened.SPLIT | Happened.SPLIT_OFF | Happened.MERGED | Happened.MERGED_INTO:
@@ -120,7 +127,7 @@ def _about(step: LifeStep, before: Life, life: Life) -> Json:
 
 
 def _things(life: Life, amount: int) -> Json:
-    """Return a thing by its own number where it has one, else as an amount of its kind."""
+    """Return `epcList` for a serialised or single item, and `quantityList` for any other."""
     product = life.product
     if product and (product.serial or (product.unit is Unit.PIECE and life.whole == 1)):
         counted = {} if product.unit is Unit.PIECE else {"passby:amount": amount}
@@ -130,15 +137,15 @@ def _things(life: Life, amount: int) -> Json:
 
 def _quantity(life: Life, uri: str, amount: int) -> Json:
     if life.product is None:
-        return {"epcClass": uri}  # nobody is told in what it is counted
+        return {"epcClass": uri}  # The description is withheld, so the unit is unknown.
     unit = life.product.unit
-    # Without a unit, EPCIS counts pieces.
+    # EPCIS counts pieces if no unit is given.
     counted = {} if unit is Unit.PIECE else {"uom": unit.value}
     return {"epcClass": uri, "quantity": amount, **counted}
 
 
 def _moved(step: LifeStep, before: Life, life: Life) -> Json:
-    """Return what went from one vessel into another, each by the id of its life."""
+    """Return the EPCIS input and output lists for a split or merge, with items named by id."""
     kind, amount, refs = step.event.kind, step.event.amount, step.event.refs
     other = [_quantity(before, named(ref), amount) for ref in refs[:1]]
     own = [_quantity(life, named(before.thing), amount)]
@@ -158,7 +165,10 @@ def _moved(step: LifeStep, before: Life, life: Life) -> Json:
 
 
 def _part(step: LifeStep, life: Life) -> Json:
-    """Return which part was put in or taken out; one without a life of its own by this event."""
+    """Return the EPCIS parent and child for an event that fits or removes a part.
+
+    A part that is not an item itself is identified by the event's id.
+    """
     said = step.said
     part = said.thing if isinstance(said, Detail) else None
     return {
@@ -168,7 +178,7 @@ def _part(step: LifeStep, life: Life) -> Json:
 
 
 def _said(step: LifeStep) -> Json:
-    """Return the words of an event in fields that people and programs can read."""
+    """Return an event's payload as readable EPCIS fields, or nothing if it is withheld."""
     said = step.said
     match said:
         case Product():
@@ -204,26 +214,28 @@ def _time(at_ms: int) -> str:
     return moment.isoformat(timespec="milliseconds") + "Z"
 
 
-# The id of an EPCIS event: a hash of what it says, however it is written.
+# The EPCIS event id: a hash of the event's content that does not depend on its serialisation.
 #
-# It is that of the Core Business Vocabulary 2.0, section 8.9. The fields of the event stand behind
-# each other in a fixed order, as `name=value` without anything between them, and are hashed:
+# It follows the Core Business Vocabulary 2.0, section 8.9. The event's fields are concatenated in a
+# fixed order, as `name=value` without separators, and hashed. Values are normalised first:
 #
-#     times       in UTC, to the millisecond        numbers   without zeros that say nothing
-#     words       of the standard as full URIs      lists     sorted, each member with its name
-#     things      as `gs1_keys.canonical_link`
-#     own fields  `{namespace}name=value`, sorted, last
+#     times        UTC, to the millisecond
+#     numbers      without insignificant zeros
+#     vocabulary   full URIs
+#     lists        sorted, each member with its name
+#     identifiers  as `gs1_keys.canonical_link` returns them
+#     extensions   `{namespace}name=value`, sorted, after all standard fields
 #
-# What the standard's text leaves open is as its authors' own generator has it
-# (github.com/RalphTro/epcis-event-hash-generator, version 1.9.3): the type of a transaction stands
-# before it, and transactions, parties and own fields are sorted together.
+# Where the standard is ambiguous, this follows its authors' reference implementation
+# (github.com/RalphTro/epcis-event-hash-generator, version 1.9.3): a transaction's type precedes the
+# transaction, and transactions, parties and extension fields are sorted together.
 
 _TABLES: Final = tables(__file__)
 
 _CBV: Final = "https://ref.gs1.org/cbv/"
 _VOC: Final = "https://gs1.org/voc/"
 _PREFIXES: Final = {"cbv": _CBV, "gs1": _VOC, "epcis": "https://ref.gs1.org/epcis/"}
-"""What the context of every EPCIS document declares."""
+"""Namespace prefixes that the standard context of every EPCIS document declares."""
 _WORDS: Final = {
     "bizStep": _CBV + "BizStep-",
     "disposition": _CBV + "Disp-",
@@ -236,7 +248,7 @@ _WORDS: Final = {
     "sensorReport type": _VOC,
     "exception": _VOC,
 }
-"""Field whose value can be a bare word -> what it is short for."""
+"""Maps each field whose value may be a bare vocabulary term to the URI prefix that expands it."""
 _OLD_WORDS: Final = {
     "urn:epcglobal:cbv:bizstep:": _CBV + "BizStep-",
     "urn:epcglobal:cbv:disp:": _CBV + "Disp-",
@@ -245,33 +257,34 @@ _OLD_WORDS: Final = {
 }
 _ORDER: Final = _TABLES["order"].split()
 _SORTED: Final = ("bizTransactionList", "sourceList", "destinationList", "ilmd")
-"""They stand among the own fields, in the order of their letters."""
+"""Standard fields that are hashed together with the extension fields, in lexical order."""
 _WITHIN: Final = {part: fields.split() for part, fields in lines_of(_TABLES["within"]).items()}
 _UNNAMED: Final = frozenset({"bizTransaction", "source", "destination"})
-"""Parts whose own name is left out."""
+"""Nested objects whose own field name is left out of the hashed text."""
 _TIMES: Final = frozenset({"eventTime", "time", "startTime", "endTime"})
 _NUMBER: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]{1,2})?")
 _MS: Final = timedelta(milliseconds=1)
 
 
 def event_id(event: Mapping[str, Any], namespaces: Mapping[str, str] | None = None) -> str:
-    """Return the id of an event, `ni:///sha-256;...?ver=CBV2.0`.
+    """Return the CBV 2.0 hash id of an EPCIS event: `ni:///sha-256;...?ver=CBV2.0`.
 
     Args:
-        event: as JSON has it. Its `eventID`, `recordTime` and `errorDeclaration` are not hashed.
-        namespaces: prefixes of own fields -> what they are short for, as the context has them.
+        event: the event as parsed JSON. Its `eventID`, `recordTime` and `errorDeclaration` are not
+            hashed.
+        namespaces: maps the prefixes of extension fields to the URIs in the document's context.
     """
     digest = sha256(hashed_text(event, namespaces).encode("utf-8", "replace")).hexdigest()
     return f"ni:///sha-256;{digest}?ver=CBV2.0"
 
 
 def hashed_text(event: Mapping[str, Any], namespaces: Mapping[str, str] | None = None) -> str:
-    """Return what is hashed; see `event_id`."""
+    """Return the canonical text (pre-hash string) of an event, which `event_id` hashes."""
     return _EventText(namespaces or {}).of_event(event)
 
 
 class _EventText:
-    """Writes the parts of an event as they are hashed."""
+    """Serialises an EPCIS event into the canonical text from which its id is hashed."""
 
     def __init__(self, namespaces: Mapping[str, str]) -> None:
         self._spaces = {**_PREFIXES, **namespaces}
@@ -283,7 +296,7 @@ class _EventText:
         return "".join([*parts, *sorted([*others, *self._own(event)])])
 
     def _field(self, name: str, value: Any) -> str:
-        """Return a field of the standard; empty if nothing stands in it."""
+        """Return the canonical text of a standard field, or "" if the field is empty."""
         if name == "ilmd" and isinstance(value, Mapping):
             within = "".join(sorted(self._own(value)))
             return name + within if within else ""
@@ -297,7 +310,7 @@ class _EventText:
         return self._part(name, value)
 
     def _part(self, name: str, value: Any, within: str = "") -> str:
-        """Return a single value, or a part with fields of its own."""
+        """Return the canonical text of a scalar value or a nested object."""
         if not isinstance(value, Mapping):
             text = self._value(name, value, within)
             return f"{name}={text}" if text else ""
@@ -311,7 +324,7 @@ class _EventText:
         return text if name in _UNNAMED or not text else name + text
 
     def _own(self, fields: Mapping[str, Any]) -> list[str]:
-        """Return fields that are not the standard's, each with the fields in it."""
+        """Return the canonical text of each extension field, including its nested fields."""
         found: list[str] = []
         for name, value in fields.items():
             prefix, colon, local = name.partition(":")
@@ -341,20 +354,20 @@ class _EventText:
         return canonical_link(text) or self._full(text)
 
     def _full(self, text: str) -> str:
-        """Return a URI that is shortened by a declared prefix in full."""
+        """Expand a `prefix:name` URI if its prefix is declared. Other text is unchanged."""
         prefix, colon, local = text.partition(":")
         return self._spaces[prefix] + local if colon and prefix in self._spaces else text
 
 
 def _member(name: str) -> str:
-    """Return what a member of a list is called."""
+    """Return the element name of an EPCIS list field, such as "epc" for "epcList"."""
     if name.endswith(("EPCList", "EPCs")) or name == "epcList":
         return "epc"
     return "quantityElement" if name.lower().endswith("quantitylist") else name[:-4]
 
 
 def _utc(text: str) -> str:
-    """Return a time in UTC to the millisecond, rounded; as it is if it is none."""
+    """Convert an ISO 8601 time to UTC, rounded to the millisecond. Other text is unchanged."""
     try:
         moment = datetime.fromisoformat(text).astimezone(UTC)
         rest = timedelta(microseconds=moment.microsecond % 1000)

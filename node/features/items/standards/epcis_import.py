@@ -1,7 +1,8 @@
-"""Documents of EPCIS 2.0 come in: a life that passby wrote as it was, and things of others.
+"""Import of EPCIS 2.0 documents and of the UNTP credentials that wrap them.
 
-What `epcis_out` has written is the same life again, once it is checked that the events still say
-what its steps say. From anybody else's document the things in it become drafts (`epcis_things`).
+A history written by `epcis_export` is restored exactly, after a check that the EPCIS events still
+match the original events embedded in them. Events written by other programs are turned into item
+drafts by `epcis_items`.
 """
 
 from __future__ import annotations
@@ -40,18 +41,18 @@ from passby.protocol.keys import verify
 from passby.protocol.product_description import Detail
 
 EPCIS_EVENTS_MAX: Final = 20_000
-"""Events of one document: five full lives, or a year of a small workshop."""
+"""Maximum number of events in one document: five full histories, or a small workshop's year."""
 
 
 class EpcisContent(NamedTuple):
-    """What a document holds.
+    """The parsed content of an EPCIS document.
 
     Attributes:
-        steps: the life that passby has written; empty for none.
-        proof: the life with the signed entries that bear it out, which `ledger.thing_history.check`
-            judges; None where none went along.
-        drafts: things of other programs.
-        refused: what is no thing that somebody can have, by the number of its event.
+        steps: the item history that passby exported, or empty if the document has none.
+        proof: that history with the signed entries that prove it, or None if there are none. It is
+            not verified yet: see `ledger.item_provenance.check`.
+        drafts: the items in events that other programs wrote.
+        refused: the events that could not be imported, with their numbers and the reasons.
     """
 
     steps: Sequence[LifeStep]
@@ -61,12 +62,14 @@ class EpcisContent(NamedTuple):
 
 
 def read_epcis(document: Any, zone: tzinfo = UTC) -> EpcisContent:
-    """Return what a document holds: one of events, the answer to a query, or a single event.
+    """Parse an EPCIS document, query result or single event into a history and item drafts.
 
     Args:
-        document: as JSON has it.
-        zone: whose midnight ends a day that is named without a time.
+        document: the parsed JSON.
+        zone: the time zone of dates that have no time.
 
+    Raises:
+        UsageError: the document has no events or too many, or its embedded history is damaged.
     """
     events = _events(document)
     spaces = _namespaces(document)
@@ -115,7 +118,11 @@ def _namespaces(document: Any) -> dict[str, str]:
 
 
 def _life(events: Sequence[Json], spaces: Mapping[str, str]) -> list[LifeStep]:
-    """Return the steps in events that passby has written, the first one first."""
+    """Extract the history embedded in events that passby exported, in history order.
+
+    Raises:
+        UsageError: the history is incomplete, or an event no longer matches its embedded step.
+    """
     try:
         steps = _linked(step for event in events for step in read_steps(from_base64(event[STEP])))
         live(steps)
@@ -144,7 +151,7 @@ def _again(steps: Sequence[LifeStep]) -> list[Json]:
 
 
 def _linked(steps: Iterable[LifeStep]) -> list[LifeStep]:
-    """Return steps in the order of their life: other programs sort events by time."""
+    """Order steps by their hash links, since other programs may have sorted events by time."""
     after = {step.event.prev: step for step in steps}
     found: list[LifeStep] = []
     prev: bytes | None = None
@@ -169,10 +176,10 @@ def _proof(document: Mapping[str, Any], steps: Sequence[LifeStep]) -> ThingHisto
         ) from None
 
 
-# A life that another home has written, told again as the history of a thing here.
+# Importing a history that another node exported, as a copy.
 #
-# The thing gets an id of its own. Two homes that say of one thing that it began with them would
-# prove each other liars; title moves by a trade, and never by a file.
+# The imported item gets a new id. If two people each claimed to be the first owner of one id, their
+# entries would be evidence of copying. Ownership passes only through a trade, never through a file.
 
 _TOLD: Final = frozenset(
     {
@@ -185,14 +192,19 @@ _TOLD: Final = frozenset(
         Happened.FOUND,
     }
 )
-"""What says something of the thing as it is now. Amounts that have left are no longer there."""
+"""Event kinds that are copied on import, because they describe the item's current condition.
+
+Events that removed some of the quantity are dropped, since that part no longer exists.
+"""
 
 
 def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
-    """Return a thing as its life leaves it, with what was done to it.
+    """Return a draft that copies an item's final state and its condition events from a history.
 
-    Strangers' signatures are left out: they are under the id that the thing had.
+    Signatures on events, such as a repairer's, are dropped because they cover the original item id.
 
+    Raises:
+        UsageError: the history is invalid, nothing is left of the item, or it has no description.
     """
     try:
         life = live(steps)
@@ -223,10 +235,11 @@ def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
     )
 
 
-# Credentials of the UN's Transparency Protocol (UNTP): unwrapped, sorted, and their events read.
+# Credentials of the UN Transparency Protocol (UNTP): unwrapping, classifying and reading events.
 #
-# Sources: W3C "Securing Verifiable Credentials using JOSE and COSE", section 3.1; RFC 7515; the
-# traceability events of UNTP 0.3 to 0.6, which follow EPCIS, and the lifecycle events of 0.7.
+# Sources: W3C "Securing Verifiable Credentials using JOSE and COSE", section 3.1, and RFC 7515.
+# Events are the traceability events of UNTP 0.3 to 0.6, which follow EPCIS, and the lifecycle
+# events of UNTP 0.7.
 
 _ENVELOPED: Final = "EnvelopedVerifiableCredential"
 _NO_THINGS: Final = frozenset(
@@ -240,7 +253,10 @@ _MARKS: Final = ("epcisBody", "credentialSubject", "verifiableCredential", "even
 
 
 class Unwrapped(NamedTuple):
-    """A document, what is known of its signature in words, and whether that is broken."""
+    """An unwrapped document, a sentence about its signature, and whether that is invalid.
+
+    `signature` is "" if the document is unsigned.
+    """
 
     document: Any
     signature: str = ""
@@ -252,16 +268,19 @@ def _types(value: Any) -> set[str]:
 
 
 def is_document(found: Any) -> bool:
-    """Tell whether JSON is of EPCIS or UNTP, be it about things or not."""
+    """Return whether a JSON value looks like EPCIS or UNTP, even if it is not about items."""
     known = _NO_THINGS | {_ENVELOPED, "ProductPassport"}
     return any(mark in mapping(found) for mark in _MARKS) or bool(known & _types(found))
 
 
 def unwrapped(document: Any) -> Unwrapped:
-    """Return the credential within a token or an envelope; any other document as it is.
+    """Unwrap the credential in a JWT or an envelope and check its signature.
+
+    Any other document is returned unchanged, with the status of its embedded proof if it has one.
 
     Raises:
-        UsageError: the token is cut off, or the credential is about no thing.
+        UsageError: the token is malformed, there are several credentials, or the credential is
+            about a certificate, company or facility instead of an item.
     """
     inner = listed(mapping(document).get("verifiableCredential"))
     if inner[1:]:
@@ -313,7 +332,7 @@ def _judged(document: Any, key: bytes | None, *, is_right: bool) -> Unwrapped:
 
 
 def broken(document: Any) -> Unwrapped:
-    """Return a document whose signature is not right."""
+    """Return an `Unwrapped` that marks the document's signature as invalid, with a warning."""
     told = _("Its signature is broken: it was changed after it was signed. Do not rely on it.")
     return Unwrapped(document, told, is_broken=True)
 
@@ -324,7 +343,7 @@ _LISTS: Final = {
     **dict.fromkeys(("childEPCList", "childEPCs", "childQuantityList"), "child"),
     **dict.fromkeys(("epcList", "quantityList", "movedProduct", "modifiedProduct"), ""),
 }
-"""Lists of things in an event of UNTP -> their part in it."""
+"""Maps each item list of a UNTP event to the items' role: input, output, child or "" for none."""
 _IN_EPCIS: Final = {
     "input": ("inputEPCList", "inputQuantityList"),
     "output": ("outputEPCList", "outputQuantityList"),
@@ -341,9 +360,13 @@ _FACTS: Final = {
 
 
 def traced_events(document: Any) -> list[Json] | None:
-    """Return the events of UNTP in a document as EPCIS has them; None if it has none."""
+    """Convert a document's UNTP events to EPCIS events. Return None if it has none.
+
+    Raises:
+        UsageError: the events are from a draft of UNTP before version 0.3.
+    """
     found = listed(mapping(document).get("credentialSubject"))
-    if isinstance(mapping(document).get("type"), list):  # in EPCIS it is one word
+    if isinstance(mapping(document).get("type"), list):  # In EPCIS, `type` is a single string.
         found = found or [document]
     events = [one for one in map(mapping, found) if "eventTime" in one or "eventDate" in one]
     if any("eventType" in one for one in events):
@@ -364,7 +387,7 @@ def _event(said: Mapping[str, Any]) -> Json:
         product = {**mapping(one), **mapping(mapping(one).get("product"))}
         uri = product.get("id", product.get("productId", one))
         if isinstance(uri, str):
-            # One id may stand for all of a model.
+            # One id may cover a whole model, so append the batch and serial numbers.
             numbers = [product.get(name) for name in ("batchNumber", "itemNumber")]
             uri = "#".join(map(str, filter(None, (uri, *numbers))))
             described[uri] = {

@@ -1,7 +1,8 @@
-"""The things in an EPCIS document of another program, as drafts of things that somebody has.
+"""Conversion of other programs' EPCIS events into item drafts.
 
-Whatever events name is one draft: a serial number, a batch, a kind. What happened to it becomes
-events of its life where passby knows such; the rest stands in its notes, with the dates.
+Each identifier in the events (a serial number, a batch or a product) becomes one draft. Events that
+have a passby equivalent become events in the draft's history. The others are listed, with their
+dates, in its notes.
 """
 
 from __future__ import annotations
@@ -49,9 +50,12 @@ from passby.protocol.product_description import Detail, Product
 from passby.protocol.units import TO_BASE, Unit, to_base
 
 EARLIER_LINES_MAX: Final = 40
-"""Lines about what happened to a thing before, in its notes: a page."""
+"""Maximum number of lines about unmapped events in an imported item's notes: about a page."""
 EPCIS_THINGS_MAX: Final = 5_000
-"""Things of one document: a container's load. More are an industry's, and nobody's household."""
+"""Maximum number of items imported from one document.
+
+That is about a shipping container's load. Larger documents come from industry, not households.
+"""
 
 _HAPPENED: Final = {
     wording.step: kind
@@ -65,31 +69,31 @@ _HAPPENED: Final = {
         Happened.RECYCLED,
     }
 } | {"destroying": Happened.WASTED, "replacing": Happened.REPAIRED}
-"""Business step -> what has happened by it."""
+"""Maps an EPCIS business step (`bizStep`) to the kind of item event that it becomes."""
 _OF_PARTS: Final = frozenset({Happened.PART_IN, Happened.PART_OUT})
 _NO_THINGS: Final = frozenset({"00", "253", "255", "401", "402", "414", "417", "8017", "8018"})
-"""GS1's keys of parcels, papers, places and people."""
+"""GS1 application identifiers of shipments, documents, places and people, which are not items."""
 _GROUPS: Final = (
     ("inputEPCList", "inputQuantityList", Happened.USED),
     ("outputEPCList", "outputQuantityList", Happened.MADE),
     ("epcList", "quantityList", None),
     ("childEPCs", "childQuantityList", None),
 )
-"""Lists of things in an event, and what it means to stand in them."""
+"""The item lists of an EPCIS event: EPC field, quantity field and the event kind implied."""
 
 
 class _EventThing(NamedTuple):
-    """A thing as an event names it."""
+    """A reference to an item in an EPCIS event: its URI, unit and amount."""
 
     uri: str
     unit: Unit = Unit.PIECE
     amount: int = 1
     is_one: bool = True
-    """Named by itself, and not as so much of a kind."""
+    """Whether the item is identified individually, rather than as a quantity of a product."""
 
 
 class _ThingReport:
-    """What all events together say of one thing."""
+    """The information about one item, accumulated from all events of a document."""
 
     def __init__(self, named: _EventThing) -> None:
         self.named = named
@@ -105,12 +109,12 @@ class _ThingReport:
 def things_in(
     events: Iterable[tuple[int, Json]], document: Any, zone: tzinfo
 ) -> tuple[list[ThingDraft], list[BadThing]]:
-    """Return the things that events are about, and what is none.
+    """Return a draft for each item in the events, and the reasons for any rejected events.
 
     Args:
-        events: each with its number in the document.
-        document: the whole, for the names of products in its header.
-        zone: whose midnight ends a day that is named without a time.
+        events: the EPCIS events, each with its number in the document.
+        document: the whole document, whose header may give product names.
+        zone: the time zone of dates that have no time.
     """
     found: dict[str, _ThingReport] = {}
     refused: list[BadThing] = []
@@ -121,7 +125,7 @@ def things_in(
             if taken_back and not taken_back.isdisjoint(_marks(event)):
                 raise UsageError(
                     "The document itself takes this event back as a mistake."
-                )  # as its other faults
+                )  # reported like any other invalid event
             at_ms = _at_ms(event)
             named = list(_things_of(event))
         except UsageError as error:
@@ -130,7 +134,7 @@ def things_in(
         made = {thing.uri for thing, role in named if role is Happened.MADE}
         for thing, role in dict.fromkeys(named):
             if role is Happened.USED and thing.uri in made:
-                continue  # it was worked on, and is still there
+                continue  # Both input and output: the item was processed, not consumed.
             try:
                 known = found.get(thing.uri) or _begun(thing, len(found))
                 _add(known, event, at_ms, thing, role, zone)
@@ -142,7 +146,7 @@ def things_in(
 
 
 def _marks(event: Json) -> list[str]:
-    """Return by what an event is known when it is sent again as a mistake (EPCIS 2.0, 7.4.1.2)."""
+    """Return the key that matches an event to its error declaration (EPCIS 2.0, 7.4.1.2)."""
     if "eventID" in event:
         return [str(event["eventID"])]
     same = {name: one for name, one in event.items() if name not in _OF_THE_RECORD}
@@ -153,7 +157,7 @@ _OF_THE_RECORD: Final = frozenset({"errorDeclaration", "recordTime"})
 
 
 def _things_of(event: Json) -> Iterator[tuple[_EventThing, Happened | None]]:
-    """Yield the things that an event names, each with what happened to it by its place there."""
+    """Yield the items in an event, each with its role: `USED` input, `MADE` output or None."""
     is_empty = True
     if isinstance(parent := event.get("parentID"), str):
         is_empty = False
@@ -192,7 +196,11 @@ def _quantity(value: Any) -> _EventThing:
 
 
 def _begun(named: _EventThing, count: int) -> _ThingReport:
-    """Return a thing that no event has named before, if it is one that somebody can have."""
+    """Start the record for a newly seen identifier. `count` is the number of items so far.
+
+    Raises:
+        UsageError: the identifier does not denote an item, or the document has too many items.
+    """
     path = link_path(named.uri)
     if path and path[0][0] in _NO_THINGS:
         raise UsageError(
@@ -224,7 +232,7 @@ def _add(
     role: Happened | None,
     zone: tzinfo,
 ) -> None:
-    """Note what an event says of a thing."""
+    """Apply one EPCIS event to the accumulated record of an item."""
     if named.unit is not known.named.unit:
         raise UsageError("This event counts a thing in another unit than the one before.")
     step, action = term(event.get("bizStep")), term(event.get("action"))
@@ -236,7 +244,7 @@ def _add(
         return
     kind = role or _HAPPENED.get(step)
     if kind in _OF_PARTS and event.get("parentID") and named.uri != _uri(event["parentID"]):
-        kind = None  # it is the part, which stays as it was
+        kind = None  # This item is the part, which the event does not change.
     amount = named.amount if kind in LEAVING else 0
     measured = list(_measured(event))
     if kind:
@@ -255,13 +263,13 @@ _BESIDES: Final = (
     *("relatedDocument", "sourceList", "destinationList", "sourceParty", "destinationParty"),
     *("relatedParty", "certificationInfo", "sensorData"),
 )
-"""Places, trade papers and parties, as EPCIS and UNTP call them."""
+"""EPCIS and UNTP fields about places, business documents and parties, kept in the notes."""
 _BESIDES_MAX: Final = 8
-"""Of each of these, the first that are kept: a line in the notes."""
+"""Maximum number of distinct values kept for each context field, to fit one line of the notes."""
 
 
 def _describe(known: _ThingReport, event: Json, *, is_input: bool) -> None:
-    """Note what an event says that its things are, and where and with whom it happened."""
+    """Collect an event's product attributes, recall status, places and parties for an item."""
     for name in _BESIDES:
         if name in event and len(kept := known.besides.setdefault(name, [])) < _BESIDES_MAX:
             kept += [event[name]] * (event[name] not in kept)
@@ -269,7 +277,7 @@ def _describe(known: _ThingReport, event: Json, *, is_input: bool) -> None:
         if _uri(uri) == known.named.uri:
             known.facts |= {name: short_text(one, 120) for name, one in mapping(facts).items()}
     if is_input:
-        return  # batch and dates are those of what was made of it (EPCIS 2.0, 7.3.7)
+        return  # Batch and dates describe the output, not the input (EPCIS 2.0, 7.3.7).
     fields = event.get("ilmd")
     for name, value in (fields if isinstance(fields, Mapping) else event).items():
         if ":" in str(name) and isinstance(value, str | int | float):
@@ -283,7 +291,7 @@ def _describe(known: _ThingReport, event: Json, *, is_input: bool) -> None:
 
 
 def _measured(event: Json) -> Iterator[Detail]:
-    """Yield what sensors have measured: whole numbers, as a life has them."""
+    """Yield an event's sensor readings. Histories hold integers, so other values become text."""
     for element in listed(event.get("sensorElementList")):
         reports = element.get("sensorReport") if isinstance(element, Mapping) else None
         for report in listed(reports):
@@ -301,7 +309,7 @@ def _measured(event: Json) -> Iterator[Detail]:
 
 
 def _names(document: Any) -> dict[str, str]:
-    """Return what the header of a document calls products."""
+    """Return the product names in a document's master data header, by canonical URI."""
     found = document
     for name in ("epcisHeader", "epcisMasterData", "vocabularyList"):
         found = found.get(name) if isinstance(found, Mapping) else None
@@ -378,7 +386,7 @@ def _draft(known: _ThingReport, names: Mapping[str, str], zone: tzinfo) -> Thing
 
 
 def _until_gone(events: Iterable[DraftEvent], amount: int) -> Iterator[DraftEvent]:
-    """Yield events up to the one after which nothing is left."""
+    """Yield events up to and including the one that uses up the last of `amount`."""
     for event in events:
         if amount <= 0:
             return

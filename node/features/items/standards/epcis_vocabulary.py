@@ -1,4 +1,4 @@
-"""What EPCIS 2.0 calls the things that happen in a life, and how one names a thing there."""
+"""EPCIS 2.0 terms for item events, URIs for items, and helpers for imported JSON."""
 
 from __future__ import annotations
 
@@ -20,17 +20,23 @@ _TABLES: Final = tables(__file__)
 
 CONTEXT: Final = "https://ref.gs1.org/standards/epcis/2.0.0/epcis-context.jsonld"
 OWN_FIELDS: Final = "urn:passby:life:"
-"""What `passby:` is short for: fields for what EPCIS has none for."""
+"""Namespace URI of the `passby:` prefix, used for extension fields that EPCIS lacks."""
 MASTER_DATA: Final = "urn:epcglobal:cbv:mda:"
 NAMESPACES: Final = {"passby": OWN_FIELDS, "cbvmda": MASTER_DATA}
 STEP: Final = "passby:step"
-"""The step itself, as bytes in base64url: `protocol.life` reads it."""
+"""Name of the extension field that embeds the original item event, in base64url.
+
+The encoding is that of `protocol.item_events`.
+"""
 DESCRIBED: Final = "passby:described"
-"""In an event that was one of UNTP: what each of its things is, by its URI."""
+"""Name of the field that maps item URIs to product attributes in an event converted from UNTP."""
 
 
 class Wording(NamedTuple):
-    """How an event of a life stands in EPCIS; an empty word is left out."""
+    """The EPCIS event type, action, business step and disposition for a kind of item event.
+
+    Empty values are left out of the exported event.
+    """
 
     event: str
     action: str
@@ -64,28 +70,28 @@ WORDINGS: Final = {
 MEASURES: Final = meanings_of(_TABLES["measures"])
 
 _CODE: Final = re.compile(r"""[!"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}""")
-"""Letters of a batch or serial number in GS1's codes ("character set 82")."""
+"""Matches a valid GS1 batch or serial number: up to 20 characters of "character set 82"."""
 
 
 def is_gs1_text(text: str) -> bool:
-    """Tell whether a batch or serial number can stand in a code or link of GS1."""
+    """Return whether a batch or serial number is valid in a GS1 barcode or link."""
     return _CODE.fullmatch(text) is not None
 
 
 def named(data: bytes) -> str:
-    """Return the URI of what has a SHA-256 for its id (RFC 6920)."""
+    """Return the `ni:` URI (RFC 6920) for a SHA-256 hash, such as an item or entry id."""
     return "ni:///sha-256;" + to_base64(data)
 
 
 def thing_uri(product: Product | None, thing: bytes) -> str:
-    """Return what names one thing: its serial number, where it has one in GS1's form."""
+    """Return the URI of a single item: a GS1 link with GTIN and serial number, or else its id."""
     if product and product.gtin and product.serial and is_gs1_text(product.serial):
         return HOST + path_of([(GTIN, product.gtin.zfill(14)), (SERIAL, product.serial)])
     return named(thing)
 
 
 def kind_uri(product: Product | None, thing: bytes) -> str:
-    """Return what names all things of one kind or batch; the thing itself without a GTIN."""
+    """Return the GS1 link for an item's product and batch, or its id URI if it has no GTIN."""
     if product is None or product.gtin is None:
         return named(thing)
     pairs = [(GTIN, product.gtin.zfill(14))]
@@ -95,23 +101,26 @@ def kind_uri(product: Product | None, thing: bytes) -> str:
 
 
 def to_base64(data: bytes) -> str:
-    """Return bytes as letters that any URI can hold."""
+    """Encode bytes as base64url without padding."""
     return urlsafe_b64encode(data).rstrip(b"=").decode("ascii")
 
 
 def from_base64(text: str) -> bytes:
-    """Return the bytes in `text`, as `to_base64` writes them."""
+    """Decode base64url text, with or without padding."""
     return urlsafe_b64decode(text + "=" * (-len(text) % 4))
 
 
-# Texts and days of other programs, brought into the form in which passby signs and keeps them.
+# Normalising text, numbers and dates from other programs into the forms that passby stores.
 
 _CONTROLS: Final = re.compile("[\x00-\x1f\x7f-\x9f]")
-"""Letters that nobody sees: they steer terminals, or fill fields of a fixed width."""
+"""Matches control characters, which can steer a terminal or pad a fixed-width field."""
 
 
 def short_text(text: object, most: int = 64) -> str:
-    """Return a text in NFC, on one line, and cut to `most` characters; empty if it is none."""
+    """Normalise a string or number to one line of NFC text of at most `most` characters.
+
+    Returns "" for a value of any other type.
+    """
     if not isinstance(text, str | int | float) or isinstance(text, bool):
         return ""
     plain = unicodedata.normalize("NFC", " ".join(_CONTROLS.sub(" ", str(text)).split()))
@@ -119,24 +128,28 @@ def short_text(text: object, most: int = 64) -> str:
 
 
 def listed(value: Any) -> Sequence[Any]:
-    """Return a list as it is, and what stands alone as a list of one; JSON-LD allows both."""
+    """Return a JSON-LD value as a list: a single value is wrapped, and None becomes `[]`."""
     return value if isinstance(value, list) else [] if value is None else [value]
 
 
 def mapping(value: Any) -> Mapping[str, Any]:
-    """Return an object of JSON as it is, and an empty one for anything else."""
+    """Return `value` if it is a JSON object, and an empty mapping otherwise."""
     return value if isinstance(value, Mapping) else {}
 
 
 FIELDS_MAX: Final = 60
-"""Fields of a document that are kept in the notes of a thing, each of up to 600 letters: a page."""
+"""Maximum number of a document's fields kept in an item's notes, each of up to 600 characters."""
 _FIELD_LETTERS: Final = 600
 _FIELD_DEPTH: Final = 5
 _FORMAL: Final = frozenset({"type", "@type", "@context", "idScheme", "schemeID", "schemeId"})
 
 
 def other_fields(said: Mapping[str, Any], taken: Container[str]) -> dict[str, str]:
-    """Return in words what has no field of its own, by its name: "Country of production"."""
+    """Return a document's remaining fields as text for an item's notes.
+
+    Fields named in `taken` and JSON-LD bookkeeping fields are skipped. The keys are readable labels
+    such as "Country of production".
+    """
     found = {
         short_text(_spaced(name)).capitalize(): short_text(_words(value, 0), _FIELD_LETTERS)
         for name, value in said.items()
@@ -157,7 +170,7 @@ def _words(value: Any, depth: int) -> str:
     if not isinstance(value, Mapping):
         return str(value).lower() if isinstance(value, bool) else str(value)
     if "unknown" in (value.get("name"), value.get("countryName")):
-        return ""  # where a schema asks for what nobody knows
+        return ""  # a placeholder for a required but unknown value
     told = [
         words if name in {"name", "id"} else f"{_spaced(name)} {words}"
         for name, one in value.items()
@@ -170,18 +183,18 @@ def _words(value: Any, depth: int) -> str:
 
 
 def last_word(value: object) -> str:
-    """Return a word of a vocabulary without what stands before it in a full URI."""
+    """Return the last segment of a vocabulary URI, such as "shipping". "" for a non-string."""
     return re.split(r"[-:/#]", value)[-1] if isinstance(value, str) else ""
 
 
 def term(value: object) -> str:
-    """Return such a word as it is compared: in small letters, without blanks or a full stop."""
+    """Normalise a vocabulary term or URI for comparison: its last segment, in lower case."""
     text = unicodedata.normalize("NFKC", value) if isinstance(value, str) else ""
     return last_word(text.strip(" .")).casefold()
 
 
 def as_number(value: object) -> float | None:
-    """Return a number, be it written as a text; None for anything else."""
+    """Return a number or numeric string as a finite float, or None for anything else."""
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         return None
     try:
@@ -192,12 +205,18 @@ def as_number(value: object) -> float | None:
 
 
 def day_end_ms(text: object, zone: tzinfo) -> int | None:
-    """Return the last millisecond of a day, or the moment that is named; None if it is neither."""
+    """Parse an ISO 8601 date or time to Unix milliseconds. A date means the end of that day.
+
+    Returns None if the text is invalid or before 1970. `zone` applies if the text has no offset.
+    """
     return _ms(text, time(23, 59, 59, 999_000), zone)
 
 
 def day_start_ms(text: object, zone: tzinfo) -> int | None:
-    """Return the first millisecond of a day, or the moment that is named."""
+    """Parse an ISO 8601 date or time to Unix milliseconds. A date means the start of that day.
+
+    Returns None if the text is invalid or before 1970. `zone` applies if the text has no offset.
+    """
     return _ms(text, time(), zone)
 
 

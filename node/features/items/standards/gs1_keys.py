@@ -1,8 +1,10 @@
-"""GS1's keys of things, places and parties, each as the one link that stands for it.
+"""Canonical links for GS1 identification keys of products, places and parties.
 
-An EPCIS document names the same thing as `urn:epc:id:sgtin:4012345.011111.9876`, or as a Digital
-Link of any host. `canonical_link` returns what both mean: `https://id.gs1.org/01/.../21/9876`.
-Sources: GS1 Digital Link URI Syntax 1.2, sections 4.3 to 4.11; EPC Tag Data Standard 2.0,
+An EPCIS document can identify the same item by an EPC URI such as
+`urn:epc:id:sgtin:4012345.011111.9876`, or by a Digital Link on any host. `canonical_link` maps both
+to `https://id.gs1.org/01/.../21/9876`.
+
+Sources: GS1 Digital Link URI Syntax 1.2, sections 4.3 to 4.11, and EPC Tag Data Standard 2.0,
 section 6.
 """
 
@@ -35,20 +37,20 @@ QUALIFIERS: Final[dict[str, tuple[str, ...]]] = {
     "8017": ("8019",),
     "8018": ("8019",),
 }
-"""Application identifier of a key -> those that may follow it in the path."""
+"""Maps the application identifier of each primary key to the qualifiers that may follow it."""
 SHORT_NAMES: Final = meanings_of(tables(__file__)["short_names"])
 _FINEST: Final = {SERIAL: BATCH, THIRD_PARTY_SERIAL: BATCH}
-"""What names one thing -> what it makes needless."""
+"""Maps each qualifier that identifies a single item to the qualifier that it makes redundant."""
 
 
 class _Scheme(NamedTuple):
-    """How an EPC URI becomes a link: the key's number, its digits, and what its serial is."""
+    """The rule for converting one EPC URI scheme into a Digital Link with the primary key `key`."""
 
     key: str
     digits: int
-    """Of company and reference together; 0: any letters, and no check digit."""
+    """Digits in company prefix plus reference. 0 means free text without a check digit."""
     qualifier: str = ""
-    """Under which the serial stands; empty: it is written behind the key."""
+    """Application identifier for the serial number. If empty, the serial is appended to the key."""
     first: str = ""
 
 
@@ -71,14 +73,15 @@ _SCHEMES: Final = {
     "cpi": _Scheme("8010", 0, "8011"),
 }
 _INDICATED: Final = frozenset({"sgtin", "lgtin", "upui", "itip", "sscc"})
-"""The first digit of their reference stands before the company's."""
+"""EPC schemes in which the first digit of the reference moves in front of the company prefix."""
 _EPC: Final = re.compile(r"urn:epc:(?:id|class|idpat):([a-z]+):([0-9]{6,12})\.(.*)")
 
 
 def canonical_link(uri: str) -> str | None:
-    """Return the one link for what an EPC URI or a Digital Link names; None for any other URI.
+    """Return the canonical Digital Link for an EPC URI or Digital Link, or None for other URIs.
 
-    It names no more than is needed: where there is a serial number, the batch is left out.
+    Redundant qualifiers are dropped: the product variant, and the batch if there is a serial
+    number.
     """
     if uri.startswith("urn:epc:"):
         return _of_epc(uri)
@@ -93,9 +96,10 @@ def canonical_link(uri: str) -> str | None:
 
 
 def link_path(uri: str) -> list[tuple[str, str]] | None:
-    """Return numbers and values in the path of a Digital Link, the key first; None if it is none.
+    """Parse a Digital Link's path into (application identifier, value) pairs, primary key first.
 
-    Words in place of numbers, capitals in them, and a path before the key are read as well.
+    Returns None if `uri` is not a Digital Link. Short names such as "gtin" are accepted in any
+    case, and so is a path prefix before the primary key.
     """
     try:
         parts = urlsplit(uri)
@@ -104,7 +108,7 @@ def link_path(uri: str) -> list[tuple[str, str]] | None:
     if parts.scheme.lower() not in {"http", "https"}:
         return None
     steps = parts.path.rstrip("/").split("/")
-    # The key is the last that can be one: what stands before it is the host's own business.
+    # Use the last segment that can be a primary key. Anything before it is the host's own path.
     for at in range(len(steps) - 2, 0, -2):
         numbers = [SHORT_NAMES.get(step.lower(), step) for step in steps[at::2]]
         if numbers[0] in QUALIFIERS and set(numbers[1:]) <= set(QUALIFIERS[numbers[0]]):
@@ -114,16 +118,16 @@ def link_path(uri: str) -> list[tuple[str, str]] | None:
 
 
 def path_of(pairs: list[tuple[str, str]]) -> str:
-    """Return numbers and values as the path of a Digital Link."""
+    """Build a Digital Link path from (application identifier, value) pairs."""
     return "".join(f"/{number}/{quote(value, safe=_PLAIN)}" for number, value in pairs)
 
 
 _PLAIN: Final = "'-.;=_"
-"""Of the letters that GS1 allows in a code, what needs no % in a path."""
+"""Punctuation that GS1 allows in a value and that needs no percent-encoding in a path."""
 
 
 def _of_epc(uri: str) -> str | None:
-    """Return the link for an EPC URI; None if it is of another kind."""
+    """Convert an EPC URI to a Digital Link, or return None if it is invalid or unsupported."""
     match = _EPC.fullmatch(uri)
     scheme = _SCHEMES.get(match[1]) if match else None
     if match is None or scheme is None:
@@ -150,7 +154,7 @@ def _of_epc(uri: str) -> str | None:
 
 
 def _split(rest: str, name: str, scheme: _Scheme) -> tuple[str, str]:
-    """Return reference and serial of an EPC URI."""
+    """Split the part of an EPC URI after the company prefix into reference and serial number."""
     if scheme.digits:
         reference, _, serial = rest.partition(".")
         return reference, serial
