@@ -64,13 +64,13 @@ def epcis_document(
     life: Life | None = None
     events: list[Json] = []
     for step in steps:
-        before, life = life, live((step,), life)
-        events.append(_event(step, before or life, life))
+        previous, life = life, live((step,), life)
+        events.append(_event(step, previous or life, life))
     document: Json = {
         "@context": [CONTEXT, dict(NAMESPACES)],
         "type": "EPCISDocument",
         "schemaVersion": "2.0",
-        "creationDate": _time(now_ms),
+        "creationDate": _iso_time(now_ms),
         "epcisBody": {"eventList": events},
     }
     if proof is not None:
@@ -78,31 +78,31 @@ def epcis_document(
     return document
 
 
-def _event(step: LifeStep, before: Life, life: Life) -> Json:
+def _event(step: LifeStep, previous: Life, life: Life) -> Json:
     wording = WORDINGS[step.event.kind]
     event: Json = {
         "type": wording.event,
-        "eventTime": _time(step.event.at_ms),
+        "eventTime": _iso_time(step.event.at_ms),
         "eventTimeZoneOffset": "+00:00",
         "action": wording.action,
         "bizStep": wording.step,
         "disposition": wording.disposition,
     }
-    event |= _about(step, before, life)
+    event |= _subject_fields(step, previous, life)
     if step.event.kind is Happened.USED and life.amount == 0:
         event |= {"action": "DELETE", "disposition": "dispensed"}
-    event |= _said(step)
+    event |= _payload_fields(step)
     event[STEP] = to_base64(encode_steps([step]))
     event = {name: value for name, value in event.items() if value not in ("", [], None)}
     return {"eventID": event_id(event, NAMESPACES), **event}
 
 
-def _about(step: LifeStep, before: Life, life: Life) -> Json:
+def _subject_fields(step: LifeStep, previous: Life, life: Life) -> Json:
     """Return the EPCIS fields that identify an event's item, quantity and owners."""
     kind, amount = step.event.kind, step.event.amount
     match kind:
         case Happened.SPLIT | Happened.SPLIT_OFF | Happened.MERGED | Happened.MERGED_INTO:
-            return _moved(step, before, life)
+            return _moved(step, previous, life)
         case Happened.PART_IN | Happened.PART_OUT:
             return _part(step, life)
         case Happened.RECEIVED:
@@ -112,26 +112,26 @@ def _about(step: LifeStep, before: Life, life: Life) -> Json:
                     {"type": "recadv", "bizTransaction": named(ref)}
                     for ref in step.event.refs or (step.id,)
                 ],
-                "sourceList": [{"type": "owning_party", "source": f"{owner}{before.owners}"}],
+                "sourceList": [{"type": "owning_party", "source": f"{owner}{previous.owners}"}],
                 "destinationList": [
                     {"type": "owning_party", "destination": f"{owner}{life.owners}"}
                 ],
             }
         case Happened.HANDED_ON:
-            owner = f"{named(before.thing)}#owner-{before.owners}"
-            return _things(before, amount) | {
+            owner = f"{named(previous.thing)}#owner-{previous.owners}"
+            return _things(previous, amount) | {
                 "sourceList": [{"type": "possessing_party", "source": owner}]
             }
         case _:
-            return _things(before, amount if kind in LEAVING else life.amount)
+            return _things(previous, amount if kind in LEAVING else life.amount)
 
 
 def _things(life: Life, amount: int) -> Json:
     """Return `epcList` for a serialised or single item, and `quantityList` for any other."""
     product = life.product
     if product and (product.serial or (product.unit is Unit.PIECE and life.whole == 1)):
-        counted = {} if product.unit is Unit.PIECE else {"passby:amount": amount}
-        return {"epcList": [thing_uri(product, life.thing)], **counted}
+        amount_field = {} if product.unit is Unit.PIECE else {"passby:amount": amount}
+        return {"epcList": [thing_uri(product, life.thing)], **amount_field}
     return {"quantityList": [_quantity(life, kind_uri(product, life.thing), amount)]}
 
 
@@ -140,27 +140,27 @@ def _quantity(life: Life, uri: str, amount: int) -> Json:
         return {"epcClass": uri}  # The description is withheld, so the unit is unknown.
     unit = life.product.unit
     # EPCIS counts pieces if no unit is given.
-    counted = {} if unit is Unit.PIECE else {"uom": unit.value}
-    return {"epcClass": uri, "quantity": amount, **counted}
+    unit_field = {} if unit is Unit.PIECE else {"uom": unit.value}
+    return {"epcClass": uri, "quantity": amount, **unit_field}
 
 
 def _moved(step: LifeStep, before: Life, life: Life) -> Json:
     """Return the EPCIS input and output lists for a split or merge, with items named by id."""
     kind, amount, refs = step.event.kind, step.event.amount, step.event.refs
-    other = [_quantity(before, named(ref), amount) for ref in refs[:1]]
-    own = [_quantity(life, named(before.thing), amount)]
+    other_side = [_quantity(before, named(ref), amount) for ref in refs[:1]]
+    own_side = [_quantity(life, named(before.thing), amount)]
     match kind:
         case Happened.SPLIT_OFF:
-            sides = own, [_quantity(life, named(life.thing), amount)]
+            sides = own_side, [_quantity(life, named(life.thing), amount)]
         case Happened.MERGED:
-            sides = other, own
+            sides = other_side, own_side
         case _:
-            sides = own, other
-    new = refs[0] if kind is Happened.SPLIT and refs else step.id
+            sides = own_side, other_side
+    transformation_id = refs[0] if kind is Happened.SPLIT and refs else step.id
     return {
         "inputQuantityList": sides[0],
         "outputQuantityList": sides[1],
-        "transformationID": named(new),
+        "transformationID": named(transformation_id),
     }
 
 
@@ -169,47 +169,55 @@ def _part(step: LifeStep, life: Life) -> Json:
 
     A part that is not an item itself is identified by the event's id.
     """
-    said = step.said
-    part = said.thing if isinstance(said, Detail) else None
+    payload = step.said
+    part = payload.thing if isinstance(payload, Detail) else None
     return {
         "parentID": thing_uri(life.product, life.thing),
         "childEPCs": [named(part or step.id)],
     }
 
 
-def _said(step: LifeStep) -> Json:
+def _payload_fields(step: LifeStep) -> Json:
     """Return an event's payload as readable EPCIS fields, or nothing if it is withheld."""
-    said = step.said
-    match said:
+    payload = step.said
+    match payload:
         case Product():
             fields: dict[str, Any] = {
-                "passby:name": said.name,
-                "passby:brand": said.brand,
-                "passby:model": said.model,
-                "cbvmda:lotNumber": said.batch,
-                "cbvmda:bestBeforeDate": _day(said.best_before_ms),
+                "passby:name": payload.name,
+                "passby:brand": payload.brand,
+                "passby:model": payload.model,
+                "cbvmda:lotNumber": payload.batch,
+                "cbvmda:bestBeforeDate": _iso_date(payload.best_before_ms),
             }
             fields = {name: value for name, value in fields.items() if value}
             return {"ilmd": fields} if step.event.kind is Happened.MADE else fields
         case Detail():
-            return {"passby:text": said.text, "passby:what": said.what, **_measured(step, said)}
+            return {
+                "passby:text": payload.text,
+                "passby:what": payload.what,
+                **_sensor_fields(step, payload),
+            }
         case None:
             return {}
 
 
-def _measured(step: LifeStep, said: Detail) -> Json:
-    if step.event.kind is not Happened.MEASURED or said.value is None:
+def _sensor_fields(step: LifeStep, detail: Detail) -> Json:
+    if step.event.kind is not Happened.MEASURED or detail.value is None:
         return {}
-    unit = said.unit or ""
-    report = {"type": MEASURES.get(unit, "passby:measurement"), "value": said.value, "uom": unit}
-    return {"sensorElementList": [{"sensorReport": [{k: v for k, v in report.items() if v != ""}]}]}
+    unit = detail.unit or ""
+    report = {"type": MEASURES.get(unit, "passby:measurement"), "value": detail.value, "uom": unit}
+    return {
+        "sensorElementList": [
+            {"sensorReport": [{name: value for name, value in report.items() if value != ""}]}
+        ]
+    }
 
 
-def _day(at_ms: int | None) -> str | None:
-    return None if at_ms is None else _time(at_ms)[:10]
+def _iso_date(at_ms: int | None) -> str | None:
+    return None if at_ms is None else _iso_time(at_ms)[:10]
 
 
-def _time(at_ms: int) -> str:
+def _iso_time(at_ms: int) -> str:
     moment = from_ms(min(at_ms, _LAST_MS), UTC).replace(tzinfo=None)
     return moment.isoformat(timespec="milliseconds") + "Z"
 
@@ -236,7 +244,7 @@ _CBV: Final = "https://ref.gs1.org/cbv/"
 _VOC: Final = "https://gs1.org/voc/"
 _PREFIXES: Final = {"cbv": _CBV, "gs1": _VOC, "epcis": "https://ref.gs1.org/epcis/"}
 """Namespace prefixes that the standard context of every EPCIS document declares."""
-_WORDS: Final = {
+_TERM_PREFIXES: Final = {
     "bizStep": _CBV + "BizStep-",
     "disposition": _CBV + "Disp-",
     "set": _CBV + "Disp-",
@@ -249,19 +257,21 @@ _WORDS: Final = {
     "exception": _VOC,
 }
 """Maps each field whose value may be a bare vocabulary term to the URI prefix that expands it."""
-_OLD_WORDS: Final = {
+_LEGACY_TERM_PREFIXES: Final = {
     "urn:epcglobal:cbv:bizstep:": _CBV + "BizStep-",
     "urn:epcglobal:cbv:disp:": _CBV + "Disp-",
     "urn:epcglobal:cbv:btt:": _CBV + "BTT-",
     "urn:epcglobal:cbv:sdt:": _CBV + "SDT-",
 }
-_ORDER: Final = _TABLES["order"].split()
-_SORTED: Final = ("bizTransactionList", "sourceList", "destinationList", "ilmd")
+_FIELD_ORDER: Final = _TABLES["order"].split()
+_SORTED_WITH_EXTENSIONS: Final = ("bizTransactionList", "sourceList", "destinationList", "ilmd")
 """Standard fields that are hashed together with the extension fields, in lexical order."""
-_WITHIN: Final = {part: fields.split() for part, fields in lines_of(_TABLES["within"]).items()}
+_NESTED_FIELD_ORDER: Final = {
+    part: fields.split() for part, fields in lines_of(_TABLES["within"]).items()
+}
 _UNNAMED: Final = frozenset({"bizTransaction", "source", "destination"})
 """Nested objects whose own field name is left out of the hashed text."""
-_TIMES: Final = frozenset({"eventTime", "time", "startTime", "endTime"})
+_TIME_FIELDS: Final = frozenset({"eventTime", "time", "startTime", "endTime"})
 _NUMBER: Final = re.compile(r"[+-]?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]{1,2})?")
 _MS: Final = timedelta(milliseconds=1)
 
@@ -287,91 +297,101 @@ class _EventText:
     """Serialises an EPCIS event into the canonical text from which its id is hashed."""
 
     def __init__(self, namespaces: Mapping[str, str]) -> None:
-        self._spaces = {**_PREFIXES, **namespaces}
+        self._namespaces = {**_PREFIXES, **namespaces}
 
     def of_event(self, event: Mapping[str, Any]) -> str:
-        parts = [f"eventType={self._full(str(event.get('type', '')))}"]
-        parts += [self._field(name, event[name]) for name in _ORDER if name in event]
-        others = [self._field(name, event[name]) for name in _SORTED if name in event]
+        parts = [f"eventType={self._expand(str(event.get('type', '')))}"]
+        parts += [self._field(name, event[name]) for name in _FIELD_ORDER if name in event]
+        others = [
+            self._field(name, event[name]) for name in _SORTED_WITH_EXTENSIONS if name in event
+        ]
         return "".join([*parts, *sorted([*others, *self._own(event)])])
 
     def _field(self, name: str, value: Any) -> str:
         """Return the canonical text of a standard field, or "" if the field is empty."""
         if name == "ilmd" and isinstance(value, Mapping):
-            within = "".join(sorted(self._own(value)))
-            return name + within if within else ""
+            content = "".join(sorted(self._own(value)))
+            return name + content if content else ""
         if name.endswith(("List", "EPCs")):
-            member = _member(name)
+            member = _element_name(name)
             members = value if isinstance(value, list) else [value]
-            within = "".join(sorted(self._part(member, one) for one in members))
-            return name + within if within else ""
+            content = "".join(sorted(self._part(member, element) for element in members))
+            return name + content if content else ""
         if isinstance(value, list):
-            return "".join(sorted(self._part(name, one) for one in value))
+            return "".join(sorted(self._part(name, element) for element in value))
         return self._part(name, value)
 
-    def _part(self, name: str, value: Any, within: str = "") -> str:
+    def _part(self, name: str, value: Any, parent: str = "") -> str:
         """Return the canonical text of a scalar value or a nested object."""
         if not isinstance(value, Mapping):
-            text = self._value(name, value, within)
+            text = self._value(name, value, parent)
             return f"{name}={text}" if text else ""
-        order = _WITHIN.get(name, ())
-        found: list[str] = []
+        order = _NESTED_FIELD_ORDER.get(name, ())
+        parts: list[str] = []
         for field in order:
-            held = value.get(field)
-            members = held if isinstance(held, list) else [] if held is None else [held]
-            found += sorted(self._part(field, one, name) for one in members)
-        text = "".join([*found, *sorted(self._own(value))])
+            field_value = value.get(field)
+            members = (
+                field_value
+                if isinstance(field_value, list)
+                else []
+                if field_value is None
+                else [field_value]
+            )
+            parts += sorted(self._part(field, member, name) for member in members)
+        text = "".join([*parts, *sorted(self._own(value))])
         return text if name in _UNNAMED or not text else name + text
 
     def _own(self, fields: Mapping[str, Any]) -> list[str]:
         """Return the canonical text of each extension field, including its nested fields."""
-        found: list[str] = []
+        parts: list[str] = []
         for name, value in fields.items():
             prefix, colon, local = name.partition(":")
             if not colon or name == "rdfs:comment":
                 continue
-            full = f"{{{self._spaces[prefix]}}}{local}" if prefix in self._spaces else name
-            for one in value if isinstance(value, list) else [value]:
-                if isinstance(one, Mapping):
-                    found.append(full + "".join(sorted(self._own(one))))
+            expanded_name = (
+                f"{{{self._namespaces[prefix]}}}{local}" if prefix in self._namespaces else name
+            )
+            for element in value if isinstance(value, list) else [value]:
+                if isinstance(element, Mapping):
+                    parts.append(expanded_name + "".join(sorted(self._own(element))))
                 else:
-                    text = self._value(name, one)
-                    found.append(f"{full}={text}" if text else full)
-        return found
+                    text = self._value(name, element)
+                    parts.append(f"{expanded_name}={text}" if text else expanded_name)
+        return parts
 
-    def _value(self, name: str, value: Any, within: str = "") -> str:
+    def _value(self, name: str, value: Any, parent: str = "") -> str:
         text = ("" if value is None else str(value)).strip()
-        if name in _TIMES:
-            return _utc(text)
-        word = _WORDS.get(f"{within} {name}") or _WORDS.get(name)
-        if word and text and ":" not in text:
-            return word + text
-        for old, new in _OLD_WORDS.items():
+        if name in _TIME_FIELDS:
+            return _normalise_time(text)
+        uri_prefix = _TERM_PREFIXES.get(f"{parent} {name}") or _TERM_PREFIXES.get(name)
+        if uri_prefix and text and ":" not in text:
+            return uri_prefix + text
+        for old, new in _LEGACY_TERM_PREFIXES.items():
             text = text.replace(old, new)
         if _NUMBER.fullmatch(text):
             number = float(text)
             return str(int(number) if number.is_integer() else number)
-        return canonical_link(text) or self._full(text)
+        return canonical_link(text) or self._expand(text)
 
-    def _full(self, text: str) -> str:
+    def _expand(self, text: str) -> str:
         """Expand a `prefix:name` URI if its prefix is declared. Other text is unchanged."""
         prefix, colon, local = text.partition(":")
-        return self._spaces[prefix] + local if colon and prefix in self._spaces else text
+        return self._namespaces[prefix] + local if colon and prefix in self._namespaces else text
 
 
-def _member(name: str) -> str:
+def _element_name(name: str) -> str:
     """Return the element name of an EPCIS list field, such as "epc" for "epcList"."""
     if name.endswith(("EPCList", "EPCs")) or name == "epcList":
         return "epc"
     return "quantityElement" if name.lower().endswith("quantitylist") else name[:-4]
 
 
-def _utc(text: str) -> str:
+def _normalise_time(text: str) -> str:
     """Convert an ISO 8601 time to UTC, rounded to the millisecond. Other text is unchanged."""
     try:
         moment = datetime.fromisoformat(text).astimezone(UTC)
-        rest = timedelta(microseconds=moment.microsecond % 1000)
-        moment += _MS - rest if rest * 2 >= _MS else -rest
+        remainder = timedelta(microseconds=moment.microsecond % 1000)
+        moment += _MS - remainder if remainder * 2 >= _MS else -remainder
     except (ValueError, OverflowError):
         return text
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")

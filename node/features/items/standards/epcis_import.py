@@ -71,69 +71,71 @@ def read_epcis(document: Any, zone: tzinfo = UTC) -> EpcisContent:
     Raises:
         UsageError: the document has no events or too many, or its embedded history is damaged.
     """
-    events = _events(document)
-    spaces = _namespaces(document)
-    own = [event for event in events if isinstance(event.get(STEP), str)]
-    steps = _life(own, spaces) if own else []
-    others = [(number, event) for number, event in enumerate(events, 1) if STEP not in event]
-    drafts, refused = things_in(others, document, zone)
-    return EpcisContent(steps, _proof(document, steps) if own else None, drafts, refused)
+    events = _event_list(document)
+    namespaces = _namespaces(document)
+    exported = [event for event in events if isinstance(event.get(STEP), str)]
+    steps = _embedded_history(exported, namespaces) if exported else []
+    foreign = [(number, event) for number, event in enumerate(events, 1) if STEP not in event]
+    drafts, refused = things_in(foreign, document, zone)
+    return EpcisContent(steps, _read_proof(document, steps) if exported else None, drafts, refused)
 
 
-def _events(document: Any) -> list[Json]:
-    found = document
+def _event_list(document: Any) -> list[Json]:
+    events = document
     if isinstance(document, Mapping) and "epcisBody" in document:
-        found = document["epcisBody"]
+        events = document["epcisBody"]
         for name in ("queryResults", "resultsBody"):
-            found = found.get(name, found) if isinstance(found, Mapping) else found
-        if isinstance(found, Mapping):
-            found = found.get("eventList", found.get("event"))
-    found = traced_events(document) or found
-    if isinstance(found, Mapping) and str(found.get("type", "")).endswith("Event"):
-        found = [found]
-    if not isinstance(found, list) or not all(isinstance(event, dict) for event in found):
+            events = events.get(name, events) if isinstance(events, Mapping) else events
+        if isinstance(events, Mapping):
+            events = events.get("eventList", events.get("event"))
+    events = traced_events(document) or events
+    if isinstance(events, Mapping) and str(events.get("type", "")).endswith("Event"):
+        events = [events]
+    if not isinstance(events, list) or not all(isinstance(event, dict) for event in events):
         raise UsageError(
             "This is no EPCIS document: it has no list of events.",
             "passby reads those of version 2.0 in JSON. Ask for that form where you got it.",
         )
-    if len(found) > EPCIS_EVENTS_MAX:
+    if len(events) > EPCIS_EVENTS_MAX:
         raise UsageError(
             _(
                 "This document has {count} events; at most {most} are read.",
-                count=len(found),
+                count=len(events),
                 most=EPCIS_EVENTS_MAX,
             ),
             "Divide it into several files.",
         )
-    return found
+    return events
 
 
 def _namespaces(document: Any) -> dict[str, str]:
     context = document.get("@context", []) if isinstance(document, Mapping) else []
-    spaces: dict[str, str] = {}
+    namespaces: dict[str, str] = {}
     for part in context if isinstance(context, list) else [context]:
         if isinstance(part, Mapping):
-            spaces |= {name: full for name, full in part.items() if isinstance(full, str)}
-    return spaces
+            namespaces |= {name: uri for name, uri in part.items() if isinstance(uri, str)}
+    return namespaces
 
 
-def _life(events: Sequence[Json], spaces: Mapping[str, str]) -> list[LifeStep]:
+def _embedded_history(events: Sequence[Json], namespaces: Mapping[str, str]) -> list[LifeStep]:
     """Extract the history embedded in events that passby exported, in history order.
 
     Raises:
         UsageError: the history is incomplete, or an event no longer matches its embedded step.
     """
     try:
-        steps = _linked(step for event in events for step in read_steps(from_base64(event[STEP])))
+        steps = _in_link_order(
+            step for event in events for step in read_steps(from_base64(event[STEP]))
+        )
         live(steps)
-        said = {event[STEP]: event["eventID"] for event in _again(steps)}
+        expected_ids = {event[STEP]: event["eventID"] for event in _reexported_events(steps)}
     except (RemoteError, ValueError):
         raise UsageError(
             "The history in this document is not whole: part of it is missing or was changed.",
             "Export it again where it comes from.",
         ) from None
     for number, event in enumerate(events, 1):
-        if event_id(event, spaces) != said[event[STEP]]:
+        if event_id(event, namespaces) != expected_ids[event[STEP]]:
             raise UsageError(
                 _(
                     "Event {number} says something else than the history that it belongs to:"
@@ -145,25 +147,25 @@ def _life(events: Sequence[Json], spaces: Mapping[str, str]) -> list[LifeStep]:
     return steps
 
 
-def _again(steps: Sequence[LifeStep]) -> list[Json]:
+def _reexported_events(steps: Sequence[LifeStep]) -> list[Json]:
     events: list[Json] = epcis_document(steps, 0)["epcisBody"]["eventList"]
     return events
 
 
-def _linked(steps: Iterable[LifeStep]) -> list[LifeStep]:
+def _in_link_order(steps: Iterable[LifeStep]) -> list[LifeStep]:
     """Order steps by their hash links, since other programs may have sorted events by time."""
-    after = {step.event.prev: step for step in steps}
-    found: list[LifeStep] = []
+    by_prev = {step.event.prev: step for step in steps}
+    ordered: list[LifeStep] = []
     prev: bytes | None = None
-    while (step := after.pop(prev, None)) is not None:
-        found.append(step)
+    while (step := by_prev.pop(prev, None)) is not None:
+        ordered.append(step)
         prev = step.id
-    if after:
+    if by_prev:
         raise ValueError("steps of another life")
-    return found
+    return ordered
 
 
-def _proof(document: Mapping[str, Any], steps: Sequence[LifeStep]) -> ThingHistory | None:
+def _read_proof(document: Mapping[str, Any], steps: Sequence[LifeStep]) -> ThingHistory | None:
     proof = document.get(PROOF)
     if proof is None:
         return None
@@ -181,7 +183,7 @@ def _proof(document: Mapping[str, Any], steps: Sequence[LifeStep]) -> ThingHisto
 # The imported item gets a new id. If two people each claimed to be the first owner of one id, their
 # entries would be evidence of copying. Ownership passes only through a trade, never through a file.
 
-_TOLD: Final = frozenset(
+_COPIED_KINDS: Final = frozenset(
     {
         Happened.OPENED,
         Happened.MEASURED,
@@ -216,9 +218,9 @@ def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
         raise UsageError("Its owner does not say what this thing is.")
     events = []
     for step in steps:
-        if step.event.kind in _TOLD:
-            said = step.said
-            detail = replace(said, signed=None) if isinstance(said, Detail) else Detail()
+        if step.event.kind in _COPIED_KINDS:
+            payload = step.said
+            detail = replace(payload, signed=None) if isinstance(payload, Detail) else Detail()
             events.append(DraftEvent(kind=step.event.kind, at_ms=step.event.at_ms, detail=detail))
     return ThingDraft(
         product=life.product,
@@ -242,14 +244,20 @@ def draft_of(steps: Sequence[LifeStep]) -> ThingDraft:
 # events of UNTP 0.7.
 
 _ENVELOPED: Final = "EnvelopedVerifiableCredential"
-_NO_THINGS: Final = frozenset(
+_NON_ITEM_TYPES: Final = frozenset(
     {
         *("ConformityAttestation", "DigitalConformityCredential", "ConformitySchemeVocabulary"),
         *("Facility", "FacilityRecord", "DigitalFacilityRecord"),
         *("Party", "RegisteredIdentity", "DigitalIdentityAnchor"),
     }
 )
-_MARKS: Final = ("epcisBody", "credentialSubject", "verifiableCredential", "eventTime", "eventDate")
+_DOCUMENT_MARKERS: Final = (
+    "epcisBody",
+    "credentialSubject",
+    "verifiableCredential",
+    "eventTime",
+    "eventDate",
+)
 
 
 class Unwrapped(NamedTuple):
@@ -269,8 +277,8 @@ def _types(value: Any) -> set[str]:
 
 def is_document(found: Any) -> bool:
     """Return whether a JSON value looks like EPCIS or UNTP, even if it is not about items."""
-    known = _NO_THINGS | {_ENVELOPED, "ProductPassport"}
-    return any(mark in mapping(found) for mark in _MARKS) or bool(known & _types(found))
+    known = _NON_ITEM_TYPES | {_ENVELOPED, "ProductPassport"}
+    return any(mark in mapping(found) for mark in _DOCUMENT_MARKERS) or bool(known & _types(found))
 
 
 def unwrapped(document: Any) -> Unwrapped:
@@ -282,48 +290,52 @@ def unwrapped(document: Any) -> Unwrapped:
         UsageError: the token is malformed, there are several credentials, or the credential is
             about a certificate, company or facility instead of an item.
     """
-    inner = listed(mapping(document).get("verifiableCredential"))
-    if inner[1:]:
+    credentials = listed(mapping(document).get("verifiableCredential"))
+    if credentials[1:]:
         raise UsageError("This file holds several credentials.", "Import them one by one.")
-    document = inner[0] if inner else document
+    document = credentials[0] if credentials else document
     if _ENVELOPED in _types(document):
         document = str(document.get("id")).partition(",")[2]
-    found = _of_token(document) if isinstance(document, str) else _with_proof(document)
-    subject = mapping(found.document).get("credentialSubject")
-    if kinds := _NO_THINGS & (_types(found.document) | _types(subject)):
+    result = _unwrap_jwt(document) if isinstance(document, str) else _check_embedded_proof(document)
+    subject = mapping(result.document).get("credentialSubject")
+    if unsupported := _NON_ITEM_TYPES & (_types(result.document) | _types(subject)):
         raise UsageError(
             _(
                 "This is about a certificate, a company or a factory ({kind}), and no thing.",
-                kind=min(kinds),
+                kind=min(unsupported),
             ),
             "Ask for the passport of the product.",
         )
-    return found
+    return result
 
 
-def _with_proof(document: Any) -> Unwrapped:
+def _check_embedded_proof(document: Any) -> Unwrapped:
     proof = mapping(document).get("proof")
     if proof is None:
         return Unwrapped(document)
     is_known = mapping(proof).get("cryptosuite") == "eddsa-jcs-2022"
     key = key_of(mapping(proof).get("verificationMethod")) if is_known else None
-    return _judged(document, key, is_right=proven_by(document) is not None)
+    return _with_signature_status(document, key, is_right=proven_by(document) is not None)
 
 
-def _of_token(token: str) -> Unwrapped:
+def _unwrap_jwt(token: str) -> Unwrapped:
     try:
-        head, body, signature = token.strip().split(".")
-        header, said = (mapping(json.loads(from_base64(part))) for part in (head, body))
-        signed = from_base64(signature) + f"{head}.{body}".encode()
+        header_text, claims_text, signature = token.strip().split(".")
+        header, claims = (
+            mapping(json.loads(from_base64(part))) for part in (header_text, claims_text)
+        )
+        signed = from_base64(signature) + f"{header_text}.{claims_text}".encode()
     except (ValueError, RecursionError):
         raise UsageError(
             "The token in this file is cut off, or is none.", "Get it again where it comes from."
         ) from None
     key = key_of(header.get("kid")) if header.get("alg") in ("EdDSA", "Ed25519") else None
-    return _judged(said.get("vc", said), key, is_right=key is not None and verify(key, signed))
+    return _with_signature_status(
+        claims.get("vc", claims), key, is_right=key is not None and verify(key, signed)
+    )
 
 
-def _judged(document: Any, key: bytes | None, *, is_right: bool) -> Unwrapped:
+def _with_signature_status(document: Any, key: bytes | None, *, is_right: bool) -> Unwrapped:
     if key is None:
         return Unwrapped(document, _("It has a signature that passby cannot check."))
     if is_right:
@@ -333,24 +345,24 @@ def _judged(document: Any, key: bytes | None, *, is_right: bool) -> Unwrapped:
 
 def broken(document: Any) -> Unwrapped:
     """Return an `Unwrapped` that marks the document's signature as invalid, with a warning."""
-    told = _("Its signature is broken: it was changed after it was signed. Do not rely on it.")
-    return Unwrapped(document, told, is_broken=True)
+    warning = _("Its signature is broken: it was changed after it was signed. Do not rely on it.")
+    return Unwrapped(document, warning, is_broken=True)
 
 
-_LISTS: Final = {
+_UNTP_LIST_ROLES: Final = {
     **dict.fromkeys(("inputEPCList", "inputQuantityList", "inputProduct"), "input"),
     **dict.fromkeys(("outputEPCList", "outputQuantityList", "outputProduct"), "output"),
     **dict.fromkeys(("childEPCList", "childEPCs", "childQuantityList"), "child"),
     **dict.fromkeys(("epcList", "quantityList", "movedProduct", "modifiedProduct"), ""),
 }
 """Maps each item list of a UNTP event to the items' role: input, output, child or "" for none."""
-_IN_EPCIS: Final = {
+_EPCIS_LISTS_BY_ROLE: Final = {
     "input": ("inputEPCList", "inputQuantityList"),
     "output": ("outputEPCList", "outputQuantityList"),
     "child": ("childEPCs", "childQuantityList"),
     "": ("epcList", "quantityList"),
 }
-_FACTS: Final = {
+_UNTP_PRODUCT_FIELDS: Final = {
     "name": "name",
     "productName": "name",
     "modelNumber": "model",
@@ -365,47 +377,57 @@ def traced_events(document: Any) -> list[Json] | None:
     Raises:
         UsageError: the events are from a draft of UNTP before version 0.3.
     """
-    found = listed(mapping(document).get("credentialSubject"))
+    subjects = listed(mapping(document).get("credentialSubject"))
     if isinstance(mapping(document).get("type"), list):  # In EPCIS, `type` is a single string.
-        found = found or [document]
-    events = [one for one in map(mapping, found) if "eventTime" in one or "eventDate" in one]
-    if any("eventType" in one for one in events):
+        subjects = subjects or [document]
+    events = [
+        subject
+        for subject in map(mapping, subjects)
+        if "eventTime" in subject or "eventDate" in subject
+    ]
+    if any("eventType" in subject for subject in events):
         raise UsageError(
             "These events are of an early draft of UNTP.", "passby reads version 0.3 and later."
         )
-    return [_event(one) for one in events] or None
+    return [_untp_to_epcis(subject) for subject in events] or None
 
 
-def _event(said: Mapping[str, Any]) -> Json:
-    event = {name: value for name, value in said.items() if name not in _LISTS}
-    event.setdefault("eventTime", said.get("eventDate"))
+def _untp_to_epcis(untp_event: Mapping[str, Any]) -> Json:
+    event = {name: value for name, value in untp_event.items() if name not in _UNTP_LIST_ROLES}
+    event.setdefault("eventTime", untp_event.get("eventDate"))
     event.setdefault("eventTimeZoneOffset", "+00:00")
-    event.setdefault("bizStep", mapping(said.get("activityType")).get("code"))
+    event.setdefault("bizStep", mapping(untp_event.get("activityType")).get("code"))
     described: dict[str, Json] = {}
 
-    def uri_of(one: Any) -> Any:
-        product = {**mapping(one), **mapping(mapping(one).get("product"))}
-        uri = product.get("id", product.get("productId", one))
+    def uri_of(element: Any) -> Any:
+        product = {**mapping(element), **mapping(mapping(element).get("product"))}
+        uri = product.get("id", product.get("productId", element))
         if isinstance(uri, str):
             # One id may cover a whole model, so append the batch and serial numbers.
             numbers = [product.get(name) for name in ("batchNumber", "itemNumber")]
             uri = "#".join(map(str, filter(None, (uri, *numbers))))
             described[uri] = {
-                fact: product[name] for name, fact in _FACTS.items() if name in product
+                fact: product[name]
+                for name, fact in _UNTP_PRODUCT_FIELDS.items()
+                if name in product
             }
         return uri
 
-    if "parentEPC" in said:
-        event["parentID"] = uri_of(said["parentEPC"])
-    for name, part in _LISTS.items():
-        things, amounts = _IN_EPCIS[part]
-        for one in listed(said.get(name)):
-            much = mapping(one).get("quantity")
-            if much is None or "itemNumber" in mapping(one.get("product")):
-                event.setdefault(things, []).append(uri_of(one))
+    if "parentEPC" in untp_event:
+        event["parentID"] = uri_of(untp_event["parentEPC"])
+    for name, role in _UNTP_LIST_ROLES.items():
+        epc_field, quantity_field = _EPCIS_LISTS_BY_ROLE[role]
+        for element in listed(untp_event.get(name)):
+            quantity = mapping(element).get("quantity")
+            if quantity is None or "itemNumber" in mapping(element.get("product")):
+                event.setdefault(epc_field, []).append(uri_of(element))
                 continue
-            much = mapping(much) or {"value": much, "unit": one.get("uom")}
-            event.setdefault(amounts, []).append(
-                {"epcClass": uri_of(one), "quantity": much.get("value"), "uom": much.get("unit")}
+            quantity = mapping(quantity) or {"value": quantity, "unit": element.get("uom")}
+            event.setdefault(quantity_field, []).append(
+                {
+                    "epcClass": uri_of(element),
+                    "quantity": quantity.get("value"),
+                    "uom": quantity.get("unit"),
+                }
             )
     return event | {DESCRIBED: described}

@@ -57,7 +57,7 @@ EPCIS_THINGS_MAX: Final = 5_000
 That is about a shipping container's load. Larger documents come from industry, not households.
 """
 
-_HAPPENED: Final = {
+_KIND_BY_BIZ_STEP: Final = {
     wording.step: kind
     for kind, wording in WORDINGS.items()
     if kind
@@ -70,10 +70,10 @@ _HAPPENED: Final = {
     }
 } | {"destroying": Happened.WASTED, "replacing": Happened.REPAIRED}
 """Maps an EPCIS business step (`bizStep`) to the kind of item event that it becomes."""
-_OF_PARTS: Final = frozenset({Happened.PART_IN, Happened.PART_OUT})
-_NO_THINGS: Final = frozenset({"00", "253", "255", "401", "402", "414", "417", "8017", "8018"})
+_PART_KINDS: Final = frozenset({Happened.PART_IN, Happened.PART_OUT})
+_NON_ITEM_KEYS: Final = frozenset({"00", "253", "255", "401", "402", "414", "417", "8017", "8018"})
 """GS1 application identifiers of shipments, documents, places and people, which are not items."""
-_GROUPS: Final = (
+_ITEM_LISTS: Final = (
     ("inputEPCList", "inputQuantityList", Happened.USED),
     ("outputEPCList", "outputQuantityList", Happened.MADE),
     ("epcList", "quantityList", None),
@@ -82,7 +82,7 @@ _GROUPS: Final = (
 """The item lists of an EPCIS event: EPC field, quantity field and the event kind implied."""
 
 
-class _EventThing(NamedTuple):
+class _ItemReference(NamedTuple):
     """A reference to an item in an EPCIS event: its URI, unit and amount."""
 
     uri: str
@@ -92,10 +92,10 @@ class _EventThing(NamedTuple):
     """Whether the item is identified individually, rather than as a quantity of a product."""
 
 
-class _ThingReport:
+class _ItemReport:
     """The information about one item, accumulated from all events of a document."""
 
-    def __init__(self, named: _EventThing) -> None:
+    def __init__(self, named: _ItemReference) -> None:
         self.named = named
         self.amount = 0
         self.begun_ms: int | None = None
@@ -116,57 +116,62 @@ def things_in(
         document: the whole document, whose header may give product names.
         zone: the time zone of dates that have no time.
     """
-    found: dict[str, _ThingReport] = {}
+    reports: dict[str, _ItemReport] = {}
     refused: list[BadThing] = []
     events = list(events)
-    taken_back = {mark for _, one in events if "errorDeclaration" in one for mark in _marks(one)}
+    retracted = {
+        key
+        for _, declaration in events
+        if "errorDeclaration" in declaration
+        for key in _event_keys(declaration)
+    }
     for number, event in events:
         try:
-            if taken_back and not taken_back.isdisjoint(_marks(event)):
+            if retracted and not retracted.isdisjoint(_event_keys(event)):
                 raise UsageError(
                     "The document itself takes this event back as a mistake."
                 )  # reported like any other invalid event
             at_ms = _at_ms(event)
-            named = list(_things_of(event))
+            references = list(_items_in_event(event))
         except UsageError as error:
             refused.append(BadThing(line=number, reason=error.message))
             continue
-        made = {thing.uri for thing, role in named if role is Happened.MADE}
-        for thing, role in dict.fromkeys(named):
-            if role is Happened.USED and thing.uri in made:
+        output_uris = {reference.uri for reference, role in references if role is Happened.MADE}
+        for reference, role in dict.fromkeys(references):
+            if role is Happened.USED and reference.uri in output_uris:
                 continue  # Both input and output: the item was processed, not consumed.
             try:
-                known = found.get(thing.uri) or _begun(thing, len(found))
-                _add(known, event, at_ms, thing, role, zone)
-                found[thing.uri] = known
+                report = reports.get(reference.uri) or _new_report(reference, len(reports))
+                _apply_event(report, event, at_ms, reference, role, zone)
+                reports[reference.uri] = report
             except UsageError as error:
                 refused.append(BadThing(line=number, reason=error.message))
-    names = _names(document)
-    return [_draft(known, names, zone) for known in found.values()], refused
+    names = _product_names(document)
+    return [_draft(report, names, zone) for report in reports.values()], refused
 
 
-def _marks(event: Json) -> list[str]:
+def _event_keys(event: Json) -> list[str]:
     """Return the key that matches an event to its error declaration (EPCIS 2.0, 7.4.1.2)."""
     if "eventID" in event:
         return [str(event["eventID"])]
-    same = {name: one for name, one in event.items() if name not in _OF_THE_RECORD}
-    return [json.dumps(same, sort_keys=True)]
+    content = {name: value for name, value in event.items() if name not in _RECORD_METADATA}
+    return [json.dumps(content, sort_keys=True)]
 
 
-_OF_THE_RECORD: Final = frozenset({"errorDeclaration", "recordTime"})
+_RECORD_METADATA: Final = frozenset({"errorDeclaration", "recordTime"})
 
 
-def _things_of(event: Json) -> Iterator[tuple[_EventThing, Happened | None]]:
+def _items_in_event(event: Json) -> Iterator[tuple[_ItemReference, Happened | None]]:
     """Yield the items in an event, each with its role: `USED` input, `MADE` output or None."""
     is_empty = True
     if isinstance(parent := event.get("parentID"), str):
         is_empty = False
-        yield _EventThing(_uri(parent)), None
-    for things, amounts, role in _GROUPS:
-        for uri in listed(event.get(things)):
+        yield _ItemReference(_uri(parent)), None
+    for epc_field, quantity_field, role in _ITEM_LISTS:
+        for uri in listed(event.get(epc_field)):
             is_empty = False
-            yield _EventThing(_uri(uri)), role
-        for amount in listed(event.get(amounts)):
+            yield _ItemReference(_uri(uri)), role
+        for amount in listed(event.get(quantity_field)):
             is_empty = False
             yield _quantity(amount), role
     if is_empty:
@@ -179,7 +184,7 @@ def _uri(value: Any) -> str:
     return canonical_link(value) or value
 
 
-def _quantity(value: Any) -> _EventThing:
+def _quantity(value: Any) -> _ItemReference:
     if not isinstance(value, Mapping):
         raise UsageError("This event has an amount without a thing.")
     uri, code, amount = _uri(value.get("epcClass")), value.get("uom"), value.get("quantity", 1)
@@ -189,26 +194,26 @@ def _quantity(value: Any) -> _EventThing:
         exact = Fraction(str(amount))
     except (ValueError, ZeroDivisionError):
         raise UsageError(_('"{amount}" is no amount.', amount=str(amount))) from None
-    unit, whole = to_base(str(code or "H87"), exact.numerator, exact.denominator)
-    if not 0 < whole <= AMOUNT_MAX:
+    unit, base_amount = to_base(str(code or "H87"), exact.numerator, exact.denominator)
+    if not 0 < base_amount <= AMOUNT_MAX:
         raise UsageError(_('"{amount}" is no amount.', amount=str(amount)))
-    return _EventThing(uri, unit, whole, is_one=False)
+    return _ItemReference(uri, unit, base_amount, is_one=False)
 
 
-def _begun(named: _EventThing, count: int) -> _ThingReport:
+def _new_report(reference: _ItemReference, count: int) -> _ItemReport:
     """Start the record for a newly seen identifier. `count` is the number of items so far.
 
     Raises:
         UsageError: the identifier does not denote an item, or the document has too many items.
     """
-    path = link_path(named.uri)
-    if path and path[0][0] in _NO_THINGS:
+    path = link_path(reference.uri)
+    if path and path[0][0] in _NON_ITEM_KEYS:
         raise UsageError(
             _("{code} is a parcel, a paper, a place or a person, and no thing.", code=path[0][1])
         )
     if count == EPCIS_THINGS_MAX:
         raise UsageError(_("Only the first {most} things are read.", most=EPCIS_THINGS_MAX))
-    return _ThingReport(named)
+    return _ItemReport(reference)
 
 
 def _at_ms(event: Json) -> int:
@@ -224,73 +229,78 @@ def _at_ms(event: Json) -> int:
     return at_ms
 
 
-def _add(
-    known: _ThingReport,
+def _apply_event(
+    report: _ItemReport,
     event: Json,
     at_ms: int,
-    named: _EventThing,
+    reference: _ItemReference,
     role: Happened | None,
     zone: tzinfo,
 ) -> None:
     """Apply one EPCIS event to the accumulated record of an item."""
-    if named.unit is not known.named.unit:
+    if reference.unit is not report.named.unit:
         raise UsageError("This event counts a thing in another unit than the one before.")
     step, action = term(event.get("bizStep")), term(event.get("action"))
-    _describe(known, event, is_input=role is Happened.USED)
-    known.amount = max(known.amount, named.amount)
+    _collect_attributes(report, event, is_input=role is Happened.USED)
+    report.amount = max(report.amount, reference.amount)
     is_beginning = role is Happened.MADE or (action == "add" and step == "commissioning")
     if is_beginning:
-        known.begun_ms = at_ms if known.begun_ms is None else min(known.begun_ms, at_ms)
+        report.begun_ms = at_ms if report.begun_ms is None else min(report.begun_ms, at_ms)
         return
-    kind = role or _HAPPENED.get(step)
-    if kind in _OF_PARTS and event.get("parentID") and named.uri != _uri(event["parentID"]):
+    kind = role or _KIND_BY_BIZ_STEP.get(step)
+    if kind in _PART_KINDS and event.get("parentID") and reference.uri != _uri(event["parentID"]):
         kind = None  # This item is the part, which the event does not change.
-    amount = named.amount if kind in LEAVING else 0
-    measured = list(_measured(event))
+    amount = reference.amount if kind in LEAVING else 0
+    readings = list(_sensor_readings(event))
     if kind:
-        known.events.append(DraftEvent(kind=kind, at_ms=at_ms, amount=amount))
-    for detail in measured:
-        known.events.append(DraftEvent(kind=Happened.MEASURED, at_ms=at_ms, detail=detail))
-    if not kind and not measured:
+        report.events.append(DraftEvent(kind=kind, at_ms=at_ms, amount=amount))
+    for detail in readings:
+        report.events.append(DraftEvent(kind=Happened.MEASURED, at_ms=at_ms, detail=detail))
+    if not kind and not readings:
         day = from_ms(at_ms, zone).strftime("%Y-%m-%d")
         words = [step, term(event.get("disposition"))]
-        known.lines.append(" ".join([day, *(word.replace("_", " ") for word in words if word)]))
+        report.lines.append(" ".join([day, *(word.replace("_", " ") for word in words if word)]))
 
 
-_BESIDES: Final = (
+_CONTEXT_FIELDS: Final = (
     *("bizLocation", "readPoint", "madeAtFacility", "fromFacility", "toFacility"),
     *("modifiedAtFacility", "bizTransactionList", "bizTransaction", "consignmentId"),
     *("relatedDocument", "sourceList", "destinationList", "sourceParty", "destinationParty"),
     *("relatedParty", "certificationInfo", "sensorData"),
 )
 """EPCIS and UNTP fields about places, business documents and parties, kept in the notes."""
-_BESIDES_MAX: Final = 8
+_CONTEXT_VALUES_MAX: Final = 8
 """Maximum number of distinct values kept for each context field, to fit one line of the notes."""
 
 
-def _describe(known: _ThingReport, event: Json, *, is_input: bool) -> None:
+def _collect_attributes(report: _ItemReport, event: Json, *, is_input: bool) -> None:
     """Collect an event's product attributes, recall status, places and parties for an item."""
-    for name in _BESIDES:
-        if name in event and len(kept := known.besides.setdefault(name, [])) < _BESIDES_MAX:
-            kept += [event[name]] * (event[name] not in kept)
+    for name in _CONTEXT_FIELDS:
+        if (
+            name in event
+            and len(values := report.besides.setdefault(name, [])) < _CONTEXT_VALUES_MAX
+        ):
+            values += [event[name]] * (event[name] not in values)
     for uri, facts in mapping(event.get(DESCRIBED)).items():
-        if _uri(uri) == known.named.uri:
-            known.facts |= {name: short_text(one, 120) for name, one in mapping(facts).items()}
+        if _uri(uri) == report.named.uri:
+            report.facts |= {
+                name: short_text(attribute, 120) for name, attribute in mapping(facts).items()
+            }
     if is_input:
         return  # Batch and dates describe the output, not the input (EPCIS 2.0, 7.3.7).
     fields = event.get("ilmd")
     for name, value in (fields if isinstance(fields, Mapping) else event).items():
         if ":" in str(name) and isinstance(value, str | int | float):
-            known.facts.setdefault(str(name).rpartition(":")[2], str(value))
-    lasting = event.get("persistentDisposition")
-    if isinstance(lasting, Mapping):
-        if "recalled" in map(term, listed(lasting.get("set"))):
-            known.is_recalled = True
-        if "recalled" in map(term, listed(lasting.get("unset"))):
-            known.is_recalled = False
+            report.facts.setdefault(str(name).rpartition(":")[2], str(value))
+    disposition = event.get("persistentDisposition")
+    if isinstance(disposition, Mapping):
+        if "recalled" in map(term, listed(disposition.get("set"))):
+            report.is_recalled = True
+        if "recalled" in map(term, listed(disposition.get("unset"))):
+            report.is_recalled = False
 
 
-def _measured(event: Json) -> Iterator[Detail]:
+def _sensor_readings(event: Json) -> Iterator[Detail]:
     """Yield an event's sensor readings. Histories hold integers, so other values become text."""
     for element in listed(event.get("sensorElementList")):
         reports = element.get("sensorReport") if isinstance(element, Mapping) else None
@@ -298,38 +308,44 @@ def _measured(event: Json) -> Iterator[Detail]:
             value = as_number(report.get("value")) if isinstance(report, Mapping) else None
             if value is None:
                 continue
-            what, unit = (
+            quantity_name, unit = (
                 short_text(last_word(report.get("type", report.get("sensorType")))),
                 short_text(str(report.get("uom", ""))),
             )
             if value.is_integer() and abs(value) <= AMOUNT_MAX:
-                yield Detail(what=what or None, value=int(value), unit=unit or None)
+                yield Detail(what=quantity_name or None, value=int(value), unit=unit or None)
             else:
-                yield Detail(text=f"{value} {unit}".strip(), what=what or None)
+                yield Detail(text=f"{value} {unit}".strip(), what=quantity_name or None)
 
 
-def _names(document: Any) -> dict[str, str]:
+def _product_names(document: Any) -> dict[str, str]:
     """Return the product names in a document's master data header, by canonical URI."""
-    found = document
+    node = document
     for name in ("epcisHeader", "epcisMasterData", "vocabularyList"):
-        found = found.get(name) if isinstance(found, Mapping) else None
+        node = node.get(name) if isinstance(node, Mapping) else None
     names: dict[str, str] = {}
-    for vocabulary in listed(found):
+    for vocabulary in listed(node):
         elements = vocabulary.get("vocabularyElementList") if isinstance(vocabulary, dict) else None
         for element in listed(elements):
             if not isinstance(element, Mapping) or not isinstance(element.get("id"), str):
                 continue
             for attribute in listed(element.get("attributes")):
                 value = attribute.get("attribute") if isinstance(attribute, Mapping) else None
-                if isinstance(value, str) and last_word(attribute.get("id")) in _NAMES:
+                if isinstance(value, str) and last_word(attribute.get("id")) in _NAME_FIELDS:
                     names.setdefault(_uri(element["id"]), value)
     return names
 
 
-_NAMES: Final = ("name", "productName", "descriptionShort", "tradeItemDescription", "description")
-_IN_PRODUCT: Final = frozenset(
+_NAME_FIELDS: Final = (
+    "name",
+    "productName",
+    "descriptionShort",
+    "tradeItemDescription",
+    "description",
+)
+_MAPPED_FIELDS: Final = frozenset(
     {
-        *_NAMES,
+        *_NAME_FIELDS,
         "brand",
         "model",
         "serial",
@@ -341,45 +357,51 @@ _IN_PRODUCT: Final = frozenset(
 )
 
 
-def _draft(known: _ThingReport, names: Mapping[str, str], zone: tzinfo) -> ThingDraft:
-    uri, facts = known.named.uri, known.facts
+def _draft(report: _ItemReport, names: Mapping[str, str], zone: tzinfo) -> ThingDraft:
+    uri, facts = report.named.uri, report.facts
     path = dict(link_path(uri) or ())
     gtin = gtin_or_none(path.get(GTIN))
-    kind = uri.partition(f"/{BATCH}/")[0].partition(f"/{SERIAL}/")[0]
+    product_uri = uri.partition(f"/{BATCH}/")[0].partition(f"/{SERIAL}/")[0]
     code = path.get(GTIN) or next(iter(path.values()), re.split(r"[:/]", uri.rstrip("/"))[-1])
-    said = [names.get(uri), names.get(kind), *(facts.get(name) for name in _NAMES)]
-    name = next((text for text in said if text and text.strip()), None)
-    is_one = known.named.is_one and GTIN not in path and "#" not in uri
-    notes = [_("Recalled!")] if known.is_recalled else []
-    notes += known.lines[-EARLIER_LINES_MAX:]
+    name_candidates = [
+        names.get(uri),
+        names.get(product_uri),
+        *(facts.get(name) for name in _NAME_FIELDS),
+    ]
+    name = next((text for text in name_candidates if text and text.strip()), None)
+    is_serialised = report.named.is_one and GTIN not in path and "#" not in uri
+    notes = [_("Recalled!")] if report.is_recalled else []
+    notes += report.lines[-EARLIER_LINES_MAX:]
     product = Product(
         name=short_text(name or _("Thing with the number {code}", code=gtin or code), 120) or "?",
-        unit=known.named.unit,
+        unit=report.named.unit,
         brand=short_text(facts.get("brand")) or None,
         model=short_text(facts.get("model")) or None,
         gtin=gtin,
         batch=short_text(path.get(BATCH) or facts.get("lotNumber") or facts.get("batch", ""))
         or None,
-        serial=short_text(path.get(SERIAL) or facts.get("serial") or (code if is_one else ""))
+        serial=short_text(
+            path.get(SERIAL) or facts.get("serial") or (code if is_serialised else "")
+        )
         or None,
         use_by="itemExpirationDate" in facts and "bestBeforeDate" not in facts,
-        made_ms=known.begun_ms,
+        made_ms=report.begun_ms,
         best_before_ms=day_end_ms(
             facts.get("bestBeforeDate") or facts.get("itemExpirationDate"), zone
         ),
     )
-    events = sorted(known.events, key=lambda event: event.at_ms)
-    gone = sum(event.amount for event in events)
-    amount = known.amount if known.named.is_one else max(known.amount, gone)
+    events = sorted(report.events, key=lambda event: event.at_ms)
+    consumed = sum(event.amount for event in events)
+    amount = report.amount if report.named.is_one else max(report.amount, consumed)
     events = list(_until_gone(events, amount))
     return ThingDraft(
         product=product,
         amount=amount,
-        at_ms=min((event.at_ms for event in events), default=known.begun_ms),
+        at_ms=min((event.at_ms for event in events), default=report.begun_ms),
         events=tuple(events),
         notes=ThingNotes(
             text="\n".join(notes),
-            fields=other_fields(known.besides | facts, _IN_PRODUCT),
+            fields=other_fields(report.besides | facts, _MAPPED_FIELDS),
             source=f"epcis {uri}"[:512],
         ),
     )

@@ -69,13 +69,13 @@ WORDINGS: Final = {
 
 MEASURES: Final = meanings_of(_TABLES["measures"])
 
-_CODE: Final = re.compile(r"""[!"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}""")
+_GS1_TEXT: Final = re.compile(r"""[!"%&'()*+,\-./0-9:;<=>?A-Z_a-z]{1,20}""")
 """Matches a valid GS1 batch or serial number: up to 20 characters of "character set 82"."""
 
 
 def is_gs1_text(text: str) -> bool:
     """Return whether a batch or serial number is valid in a GS1 barcode or link."""
-    return _CODE.fullmatch(text) is not None
+    return _GS1_TEXT.fullmatch(text) is not None
 
 
 def named(data: bytes) -> str:
@@ -112,7 +112,7 @@ def from_base64(text: str) -> bytes:
 
 # Normalising text, numbers and dates from other programs into the forms that passby stores.
 
-_CONTROLS: Final = re.compile("[\x00-\x1f\x7f-\x9f]")
+_CONTROL_CHARS: Final = re.compile("[\x00-\x1f\x7f-\x9f]")
 """Matches control characters, which can steer a terminal or pad a fixed-width field."""
 
 
@@ -123,8 +123,8 @@ def short_text(text: object, most: int = 64) -> str:
     """
     if not isinstance(text, str | int | float) or isinstance(text, bool):
         return ""
-    plain = unicodedata.normalize("NFC", " ".join(_CONTROLS.sub(" ", str(text)).split()))
-    return plain.encode("utf-8", "ignore").decode()[:most].strip()
+    normalised = unicodedata.normalize("NFC", " ".join(_CONTROL_CHARS.sub(" ", str(text)).split()))
+    return normalised.encode("utf-8", "ignore").decode()[:most].strip()
 
 
 def listed(value: Any) -> Sequence[Any]:
@@ -139,9 +139,11 @@ def mapping(value: Any) -> Mapping[str, Any]:
 
 FIELDS_MAX: Final = 60
 """Maximum number of a document's fields kept in an item's notes, each of up to 600 characters."""
-_FIELD_LETTERS: Final = 600
-_FIELD_DEPTH: Final = 5
-_FORMAL: Final = frozenset({"type", "@type", "@context", "idScheme", "schemeID", "schemeId"})
+_FIELD_CHARS_MAX: Final = 600
+_FIELD_DEPTH_MAX: Final = 5
+_BOOKKEEPING_FIELDS: Final = frozenset(
+    {"type", "@type", "@context", "idScheme", "schemeID", "schemeId"}
+)
 
 
 def other_fields(said: Mapping[str, Any], taken: Container[str]) -> dict[str, str]:
@@ -150,36 +152,40 @@ def other_fields(said: Mapping[str, Any], taken: Container[str]) -> dict[str, st
     Fields named in `taken` and JSON-LD bookkeeping fields are skipped. The keys are readable labels
     such as "Country of production".
     """
-    found = {
-        short_text(_spaced(name)).capitalize(): short_text(_words(value, 0), _FIELD_LETTERS)
+    labelled = {
+        short_text(_camel_to_words(name)).capitalize(): short_text(
+            _flatten_to_text(value, 0), _FIELD_CHARS_MAX
+        )
         for name, value in said.items()
-        if name not in taken and name not in _FORMAL
+        if name not in taken and name not in _BOOKKEEPING_FIELDS
     }
-    return dict([one for one in found.items() if all(one)][:FIELDS_MAX])
+    return dict([pair for pair in labelled.items() if all(pair)][:FIELDS_MAX])
 
 
-def _spaced(name: str) -> str:
+def _camel_to_words(name: str) -> str:
     return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name.rpartition(":")[2]).lower()
 
 
-def _words(value: Any, depth: int) -> str:
-    if depth == _FIELD_DEPTH or value is None:
+def _flatten_to_text(value: Any, depth: int) -> str:
+    if depth == _FIELD_DEPTH_MAX or value is None:
         return ""
     if isinstance(value, list):
-        return "; ".join(dict.fromkeys(filter(None, (_words(one, depth + 1) for one in value))))
+        return "; ".join(
+            dict.fromkeys(filter(None, (_flatten_to_text(element, depth + 1) for element in value)))
+        )
     if not isinstance(value, Mapping):
         return str(value).lower() if isinstance(value, bool) else str(value)
     if "unknown" in (value.get("name"), value.get("countryName")):
         return ""  # a placeholder for a required but unknown value
-    told = [
-        words if name in {"name", "id"} else f"{_spaced(name)} {words}"
-        for name, one in value.items()
-        if name not in _FORMAL
+    parts = [
+        text if name in {"name", "id"} else f"{_camel_to_words(name)} {text}"
+        for name, child in value.items()
+        if name not in _BOOKKEEPING_FIELDS
         and not name.startswith(OWN_FIELDS)
         and not (name == "id" and "name" in value)
-        and (words := _words(one, depth + 1))
+        and (text := _flatten_to_text(child, depth + 1))
     ]
-    return ", ".join(told)
+    return ", ".join(parts)
 
 
 def last_word(value: object) -> str:
@@ -198,10 +204,10 @@ def as_number(value: object) -> float | None:
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         return None
     try:
-        found = float(value)
+        number = float(value)
     except (ValueError, OverflowError):
         return None
-    return found if math.isfinite(found) else None
+    return number if math.isfinite(number) else None
 
 
 def day_end_ms(text: object, zone: tzinfo) -> int | None:
@@ -209,7 +215,7 @@ def day_end_ms(text: object, zone: tzinfo) -> int | None:
 
     Returns None if the text is invalid or before 1970. `zone` applies if the text has no offset.
     """
-    return _ms(text, time(23, 59, 59, 999_000), zone)
+    return _parse_ms(text, time(23, 59, 59, 999_000), zone)
 
 
 def day_start_ms(text: object, zone: tzinfo) -> int | None:
@@ -217,15 +223,15 @@ def day_start_ms(text: object, zone: tzinfo) -> int | None:
 
     Returns None if the text is invalid or before 1970. `zone` applies if the text has no offset.
     """
-    return _ms(text, time(), zone)
+    return _parse_ms(text, time(), zone)
 
 
-def _ms(text: object, hour: time, zone: tzinfo) -> int | None:
+def _parse_ms(text: object, default_time: time, zone: tzinfo) -> int | None:
     try:
         moment = datetime.fromisoformat(text if isinstance(text, str) else "")
         if "T" not in str(text):
-            moment = datetime.combine(moment.date(), hour)
-        found = to_ms(moment if moment.tzinfo else moment.replace(tzinfo=zone))
+            moment = datetime.combine(moment.date(), default_time)
+        at_ms = to_ms(moment if moment.tzinfo else moment.replace(tzinfo=zone))
     except (ValueError, OverflowError):
         return None
-    return found if found >= 0 else None
+    return at_ms if at_ms >= 0 else None

@@ -39,7 +39,7 @@ QUALIFIERS: Final[dict[str, tuple[str, ...]]] = {
 }
 """Maps the application identifier of each primary key to the qualifiers that may follow it."""
 SHORT_NAMES: Final = meanings_of(tables(__file__)["short_names"])
-_FINEST: Final = {SERIAL: BATCH, THIRD_PARTY_SERIAL: BATCH}
+_MAKES_REDUNDANT: Final = {SERIAL: BATCH, THIRD_PARTY_SERIAL: BATCH}
 """Maps each qualifier that identifies a single item to the qualifier that it makes redundant."""
 
 
@@ -72,7 +72,7 @@ _SCHEMES: Final = {
     "ginc": _Scheme("401", 0),
     "cpi": _Scheme("8010", 0, "8011"),
 }
-_INDICATED: Final = frozenset({"sgtin", "lgtin", "upui", "itip", "sscc"})
+_SCHEMES_WITH_INDICATOR: Final = frozenset({"sgtin", "lgtin", "upui", "itip", "sscc"})
 """EPC schemes in which the first digit of the reference moves in front of the company prefix."""
 _EPC: Final = re.compile(r"urn:epc:(?:id|class|idpat):([a-z]+):([0-9]{6,12})\.(.*)")
 
@@ -84,15 +84,17 @@ def canonical_link(uri: str) -> str | None:
     number.
     """
     if uri.startswith("urn:epc:"):
-        return _of_epc(uri)
-    found = link_path(uri)
-    if found is None:
+        return _link_from_epc(uri)
+    pairs = link_path(uri)
+    if pairs is None:
         return None
-    (key, value), *rest = found
+    (key, value), *qualifiers = pairs
     if key == GTIN:
         value = value.zfill(14)
-    needless = {VARIANT, *(_FINEST[ai] for ai, _ in rest if ai in _FINEST)}
-    return HOST + path_of([(key, value), *(one for one in rest if one[0] not in needless)])
+    redundant = {VARIANT, *(_MAKES_REDUNDANT[ai] for ai, _ in qualifiers if ai in _MAKES_REDUNDANT)}
+    return HOST + path_of(
+        [(key, value), *(pair for pair in qualifiers if pair[0] not in redundant)]
+    )
 
 
 def link_path(uri: str) -> list[tuple[str, str]] | None:
@@ -107,34 +109,34 @@ def link_path(uri: str) -> list[tuple[str, str]] | None:
         return None
     if parts.scheme.lower() not in {"http", "https"}:
         return None
-    steps = parts.path.rstrip("/").split("/")
+    segments = parts.path.rstrip("/").split("/")
     # Use the last segment that can be a primary key. Anything before it is the host's own path.
-    for at in range(len(steps) - 2, 0, -2):
-        numbers = [SHORT_NAMES.get(step.lower(), step) for step in steps[at::2]]
-        if numbers[0] in QUALIFIERS and set(numbers[1:]) <= set(QUALIFIERS[numbers[0]]):
-            values = [unquote(step) for step in steps[at + 1 :: 2]]
-            return list(zip(numbers, values, strict=True)) if all(values) else None
+    for index in range(len(segments) - 2, 0, -2):
+        identifiers = [SHORT_NAMES.get(segment.lower(), segment) for segment in segments[index::2]]
+        if identifiers[0] in QUALIFIERS and set(identifiers[1:]) <= set(QUALIFIERS[identifiers[0]]):
+            values = [unquote(segment) for segment in segments[index + 1 :: 2]]
+            return list(zip(identifiers, values, strict=True)) if all(values) else None
     return None
 
 
 def path_of(pairs: list[tuple[str, str]]) -> str:
     """Build a Digital Link path from (application identifier, value) pairs."""
-    return "".join(f"/{number}/{quote(value, safe=_PLAIN)}" for number, value in pairs)
+    return "".join(f"/{ai}/{quote(value, safe=_SAFE_PUNCTUATION)}" for ai, value in pairs)
 
 
-_PLAIN: Final = "'-.;=_"
+_SAFE_PUNCTUATION: Final = "'-.;=_"
 """Punctuation that GS1 allows in a value and that needs no percent-encoding in a path."""
 
 
-def _of_epc(uri: str) -> str | None:
+def _link_from_epc(uri: str) -> str | None:
     """Convert an EPC URI to a Digital Link, or return None if it is invalid or unsupported."""
     match = _EPC.fullmatch(uri)
     scheme = _SCHEMES.get(match[1]) if match else None
     if match is None or scheme is None:
         return None
-    company, reference, serial = match[2], *_split(match[3], match[1], scheme)
+    company, reference, serial = match[2], *_split_reference(match[3], match[1], scheme)
     if scheme.digits:
-        if match[1] in _INDICATED:
+        if match[1] in _SCHEMES_WITH_INDICATOR:
             company, reference = reference[:1] + company, reference[1:]
         digits = scheme.first + company + reference
         if not digits.isdecimal() or len(digits) != scheme.digits + len(scheme.first):
@@ -153,7 +155,7 @@ def _of_epc(uri: str) -> str | None:
     return HOST + path_of(pairs if serial else pairs[:1])
 
 
-def _split(rest: str, name: str, scheme: _Scheme) -> tuple[str, str]:
+def _split_reference(rest: str, name: str, scheme: _Scheme) -> tuple[str, str]:
     """Split the part of an EPC URI after the company prefix into reference and serial number."""
     if scheme.digits:
         reference, _, serial = rest.partition(".")
