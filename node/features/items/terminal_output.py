@@ -1,4 +1,4 @@
-"""Things and their histories as lines that people read; several commands show them."""
+"""Formatting of items and their histories for the terminal, shared by several commands."""
 
 from __future__ import annotations
 
@@ -18,24 +18,24 @@ _DID: Final = lines_of(_TABLES["did"])
 
 
 def name_of(thing: dict[str, Any]) -> str:
-    """Return what a thing is called."""
+    """Return an item's name, sanitised for the terminal, or "?" if it has none."""
     return clean((thing["product"] or {}).get("name") or "?")
 
 
 def unit_of(thing: dict[str, Any]) -> str:
-    """Return the unit in which a thing is counted."""
+    """Return the code of an item's unit. The default is "H87" (piece)."""
     return str((thing["product"] or {}).get("unit", _PIECE))
 
 
 def much_of(thing: dict[str, Any]) -> str:
-    """Return how much of a thing there is; nothing for a single one."""
+    """Return an item's formatted quantity, or "" if it is a single piece."""
     if unit_of(thing) == _PIECE and thing["amount"] == thing["whole"] == 1:
         return ""
     return formatting.amount(thing["amount"], unit_of(thing))
 
 
 def event_words(event: dict[str, Any], unit: str) -> str:
-    """Return what happened, and what was said of it."""
+    """Return a one-line description of an item event, with its amount and details."""
     said = event["said"] or {}
     is_single = unit == _PIECE and event["amount"] == 1
     much = formatting.amount(event["amount"], unit) if event["amount"] and not is_single else ""
@@ -55,7 +55,7 @@ def event_words(event: dict[str, Any], unit: str) -> str:
 
 
 def history_lines(thing: dict[str, Any]) -> list[str]:
-    """Return what has happened to a thing, the oldest first, and who has signed what of it."""
+    """Return a line for each of an item's events, oldest first, then its provenance lines."""
     unit, events = unit_of(thing), thing["events"]
     came = next((one for one in reversed(events) if one["kind"] == "received"), None)
     lines = [
@@ -67,26 +67,26 @@ def history_lines(thing: dict[str, Any]) -> list[str]:
 
 
 def level_lines(thing: dict[str, Any]) -> list[str]:
-    """Return who has signed what of a thing; nothing if the answer does not say."""
+    """Return lines on who signed which parts of an item's history, if its JSON has a `level`."""
     return (
         [f"  {clean(line)}" for line in levels(thing, formatting.day)] if "level" in thing else []
     )
 
 
 def caution_lines(thing: dict[str, Any]) -> list[str]:
-    """Return what speaks against a thing, the most urgent first."""
+    """Return a line for each warning about an item, with serious ones first and in bold."""
     return [click.style(f"! {clean(one.text)}", bold=one.is_grave) for one in cautions(thing)]
 
 
 def fact_lines(thing: dict[str, Any]) -> list[str]:
-    """Return what is known of a thing itself, and what only its owner has noted."""
+    """Return labelled lines with an item's quantity, description and private notes."""
     product, notes = thing["product"] or {}, thing.get("notes") or {}
     left, whole = much_of(thing), formatting.amount(thing["whole"], unit_of(thing))
     paid = notes.get("paid_minor")
     bought = [
         "" if paid is None else formatting.money(paid, notes.get("currency") or "EUR"),
         clean(notes.get("bought_at") or ""),
-        # Of whoever says "in 2019" only the year is known.
+        # "In 2019" is stored as 1 January, so show only the year for that date.
         formatting.day(notes["bought_ms"]).removesuffix("-01-01") if notes.get("bought_ms") else "",
     ]
     grams, best = product.get("grams"), thing["best_before_ms"]
@@ -126,7 +126,7 @@ def _battery(product: dict[str, Any]) -> list[tuple[str, str]]:
 
 
 def standing(thing: dict[str, Any]) -> str:
-    """Return how it stands with a thing, in a word or two."""
+    """Return an item's status, such as "used up", "lost" or "open", or "" if there is none."""
     if not thing["amount"]:
         return _(_GONE.get(thing["last"], "gone"))
     if thing["is_lost"]:

@@ -1,7 +1,7 @@
-"""A thing as pages show it, and its life as a picture: what happened, in a row as on a shelf.
+"""View models for items in the web UI: list cards and the illustrated history timeline.
 
-Of a long life the beginning and the latest moments are drawn; a list beside it has all. Owners are
-small houses without names, which nobody can recognise.
+For a long history, the timeline draws only the first and the latest events, and a list beside it
+has them all. Owners are drawn as small unnamed houses, so that they cannot be identified.
 """
 
 from __future__ import annotations
@@ -32,10 +32,10 @@ from passby.protocol.i18n import gettext_plural
 from passby.protocol.units import Unit
 
 HISTORY_WITHIN_S: Final = 0.5
-"""For so long a page waits for the history of a thing; then it is shown, and looks again."""
+"""Seconds that a page waits for an item's history before it renders and requests it again."""
 
 _DRAWN: Final = 7
-"""Moments in a row of a wide page."""
+"""Maximum number of events drawn in a timeline, which is one row on a wide page."""
 _LEAVES: Final = frozenset({"used", "wasted", "recycled", "split", "merged_into", "handed_on"})
 _BEGINS: Final = frozenset({"made", "registered", "received", "split_off"})
 _SIGNS: Final = {
@@ -58,21 +58,21 @@ _MOODS: Final = {
     "recycled": "good",
 }
 _QUIET: Final = frozenset({"described"})
-"""Only a list of everything names them."""
+"""Event kinds that appear only in the full list of events, not in the drawn timeline."""
 
 
 class Moment(NamedTuple):
-    """Something that happened to a thing.
+    """One event in an item's timeline, prepared for display.
 
     Attributes:
-        title, when, detail: in words.
-        amount: what was there then, as a number to stand on its vessel.
-        vessel, level: see `KeptThing`.
-        sign: an icon for what happened; "" where the picture says it.
-        mood: "good" or "bad" for what the sign is coloured by.
-        is_shown: the thing itself is drawn beside the sign.
-        house: what the house of a new owner is drawn from; "" for none.
-        is_gone: nothing of it was left.
+        title, when, detail: the event's heading, relative time and details, as text.
+        amount: the quantity after the event, printed on the container. "" if none is drawn.
+        vessel, level: the container drawing and its fill level. See `KeptThing`.
+        sign: the name of the event's icon, or "" if the item's picture is enough.
+        mood: "good", "bad" or "", which selects the icon's colour.
+        is_shown: whether the item itself is drawn, which is the case if there is no icon.
+        house: the seed for drawing a new owner's house, or "" if the owner did not change.
+        is_gone: whether nothing was left of the item after the event.
     """
 
     title: str
@@ -89,20 +89,20 @@ class Moment(NamedTuple):
 
 
 class LifeView(NamedTuple):
-    """A life: what is drawn of it, how many moments are not, and all of them as lines of text."""
+    """An item's timeline: the events that are drawn, and all events for the text list."""
 
     drawn: tuple[Moment, ...]
     all: tuple[Moment, ...]
 
 
 def day_of(visit: RequestContext, at_ms: int | None) -> str:
-    """Return the day on which something happened; "" for none."""
-    # `last_day` is for ends, which belong to the minute before them.
+    """Format the date of an event for display, or return "" if `at_ms` is None or 0."""
+    # `last_day` formats end times and subtracts a minute, so add that minute first.
     return formatting.last_day(at_ms + 60_000, visit.now_ms, visit.zone) if at_ms else ""
 
 
 def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
-    """Return the life of a thing of the local API that comes with its events."""
+    """Build the timeline for an item from its API JSON, which must include `events`."""
     found = tuple(_moments(thing, now_ms, zone))
     shown = [moment for kind, moment in found if kind not in _QUIET]
     if len(shown) > _DRAWN:
@@ -111,7 +111,7 @@ def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
 
 
 def with_recalls(thing: dict[str, Any], recalls: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return a thing in whose events its maker's recalls stand, all in the order of their dates."""
+    """Return an item's JSON with its events sorted by date and its maker's recalls inserted."""
     events = in_order(thing["events"])
     for one in (one for one in recalls if one["is_makers_word"]):
         told = {"text": one["maker_name"]}
@@ -124,7 +124,7 @@ def with_recalls(thing: dict[str, Any], recalls: Sequence[dict[str, Any]]) -> di
 
 
 def in_short(thing: dict[str, Any]) -> str:
-    """Return a life in some words: "2 owners, opened, mended once"."""
+    """Summarise an item's history in a few words, such as "2 owners, opened, mended once"."""
     kinds = [event["kind"] for event in thing["events"]]
     mended = kinds.count("repaired")
     parts = kinds.count("part_in")
@@ -141,7 +141,7 @@ def in_short(thing: dict[str, Any]) -> str:
 
 
 def _moments(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[str, Moment]]:
-    """Yield each moment with its kind; what was used time after time is one."""
+    """Yield the kind and `Moment` of each event. Consecutive "used" events are combined."""
     unit = (thing["product"] or {}).get("unit", Unit.PIECE.value)
     amount = whole = 0
     for kind, group in groupby(thing["events"], key=lambda event: event["kind"]):
@@ -204,7 +204,7 @@ def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
 
 
 def _detail(kind: str, event: dict[str, Any], much: int, unit: str) -> str:
-    """Return how much it was, the words that go with it, and whether who did it has signed."""
+    """Return an event's amount, its details and a note if the person who did the work signed."""
     said = event["said"] or {}
     parts = []
     if much and not (unit == Unit.PIECE.value and much == 1):
@@ -219,21 +219,22 @@ def _detail(kind: str, event: dict[str, Any], much: int, unit: str) -> str:
     return ", ".join(part for part in parts if part)
 
 
-# The life of a neighbour's thing on its page, checked by this node when somebody looks.
+# The history of an offered item on the offer's page, which this node verifies when it is viewed.
 
 
 class OfferHistory(NamedTuple):
-    """What is known of a thing on offer.
+    """The history and warnings of an offered item, prepared for the offer's page.
 
     Attributes:
-        state: "none", as the offer names no thing; "known"; "false", as its lister gives it;
-            "away", as nobody here has it; or "coming".
-        fault: what is false.
-        cautions: what speaks against it, the most urgent first; `warning` is that one.
-        levels: who has signed what of it.
-        short: all of it in some words.
-        life, thing: as pictures show them; None unless it is known.
-        facts: what was checked.
+        state: "none" if the offer refers to no item, "known" if the history is verified, "false" if
+            it is invalid, "away" if no peer supplies it, or "coming" while it is being fetched.
+        fault: the reason why the history is invalid.
+        cautions: the warnings about the item, most urgent first. `warning` is the text of the
+            first.
+        levels: sentences on who has signed which parts of the history.
+        short: a summary of the history in a few words.
+        life, thing: the timeline and the item's card. Both are None unless `state` is "known".
+        facts: notes on the checks that this node has made.
     """
 
     state: str
@@ -248,10 +249,11 @@ class OfferHistory(NamedTuple):
 
 
 async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory:
-    """Return what has happened to the thing on offer, and what speaks against it.
+    """Fetch and verify an offered item's history, and return it with any warnings.
 
-    Neighbours are asked, which may take seconds. So a page shows all else first, and asks again
-    with `whole` in its address.
+    Fetching from peers can take seconds, so the state is "coming" after `HISTORY_WITHIN_S`. The
+    page then renders without the history and repeats the request with the query parameter `whole`,
+    which removes the timeout.
     """
     found = None
     with trio.move_on_after(float("inf") if "whole" in visit.query else HISTORY_WITHIN_S):
@@ -281,36 +283,44 @@ async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory
     )
 
 
-# A thing at home as pages show it: where it lies, what is left, and what ends soon.
+# An inventory item as lists show it: its location, remaining quantity and best-before date.
 
 _SOON_MS: Final = 7 * 24 * 3600 * 1000
-"""What is good for less than a week is named first: early enough to eat it, or to give it away."""
+"""Milliseconds before its best-before time that an item is highlighted as expiring.
+
+A week is early enough to eat it or give it away.
+"""
 _PHOTO: Final = re.compile(r"[0-9a-f]{88}")
-"""A photo that this node keeps; other programs name files."""
+"""Matches the reference to a photo stored on this node. Imported notes hold file names instead."""
 VESSELS: Final = {Unit.MILLILITRE.value: "bottle", Unit.GRAM.value: "jar"}
-"""What is drawn filled as high as there is of it."""
+"""Maps a unit code to the container that is drawn, filled to the item's remaining quantity."""
 FULL: Final = 100
 _LABELS: Final = 4
-"""Colours of labels on vessels."""
+"""Number of label colours available for drawn containers."""
 _NO_PARCEL: Final = ("other.svg", "boxes.svg")
-"""What nobody can draw stands here in a carton, and not in a parcel with a bow: it is no gift."""
+"""The generic picture and its replacement for inventory items.
+
+The generic picture is a parcel with a bow, which would suggest a gift, so a plain box is used.
+"""
 
 
 class KeptThing(NamedTuple):
-    """What a list shows of a thing at home.
+    """The view model of an inventory item, as shown in lists and on its page.
 
     Attributes:
-        id: hex.
-        path: of its page.
-        picture, sketch, photos: as of an offer, see `ThingView`.
-        vessel: the drawing that shows how much is left, "bottle" or "jar"; "" where a picture does.
-        level: how full that is, per cent.
-        room: where it lies, the widest part: "Cellar".
-        spot: the rest of that: "Shelf 2".
-        look: classes by which its vessel is coloured.
-        much, left: how much there is, and of how much that is left; "" for a single thing.
-        ends: until when it is good.
-        ends_soon: it is no longer good in a week.
+        id: the item's id, in hex.
+        path: the URL path of the item's page.
+        picture, sketch, photos: the item's images, as for an offer. See `ThingView`.
+        vessel: the container drawing that shows the fill level: "bottle" or "jar". It is "" if the
+            item has a photo or is not measured in ml or grams.
+        level: the fill level, in per cent.
+        room: the broadest part of the storage location, such as "Cellar".
+        spot: the rest of the storage location, such as "Shelf 2".
+        look: the CSS classes that colour the container.
+        much, left: the quantity alone ("300 ml") and with the original quantity ("300 ml of 900
+        ml"). Both are "" for a single piece.
+        ends: the best-before date as text, or "" for none.
+        ends_soon: whether the item has expired or will expire within a week.
     """
 
     id: str
@@ -332,17 +342,17 @@ class KeptThing(NamedTuple):
 
     @property
     def place(self) -> str:
-        """Where it lies: "Cellar, Shelf 2"."""
+        """The item's full storage location, such as "Cellar, Shelf 2"."""
         return ", ".join(part for part in (self.room, self.spot) if part)
 
     @property
     def is_wanted(self) -> bool:
-        """As pictures ask of offers."""
+        """Always False. The picture templates, which listings share, check this for requests."""
         return False
 
 
 def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> KeptThing:
-    """Return what a list shows of a thing of the local API."""
+    """Build the view model of an item from its API JSON."""
     product, notes = thing["product"] or {}, thing.get("notes") or {}
     drawn = looks_of(product, notes.get("pictures", ()))
     place = [f"{part[0].upper()}{part[1:]}" for part in notes.get("place", ()) if part]
@@ -370,7 +380,10 @@ def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> KeptThing:
 
 
 def looks_of(product: dict[str, Any], pictures: Iterable[str]) -> dict[str, Any]:
-    """Return a thing as drawings and photos are chosen for it; see `drawings`."""
+    """Return an item's name, category and stored photos, from which its picture is chosen.
+
+    The result has the listing fields that `picture_of`, `sketch_of` and `photos_of` read.
+    """
     name = product.get("name") or ""
     return {
         "name": name,
@@ -380,25 +393,25 @@ def looks_of(product: dict[str, Any], pictures: Iterable[str]) -> dict[str, Any]
 
 
 def unit_of(thing: dict[str, Any]) -> str:
-    """Return in what a thing is measured."""
+    """Return the code of an item's unit. The default is "H87" (piece)."""
     found: str = (thing["product"] or {}).get("unit", Unit.PIECE.value)
     return found
 
 
 def level_of(amount: int, whole: int) -> int:
-    """Return how full a vessel is, per cent; of a little that is left some can be seen."""
+    """Return a fill level in per cent. Any remainder gives at least 4, so that it is visible."""
     return max(min(FULL * amount // max(whole, 1), FULL), 4 if amount else 0)
 
 
 def amount_of(amount: int, unit: str) -> str:
-    """Return an amount that stands alone: "200 ml", "4 pieces"."""
+    """Format an amount with its unit, including pieces: "200 ml", "4 pieces"."""
     if unit == Unit.PIECE.value:
         return gettext_plural(amount, "{number} piece", "{number} pieces")
     return formatting.amount(amount, unit)
 
 
 def left_of(thing: dict[str, Any]) -> str:
-    """Return how much there is: "300 ml of 900 ml", "3 pieces"; "" for a single thing."""
+    """Format an item's quantity, as in "300 ml of 900 ml" or "3 pieces". "" for a single piece."""
     left, whole, unit = thing["amount"], thing["whole"], unit_of(thing)
     if unit == Unit.PIECE.value and max(left, whole) == 1:
         return ""
@@ -409,7 +422,7 @@ def left_of(thing: dict[str, Any]) -> str:
 
 
 def good_until(ends_ms: int, now_ms: int, zone: tzinfo) -> str:
-    """Return until when something is good, or since when it is no longer."""
+    """Format a best-before time as "good until ...", or "was good until ..." if it has passed."""
     if ends_ms < now_ms:
         return _("was good until {day}", day=formatting.last_day(ends_ms, now_ms, zone))
     return _("good {until}", until=formatting.until(ends_ms, now_ms, zone))

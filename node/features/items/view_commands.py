@@ -1,4 +1,7 @@
-"""thing list, show, history: what you have, and what has happened to it."""
+"""The `thing` subcommands that display items: `list`, `show`, `history` and `account`.
+
+This module also has the checks that the CLI runs before an item is bought or offered.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,7 @@ def _with_words(things: list[dict[str, Any]], words: Sequence[str]) -> list[dict
 
 
 def show_found(session: Session, words: Sequence[str]) -> None:
-    """Show the thing that has these words, or all of them in a table."""
+    """Search the inventory for the words. Print a single match in full, or several as a table."""
     things = session.get("/v1/things")["things"]
     found = _with_words(things, words)
     if len(found) == 1:
@@ -59,7 +62,7 @@ def show_found(session: Session, words: Sequence[str]) -> None:
 
 
 def _words_of(thing: dict[str, Any]) -> str:
-    """Return all by which a thing may be looked for."""
+    """Return an item's searchable text, normalised: its description, location, tags and note."""
     product, notes = thing["product"] or {}, thing["notes"]
     said = [product.get(key) for key in ("name", "brand", "model", "serial", "batch", "category")]
     noted = [*notes.get("place", ()), *notes.get("tags", ()), notes.get("text")]
@@ -112,7 +115,7 @@ def thing_show(session: Session, *, thing: tuple[str, ...]) -> None:
 
 
 def show_thing(session: Session, identity: str) -> None:
-    """Show an own thing with its history."""
+    """Print an inventory item with its warnings, details and history. `identity` is its id."""
     found = session.get(f"/v1/things/{identity}")
     state = standing(found)
     title = click.style(name_of(found), bold=True) + (f" ({state})" if state else "")
@@ -139,7 +142,7 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
     if "is_away" in found:
         for line in caution_lines({"recalls": found["recalls"]}):
             session.note(line)
-        found = session.get(f"/v1/lots/{lot}/history")  # says why there is none
+        found = session.get(f"/v1/lots/{lot}/history")  # raises an error that explains why
     if found.get("fault"):
         raise RefusedError(
             _("The history of this is false: {why}.", why=clean(found["fault"])),
@@ -155,14 +158,17 @@ def _checked(found: dict[str, Any]) -> list[str]:
 
 
 def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
-    """Show what is known of something on offer; what is grave takes a word of its own.
+    """Print an offered item's warnings and provenance before the user proposes a trade.
+
+    A serious warning needs confirmation, unless `anyway` is set.
 
     Raises:
-        UsageError: it is grave, and nobody can be asked.
+        UsageError: confirmation is needed and the session is not interactive.
     """
     found = session.get(f"/v1/lots/{lot}/history", anyway=1)
     if session.as_json:
-        # Anybody can list a rival, and must not stop programs by that: they read a lot's `warning`.
+        # Anyone can list a duplicate, which must not block scripts. They can read the listing's
+        # `warning` field instead.
         found["rivals"] = []
     heed(session, found, _("Do you want it all the same?"), anyway=anyway)
     for line in level_lines(found):
@@ -170,7 +176,13 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
 
 
 def heed(session: Session, found: dict[str, Any], question: str, *, anyway: bool) -> None:
-    """Show what speaks against a thing, and go on only after a yes where that is grave."""
+    """Print an item's warnings, and prompt with `question` if any is serious.
+
+    `anyway` skips the prompt. The command is aborted if the user declines.
+
+    Raises:
+        UsageError: confirmation is needed and the session is not interactive.
+    """
     is_asked = not anyway and any(one.is_grave for one in cautions(found))
     if is_asked and not session.can_ask:
         told = " ".join(clean(one.text) for one in cautions(found))
@@ -181,24 +193,24 @@ def heed(session: Session, found: dict[str, Any], question: str, *, anyway: bool
         click.confirm(question, abort=True)
 
 
-# What is on offer of a thing that somebody has: no more than there is of it.
+# Checks that the user's offers for an item do not exceed its quantity.
 
 
 def offers_of(
     session: Session, thing: dict[str, Any], *, lent: bool = False
 ) -> list[dict[str, Any]]:
-    """Return the open offers of this device by which a thing would change its owner.
+    """Return this device's open offers to sell or give away an item.
 
     Args:
-        session: asks the node.
-        thing: of the local API.
-        lent: also those by which it would come back.
+        session: the CLI session.
+        thing: the item's API JSON.
+        lent: also include offers to lend the item.
     """
     if not thing["published"]:
         return []
     found = []
     for lot in session.get("/v1/book", own=1, side="offer")["lots"]:
-        # A device that is lost offers nothing any more.
+        # Skip the offers of another (lost) device, which can no longer fulfil them.
         if (entry := lot.get("thing")) and not (
             (lot["lent_s"] and not lent) or lot["other_device"]
         ):
@@ -208,7 +220,7 @@ def offers_of(
 
 
 def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
-    """Refuse to offer twice what is there once."""
+    """Raise `RefusedError` if existing offers plus `amount` would exceed an item's quantity."""
     offered = offers_of(session, thing)
     if offered and sum(lot["remaining"] for lot in offered) + amount > thing["amount"]:
         short, cheaper = formatting.short(offered[0]["id"]), _("to 5 euro")
@@ -219,7 +231,10 @@ def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
 
 
 def too_much_offered(session: Session, thing: dict[str, Any]) -> list[tuple[str, str]]:
-    """Return how to offer no more than is left, where some has gone otherwise; label and text."""
+    """Return hints for editing or closing offers that exceed an item's remaining quantity.
+
+    Each hint is a label and a command line. The list is empty if the offers do not exceed it.
+    """
     left = 0 if thing["is_lost"] else thing["amount"]
     offered = offers_of(session, thing, lent=not left)
     if sum(lot["remaining"] for lot in offered) <= left:
@@ -233,7 +248,7 @@ def too_much_offered(session: Session, thing: dict[str, Any]) -> list[tuple[str,
     ]
 
 
-# thing account: what has become of your things, in kilograms and pieces.
+# `thing account`: totals, by weight and count, of the items kept, repaired and disposed of.
 
 FIGURES: Final = {
     "made": "put into the world",
@@ -246,10 +261,10 @@ FIGURES: Final = {
     "wasted": "gone to waste",
     "lost": "lost",
 }
-"""The figures of an account, in the order in which they are read, and in words."""
+"""Maps each lifecycle total to its label, in display order."""
 
 _TOLD: Final = ("kept", "mended", "handed_on", "recycled", "wasted")
-"""Those that are told in a line."""
+"""The totals that are included in the one-line summary."""
 
 
 @command(
@@ -318,7 +333,11 @@ def _lines(session: Session, found: dict[str, Any], year: int | None) -> list[st
 
 
 def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
-    """Return in a line what has become of own things, in the year of a span or in all."""
+    """Return a one-line summary of the item lifecycle totals, preceded by a blank line.
+
+    It covers the calendar year if the period lies within one, and all time otherwise. The list is
+    empty if there is nothing to report.
+    """
     from passby.node.parsing.times import from_ms as moment
 
     first, last = (moment(at_ms, local_zone()).year for at_ms in (from_ms, until_ms - 1))
@@ -337,7 +356,10 @@ def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
 
 
 def much(figure: dict[str, int]) -> str:
-    """Return a figure in words: "14 kg", "3 things", "14 kg and 3 things"."""
+    """Format a lifecycle total as "14 kg", "3 things" or "14 kg and 3 things".
+
+    Items are counted only if their weight is unknown.
+    """
     weight = formatting.amount(figure["grams"], "GRM") if figure["grams"] else ""
     counted = figure["unweighed_things"]
     pieces = gettext_plural(counted, "one thing", "{number} things") if counted else ""

@@ -1,4 +1,7 @@
-"""What became of one's things in a year: a picture to show, and the entries behind each figure."""
+"""The yearly summary page: a shareable picture of the lifecycle totals, with their entries.
+
+The picture is a house in which each floor shows one total, such as the items repaired.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,9 @@ from passby.protocol.units import Unit
 
 _YEAR: Final = re.compile(r"[0-9]{4}")
 _SHOWN: Final = ("kept", "handed_on", "mended", "recycled", "wasted")
-"""Figures of the picture, from under the roof to the ground."""
+"""The totals shown in the yearly picture, from the top floor to the ground floor."""
 _ALWAYS: Final = frozenset({"kept", "wasted"})
-"""Floors that stand empty, too: nothing thrown away is worth showing."""
+"""Totals that the SVG file shows even when zero: having thrown nothing away is worth showing."""
 _SIGNS: Final = {
     "kept": "house",
     "handed_on": "gift",
@@ -31,7 +34,7 @@ _SIGNS: Final = {
 
 
 async def year(visit: RequestContext) -> Response:
-    """Show a year, and the entries behind the figure that is asked for."""
+    """Show a year's totals, and the entries of the total named by the `figure` parameter."""
     chosen, figure = _year_of(visit, visit.query.get("year", "")), visit.query.get("figure", "")
     opened = figure if figure in _SHOWN else None
     found = await visit.node.feature(ItemsFeature).account(figure=opened, year=chosen)
@@ -55,7 +58,7 @@ async def year(visit: RequestContext) -> Response:
 
 
 async def picture(visit: RequestContext) -> Response:
-    """Give the picture alone, as a file to keep and to show."""
+    """Serve the picture of a year's totals as a standalone SVG file, to save or share."""
     chosen = _year_of(visit, visit.part("year"))
     found = await visit.node.feature(ItemsFeature).account(year=chosen)
     floors = [one for one in _floors(found, chosen) if one.things or one.kind in _ALWAYS]
@@ -69,7 +72,7 @@ def _year_of(visit: RequestContext, typed: str) -> int:
 
 
 def _floors(found: dict[str, Any], chosen: int) -> list[YearFloor]:
-    """Return the figures of a year; none of them counts what has no entry."""
+    """Return the floors of a year's picture. A total without entries is zero."""
     names = {
         "kept": _("kept in use"),
         "handed_on": _("handed on"),
@@ -91,13 +94,13 @@ def _weight(grams: int) -> str:
 
 
 def _named(entry: dict[str, Any]) -> str:
-    """Return what an entry is about; of what is counted, with the number: "380 screws"."""
+    """Return an entry's item name, preceded by the count if there are several: "380 screws"."""
     name, amount = entry["name"] or _("Something"), entry["amount"]
     return f"{amount:,} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
 
 
 def _much(entry: dict[str, Any]) -> str:
-    """Return how much of what is measured an entry is about; "" for what is counted."""
+    """Return an entry's formatted amount, or "" if the item is counted in pieces."""
     is_counted = entry["unit"] == Unit.PIECE.value or not entry["amount"]
     return "" if is_counted else formatting.amount(entry["amount"], entry["unit"])
 
@@ -107,13 +110,13 @@ def _when(visit: RequestContext, entry: dict[str, Any]) -> str:
 
 
 class YearFloor(NamedTuple):
-    """A figure of the picture.
+    """One lifecycle total, drawn as a floor of the house in the yearly picture.
 
     Attributes:
-        kind: what is drawn: "kept", "handed_on", "mended", "recycled" or "wasted".
-        things: how many.
-        name: what it is, in two or three words.
-        weight: how much of it is known to weigh, "" for nothing.
+        kind: the category: "kept", "handed_on", "mended", "recycled" or "wasted".
+        things: the number of items.
+        name: the translated label of the category.
+        weight: the formatted weight of the items whose weight is known, or "" for none.
     """
 
     kind: str
@@ -123,7 +126,7 @@ class YearFloor(NamedTuple):
 
 
 def year_picture(year: str, floors: Sequence[YearFloor]) -> str:
-    """Return the picture of a year as an SVG file of its own."""
+    """Render the picture of a year's totals as a standalone SVG document."""
     return make_environment().get_template("year_picture.html").render(year=year, floors=floors)
 
 

@@ -1,8 +1,9 @@
-"""A thing as a Digital Product Passport of the UN's Transparency Protocol (UNTP 0.7), and back.
+"""Export, import and signing of UNTP 0.7 Digital Product Passports.
 
-The passport is a credential in JSON: `prove` signs it. It has no event, no owner
-and no place of a thing. What its schema asks for and nobody knows, as the country in which an old
-ladder was made, stands there as unknown.
+UNTP is the UN Transparency Protocol. A passport is a verifiable credential in JSON, which `prove`
+signs. It describes the product and contains none of the item's events, owners or locations. Fields
+that the schema requires but passby does not know, such as the country in which an old ladder was
+made, are written as "unknown".
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ CONTEXTS: Final = (
     "https://vocabulary.uncefact.org/untp/0.7.0/context/",
 )
 _UNKNOWN_COUNTRY: Final = {"countryCode": "ZZ", "countryName": "unknown"}
-"""ISO 3166 leaves ZZ to its users; the Unicode CLDR, too, has it for an unknown region."""
+"""Placeholder for an unknown country. ZZ is user-assigned in ISO 3166 and means unknown in CLDR."""
 _GS1: Final = {"type": ["IdentifierScheme"], "id": HOST, "name": "GS1 Digital Link"}
 _HASHES: Final = {
     "type": ["IdentifierScheme"],
@@ -64,18 +65,18 @@ _HASHES: Final = {
 _CATEGORIES: Final = {"schemeId": OWN_FIELDS + "category", "schemeName": "passby categories"}
 _MATERIALS: Final = {"schemeId": OWN_FIELDS + "material", "schemeName": "As its maker calls it"}
 _LAST_MS: Final = 253_402_300_799_999
-"""The end of the year 9999, after which no date can be written."""
+"""The end of the year 9999, to which later dates are clamped because they cannot be formatted."""
 
 
 class Issuer(NamedTuple):
-    """Who gives out a passport: the key of their device, and their name."""
+    """The issuer of a product passport: their device's public key and their display name."""
 
     public: bytes
     name: str
 
 
 class Factory(NamedTuple):
-    """Where a thing was made: name and address of the place, and the country by ISO 3166."""
+    """The facility where an item was made: its name, its URI and its ISO 3166 country code."""
 
     name: str
     uri: str
@@ -90,15 +91,15 @@ def product_passport(
     made_at: Factory | None = None,
     reader: BatteryReader = BatteryReader.ANYBODY,
 ) -> Json:
-    """Return the passport of a thing, unsigned.
+    """Return an unsigned UNTP Digital Product Passport for an item.
 
     Args:
-        product: what the thing is.
-        thing: the id of its life.
-        issuer: who says so.
-        at_ms: from when on the passport holds, Unix milliseconds.
-        made_at: where it was made; None where nobody knows.
-        reader: for whom it is: of a battery not everybody may read all.
+        product: the item's description.
+        thing: the item's id.
+        issuer: the issuer of the passport.
+        at_ms: the time from which the passport is valid, in Unix milliseconds.
+        made_at: the facility where the item was made, or None if unknown.
+        reader: the audience, which determines the battery fields that are included.
     """
     did = did_of(issuer.public)
     return {
@@ -143,7 +144,7 @@ def _subject(
 
 
 def _own_fields(product: Product, of_kind: str, reader: BatteryReader) -> Json:
-    """Return what the passport has no field for, under full names."""
+    """Return the product fields that UNTP lacks, keyed by URIs in passby's namespace."""
     fields = {
         "kind": of_kind if product.gtin else None,
         "unit": product.unit.value,
@@ -192,15 +193,17 @@ def _day(at_ms: int | None) -> str | None:
     return None if at_ms is None else f"{from_ms(min(at_ms, _LAST_MS), UTC):%Y-%m-%d}"
 
 
-# --- and back ------------------------------------------------------------------------------
+# --- import --------------------------------------------------------------------------------
 
 
 def read_passport(document: Any) -> Product:
-    """Return what a passport says that its thing is, as far as a `Product` has room for it.
+    """Parse a UNTP product passport into a `Product`, ignoring fields that it cannot hold.
 
-    Passports of version 0.6 are read as well. Whether it is signed, `proven_by`
-    tells.
+    Passports of earlier versions, such as 0.6, are also accepted. The signature is not checked: use
+    `proven_by` for that.
 
+    Raises:
+        UsageError: the passport has no product name, or its battery data is invalid.
     """
     subject = _product_in(document)
     name = short_text(subject.get("name"), 120)
@@ -239,7 +242,7 @@ def read_passport(document: Any) -> Product:
 
 
 def _product_in(document: Any) -> dict[str, Any]:
-    """Return all that a passport says of its product, wherever its version has it."""
+    """Return a passport's product fields as one dict, wherever its UNTP version puts them."""
     is_bare = "ProductPassport" in listed(mapping(document).get("type"))
     subject = dict(mapping(document if is_bare else mapping(document).get("credentialSubject")))
     product = mapping(subject.pop("product", None))
@@ -255,13 +258,13 @@ _IN_PRODUCT: Final = frozenset(
 
 
 def passport_notes(document: Any) -> dict[str, str]:
-    """Return what a passport says besides, and who has given it out."""
+    """Return a passport's issuer and additional product fields as text for an item's notes."""
     said = {"issuer": mapping(document).get("issuer"), **_product_in(document)}
     return other_fields(said, _IN_PRODUCT)
 
 
 def _battery(fields: Any) -> Battery | None:
-    """Return what a passport that passby wrote says of a battery."""
+    """Validate and return the battery data in a passport that passby exported, if it has any."""
     try:
         return msgspec.convert(fields, Battery | None)
     except msgspec.ValidationError as error:
@@ -271,7 +274,7 @@ def _battery(fields: Any) -> Battery | None:
 
 
 def _category(subject: Mapping[str, Any]) -> str | None:
-    """Return the category of a passport that passby wrote; others have classes of their own."""
+    """Return a passport's passby category, or None. Other classification schemes are ignored."""
     for one in map(mapping, listed(subject.get("productCategory"))):
         if one.get("schemeId") == _CATEGORIES["schemeId"] and one.get("code") != "unknown":
             return short_text(one.get("code")) or None
@@ -301,7 +304,7 @@ def _in_grams(measure: Any) -> int | None:
 
 
 def _read_materials(subject: Mapping[str, Any]) -> list[Material]:
-    """Return the materials whose weight is known, by itself or as a part of the whole."""
+    """Return the materials whose weight is given, directly or as a fraction of the total."""
     whole = _in_grams(mapping(subject.get("dimensions")).get("weight"))
     found: list[Material] = []
     for one in map(
@@ -320,29 +323,29 @@ def _read_materials(subject: Mapping[str, Any]) -> list[Material]:
     return found[:MATERIALS_MAX]
 
 
-# Proofs under credentials in JSON: W3C Data Integrity with the suite `eddsa-jcs-2022`.
+# Signatures on JSON credentials: W3C Data Integrity proofs with the suite `eddsa-jcs-2022`.
 #
 #     signed = SHA-256(JCS(proof without its value)) ‖ SHA-256(JCS(document without its proof))
 #
-# JCS is RFC 8785: one form for each JSON value. What is signed is 64 bytes of hashes, which no
-# entry of the ledger and no other signed form of passby can be. Source: Data Integrity EdDSA
-# Cryptosuites 1.0, section 3.3.
+# JCS is the JSON Canonicalization Scheme of RFC 8785. The signed message is 64 bytes of hashes, so
+# it cannot be mistaken for a ledger entry or any other message that passby signs. Source: Data
+# Integrity EdDSA Cryptosuites 1.0, section 3.3.
 
 _SUITE: Final = {"type": "DataIntegrityProof", "cryptosuite": "eddsa-jcs-2022"}
 _ED25519: Final = b"\xed\x01"
-"""Multicodec for a public key of that kind."""
+"""The multicodec prefix of an Ed25519 public key."""
 _PLAIN_DIGITS: Final = 21
-"""Digits up to which JavaScript writes a number without an exponent."""
+"""Maximum number of integer digits that JavaScript prints before it switches to an exponent."""
 _PLAIN_ZEROS: Final = -6
 
 
 def did_of(public: bytes) -> str:
-    """Return the identifier of whoever has an Ed25519 key: `did:key:z6Mk...`."""
+    """Return the DID of an Ed25519 public key: `did:key:z6Mk...`."""
     return f"did:key:{_multibase(_ED25519 + public)}"
 
 
 def key_of(method: object) -> bytes | None:
-    """Return the Ed25519 key that stands in the name of a key itself; None if none does."""
+    """Extract the Ed25519 public key from a `did:key` identifier. None if it has no valid key."""
     try:
         named = _decoded(str(method).rpartition("#")[2].removeprefix("did:key:"))
     except ValueError:
@@ -352,13 +355,12 @@ def key_of(method: object) -> bytes | None:
 
 
 def prove(document: Mapping[str, Any], key: SigningKey, at_ms: int) -> Json:
-    """Return a document with a proof by `key`.
+    """Sign a JSON document and return a copy with an `eddsa-jcs-2022` proof.
 
     Args:
-        document: a JSON object; a proof that it has is replaced.
-        key: of its issuer, whose `did_of` the document names.
-        at_ms: when it is signed, Unix milliseconds.
-
+        document: a JSON object. Any existing proof is replaced.
+        key: the issuer's signing key. The document should name its `did_of` as the issuer.
+        at_ms: the signing time, in Unix milliseconds.
     """
     did = did_of(key.public)
     proof: Json = {
@@ -375,10 +377,10 @@ def prove(document: Mapping[str, Any], key: SigningKey, at_ms: int) -> Json:
 
 
 def proven_by(document: Mapping[str, Any]) -> bytes | None:
-    """Return the public key that has signed a document as it is; None if none has.
+    """Verify a document's proof and return the signer's public key, or None if it is invalid.
 
-    The key must stand in the proof itself: nobody is asked for it. Whether it is the issuer's is
-    for the caller to see, by `did_of`.
+    The key must be embedded in the proof as a `did:key`, because no network lookup is made. The
+    caller must check, with `did_of`, that the key belongs to the issuer.
     """
     proof = document.get("proof")
     if not isinstance(proof, Mapping) or any(proof.get(name) != _SUITE[name] for name in _SUITE):
@@ -399,18 +401,22 @@ def proven_by(document: Mapping[str, Any]) -> bytes | None:
 
 
 def canonical_json(value: Any) -> str:
-    """Return a JSON value in the one form that RFC 8785 gives it."""
+    """Serialise a JSON value in the canonical form of RFC 8785.
+
+    Raises:
+        ValueError: the value has no canonical form, such as NaN or a lone surrogate.
+    """
     match value:
         case None | bool() | str():
             text = json.dumps(value, ensure_ascii=False)
-            text.encode()  # half a surrogate pair is no text
+            text.encode()  # raises on a lone surrogate
             return text
         case int() | float():
             return _number(value)
         case Mapping():
             if not all(isinstance(name, str) for name in value):
                 raise ValueError("a name that is no text")
-            # By UTF-16 units, in which letters beyond the first plane come before some within.
+            # Sort by UTF-16 code units, in which astral characters precede some in the BMP.
             names = sorted(value, key=lambda name: name.encode("utf-16-be"))
             members = (f"{canonical_json(name)}:{canonical_json(value[name])}" for name in names)
             return "{" + ",".join(members) + "}"
@@ -421,7 +427,7 @@ def canonical_json(value: Any) -> str:
 
 
 def _number(value: float) -> str:
-    """Return a number as JavaScript writes it (ECMA-262, Number::toString)."""
+    """Format a number as JavaScript does (ECMA-262, Number::toString)."""
     number = float(value)
     if not math.isfinite(number) or number != value:
         raise ValueError("a number that JavaScript does not have")
@@ -456,7 +462,7 @@ def _multibase(data: bytes) -> str:
 
 
 def _decoded(text: str) -> bytes:
-    """Return the bytes in a text of base58, with the `z` that says so."""
+    """Decode multibase base58 text (prefix `z`). Raises `ValueError` if invalid or too long."""
     if not text.startswith("z") or len(text) > 2 * SIGNATURE_BYTES:
         raise ValueError("not in base58")
     return bytes(base58.b58decode(text[1:]))

@@ -1,11 +1,13 @@
-"""What a scanned or typed code says of a thing, in any of the forms that scanners give.
+"""Parsing of GS1 barcodes, and creation and verification of maker-signed codes.
 
-    4012345111118                               the digits under a bar code
-    (01)04012345111118(17)261231(10)L-7         as printed beside a code
-    ]d2010401234511111817261231 10L-7 <GS> 21…  as the code itself has it, with its separators
-    https://HOST/01/04012345111118?17=261231    a link, as `digital_link` has it
+`read_code` accepts a product code in any of the forms that scanners produce:
 
-Sections named here are those of the GS1 General Specifications, release 25.
+    4012345111118                               the digits under a barcode
+    (01)04012345111118(17)261231(10)L-7         the human-readable text beside a barcode
+    ]d2010401234511111817261231 10L-7 <GS> 21…  the raw element string, with its separators
+    https://HOST/01/04012345111118?17=261231    a Digital Link, see `digital_link`
+
+Section numbers refer to the GS1 General Specifications, release 25.
 """
 
 from __future__ import annotations
@@ -47,39 +49,47 @@ from passby.protocol.product_description import (
 from passby.protocol.units import Unit, to_base
 
 LINK_MAX: Final = 4096
-"""Letters of a link or a scanned code. The largest Data Matrix holds 2,335, the largest QR code
-4,296 of capitals and digits."""
+"""Maximum number of characters in a link or scanned code.
+
+The largest Data Matrix holds 2,335 characters, and the largest QR code 4,296 capitals and digits.
+"""
 
 _SYMBOLOGY: Final = re.compile(r"^\](?:[A-Za-z][0-9A-Za-z])")
-"""Which kind of code it was, as scanners can say before it (ISO/IEC 15424)."""
+"""Matches the symbology identifier that a scanner may put before the data (ISO/IEC 15424)."""
 _LINK: Final = re.compile(r"https?://|[a-z][a-z0-9.-]*\.[a-z]{2,}(?::[0-9]+)?/", re.IGNORECASE)
 _SEPARATORS: Final = re.compile("\x1d|␝|<(?:GS|FNC1)>|\\{(?:GS|FNC1)\\}|\\^\\]", re.IGNORECASE)
-"""FNC1 between two values, as scanners, keyboards and files write it."""
+"""Matches the FNC1 separator between values, as scanners, keyboards and files represent it."""
 _BRACKETED: Final = re.compile(r"\(([0-9]{2,4})\)")
 _DAYS: Final = ("17", "15", "16", "7003")
-"""Until when it is good: expiry, best before, sell by, expiry with the hour."""
+"""Application identifiers of expiry dates, in order of preference.
+
+They are use by, best before, sell by, and expiry with a time of day.
+"""
 _MEASURES: Final = {"310": "KGM", "315": "LTR", "316": "MTQ", "311": "MTR"}
-"""Net contents; the last of four digits says how many decimals there are (3.6.2)."""
+"""Maps the first three digits of a net contents identifier to its unit code.
+
+The fourth digit gives the number of decimal places (section 3.6.2).
+"""
 _CONTENT, _PIECES, _COUNT, _URL, _MADE = "02", "8006", "30", "8200", "11"
 _RETURNABLE, _PART, _PART_SERIAL = "8003", "8010", "8011"
 _ASSETS: Final = (_RETURNABLE, "8004", _PART)
 _KIND_DIGITS: Final = 14
-"""Of a returnable asset's number, which all crates of one kind have (3.9.3)."""
+"""Leading digits of a returnable asset number that all assets of a type share (section 3.9.3)."""
 _HALF: Final = 50
-"""A year of two digits is at most 49 years ago and at most 50 to come (7.12)."""
+"""Window for two-digit years: at most 49 years in the past and 50 in the future (section 7.12)."""
 
 
 class ScannedCode(NamedTuple):
-    """What a code says; None or empty for what it does not.
+    """The fields of a decoded barcode or link. Fields that it lacks are None or empty.
 
     Attributes:
-        gtin: in the form that products have; None for a number that only one shop uses.
-        batch, serial: of the thing.
-        made_ms, best_before_ms: Unix milliseconds; a day counts to its end.
-        unit, amount: what is in it, where the code says so.
-        link: the maker's page.
-        thing: the id of a life, from the link of another node.
-        numbers: all that it says, by GS1's application identifiers.
+        gtin: the normalised GTIN. None for a shop's internal number.
+        batch, serial: the item's batch and serial number.
+        made_ms, best_before_ms: Unix milliseconds. A date without a time means the end of that day.
+        unit, amount: the package contents.
+        link: the URL of the maker's page.
+        thing: the item id, if the code is a passby label link.
+        numbers: all values in the code, by GS1 application identifier.
     """
 
     gtin: str | None = None
@@ -95,23 +105,25 @@ class ScannedCode(NamedTuple):
 
     @property
     def is_asset(self) -> bool:
-        """Whether it names a crate, a tool or the like by a number that is no product's."""
+        """Whether the code has a GS1 asset or component number, as on a crate or a tool."""
         return any(ai in self.numbers for ai in _ASSETS)
 
     @property
     def use_by(self) -> bool:
-        """Whether its day is one after which the thing is not safe."""
+        """Whether `best_before_ms` is a use-by date, after which the item is unsafe."""
         return next((ai for ai in _DAYS if ai in self.numbers), "") in {"17", "7003"}
 
 
 def read_code(text: str, now_ms: int, zone: tzinfo) -> ScannedCode:
-    """Return what a scanned or typed code says.
+    """Parse a scanned or typed product code.
 
     Args:
-        text: what the scanner gave, or somebody typed.
-        now_ms: decides the century of its years.
-        zone: in which its days end.
+        text: the scanner's output or the user's input.
+        now_ms: the current time, which determines the century of two-digit years.
+        zone: the time zone of the dates in the code.
 
+    Raises:
+        UsageError: the text is malformed or identifies no product or asset.
     """
     code = _SYMBOLOGY.sub("", text.strip())
     if not code or len(code) > LINK_MAX:
@@ -144,7 +156,7 @@ def _of_link(code: str) -> dict[str, str] | ScannedCode:
 
 
 def _of_brackets(code: str) -> dict[str, str]:
-    """Return numbers and values as people read them: each number in brackets."""
+    """Parse text such as "(01)...(17)..." into values by application identifier."""
     _, *parts = _BRACKETED.split(code)
     found = {ai: _SEPARATORS.sub("", value).strip() for ai, value in _pairs(parts)}
     for ai, value in found.items():
@@ -158,7 +170,7 @@ def _pairs(parts: list[str]) -> list[tuple[str, str]]:
 
 
 def _of_elements(code: str) -> dict[str, str]:
-    """Return numbers and values that stand behind each other, as in the code itself."""
+    """Parse a raw GS1 element string into values by application identifier."""
     found: dict[str, str] = {}
     for part in _SEPARATORS.split(code):
         rest = part
@@ -167,7 +179,7 @@ def _of_elements(code: str) -> dict[str, str]:
             if known is None:
                 raise _unread(rest)
             length = len(known.ai)
-            # What has no fixed length ends at a separator.
+            # A variable-length value ends at the next separator.
             end = len(rest) if known.is_open else length + known.most
             value = rest[length:end]
             if not value or len(value) > known.most or (not known.is_open and end > len(rest)):
@@ -186,7 +198,7 @@ class _ElementFormat(NamedTuple):
 
 
 def _format(text: str) -> _ElementFormat | None:
-    """Return which number `text` begins with, and how long its value can be."""
+    """Return the format of the application identifier that starts `text`, or None if unknown."""
     from stdnum import numdb
 
     ai, known = numdb.get("gs1_ai").info(text)[0]
@@ -244,14 +256,14 @@ def _contents(numbers: dict[str, str]) -> tuple[Unit, int] | tuple[None, None]:
 
 
 def _day_ms(text: str, year: int, zone: tzinfo) -> int:
-    """Return the end of a day that stands as YYMMDD, or of the minute where that follows."""
+    """Parse YYMMDD or YYMMDDHHMM and return the end of that day or minute in Unix milliseconds."""
     try:
         if not re.fullmatch(r"[0-9]{6}(?:[0-9]{4})?", text):
             raise ValueError(text)
         numbers = [int(text[at : at + 2]) for at in range(0, len(text), 2)]
         full = year - year % 100 + numbers[0]
         full += 100 * ((full - year <= -_HALF) - (full - year > _HALF))
-        # Day 00 is the last one of the month (3.4.6).
+        # Day 00 means the last day of the month (section 3.4.6).
         day = numbers[2] or monthrange(full, numbers[1])[1]
         hour, minute = numbers[3:] or (23, 59)
         return to_ms(datetime(full, numbers[1], day, hour, minute, 59, 999_000, tzinfo=zone))
@@ -262,38 +274,39 @@ def _day_ms(text: str, year: int, zone: tzinfo) -> int:
         ) from None
 
 
-# The code on a thing that its maker has minted: what it is and the proof, without any network.
+# Maker-signed codes: an item's description and the maker's proof, which can be verified offline.
 #
-# short = its link ‖ "#s=" ‖ base64url of what `protocol.product` makes code = its link ‖ "#p=" ‖
-# base64url of the proof proof = uvarint place ‖ u8 n ‖ hash b32 × n ‖ uvarint m ‖ serial number[m]
-# ‖ record of the mint
+#     short code = link ‖ "#s=" ‖ base64url(`protocol.product_description.short_code`)
+#     full code  = link ‖ "#p=" ‖ base64url(proof)
+#     proof      = uvarint index ‖ u8 n ‖ hash b32 × n ‖ uvarint m ‖ serial[m] ‖ mint record
 #
-# A browser does not send what stands behind the "#", so no server learns of the proof. The link is
-# a GS1 Digital Link where there is a product number, else `passby://thing/` and the serial number.
+# Browsers do not send the fragment after "#", so no server sees the proof. The link is a GS1
+# Digital Link if the product has a GTIN, and otherwise `passby://thing/` followed by the serial
+# number.
 
 MINTED_MARK: Final = "#p="
-"""Stands between the link and the proof."""
+"""Separator between the link and the Merkle proof in a full maker-signed code."""
 SHORT_MARK: Final = "#s="
-"""And between the link and a short code."""
+"""Separator between the link and the signed description in a short maker-signed code."""
 
 
 _RECORD: Final = 300
-"""Bytes of an entry without its payload."""
+"""Approximate size in bytes of a mint record without its payload."""
 _LINK_MAX: Final = 120
-"""Letters of a usual link."""
+"""Typical number of characters in the link of a code, for estimating the code's length."""
 _CODE_READ_MAX: Final = 8192
-"""Letters of a code that is read: more than a QR code holds."""
+"""Maximum number of characters read of a maker-signed code, more than any QR code holds."""
 _SERIAL_BYTES: Final = 256
-"""Of a serial number of 64 letters."""
+"""Maximum size in bytes of a serial number: 64 characters in UTF-8."""
 
 
 def is_makers_code(text: str) -> bool:
-    """Tell whether a text is meant to be a code with its maker's word, long or short."""
+    """Return whether text has the marker of a full or short maker-signed code. Does not verify."""
     return MINTED_MARK in text or SHORT_MARK in text
 
 
 def short_codes(key: SigningKey, mint: Record, serials: Sequence[str]) -> list[str]:
-    """Return the short code of each thing, signed by the author of the mint."""
+    """Return a short code for each serial number, signed with the key of the mint's author."""
     product = minted_product(mint)
     return [
         _link(product, serial, mint.entry.at_ms)
@@ -304,22 +317,22 @@ def short_codes(key: SigningKey, mint: Record, serials: Sequence[str]) -> list[s
 
 
 def code_length(count: int, payload: int) -> int:
-    """Return about how many letters the codes of `count` things have, whose description is so long.
+    """Estimate the number of characters in each full code of a batch.
 
     Args:
-        count: how many are minted together.
-        payload: bytes of what they have in common.
+        count: the number of serial numbers in the batch.
+        payload: the size in bytes of the description that they share.
     """
     depth = (count - 1).bit_length()
     return _LINK_MAX + (HASH_BYTES * depth + _RECORD + payload) * 4 // 3
 
 
 def minted_codes(mint: Record, serials: Sequence[str]) -> Iterator[tuple[str, str, str]]:
-    """Yield serial number, link and code of all things that were minted together.
+    """Yield the serial number, link and full code of each item in a minted batch.
 
     Args:
-        mint: the maker's entry, with its payload.
-        serials: all of them, in their order.
+        mint: the maker's mint record, with its payload.
+        serials: all serial numbers of the batch, in the order in which they were minted.
     """
     product = minted_product(mint)
     tree = SerialTree([serial_leaf(product.gtin, product.batch, one) for one in serials])
@@ -349,17 +362,21 @@ def _link(product: Product, serial: str, at_ms: int) -> str:
 
 
 def minted_product(mint: Record) -> Product:
-    """Return what a mint says of its things; its author is their maker.
+    """Return the product description in a mint record, with the record's author as the maker.
 
     Raises:
-        RemoteError: it says nothing, or what does not fit.
+        RemoteError: the payload is missing or invalid.
     """
     said = decode_detail(mint.payload or b"", Product)
     return msgspec.structs.replace(said, maker=mint.entry.author)
 
 
 def read_minted_code(text: str) -> ThingDraft:
-    """Return the thing that a code names, with its maker's word for the serial number."""
+    """Verify a full or short maker-signed code and return a draft of the item that it describes.
+
+    Raises:
+        UsageError: the code is truncated or malformed, or its signature or proof is invalid.
+    """
     _, mark, packed = text.strip()[:_CODE_READ_MAX].partition(MINTED_MARK)
     try:
         if mark:
@@ -380,7 +397,7 @@ def read_minted_code(text: str) -> ThingDraft:
 
 
 def _read_proof(proof: bytes) -> tuple[Product, bytes]:
-    """Return what a long code says, and the entry of its mint."""
+    """Verify the proof in a full code and return the product and the raw mint entry."""
     place, at = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
     depth, at = read_bytes(proof, at, 1)
     hashes, at = read_bytes(proof, at, depth[0] * HASH_BYTES)
