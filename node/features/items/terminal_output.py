@@ -14,7 +14,7 @@ from passby.protocol.i18n import gettext as _
 
 _TABLES: Final = tables(__file__)
 _PIECE: Final = "H87"
-_DID: Final = lines_of(_TABLES["did"])
+_EVENT_LABELS: Final = lines_of(_TABLES["did"])
 
 
 def name_of(thing: dict[str, Any]) -> str:
@@ -36,32 +36,38 @@ def much_of(thing: dict[str, Any]) -> str:
 
 def event_words(event: dict[str, Any], unit: str) -> str:
     """Return a one-line description of an item event, with its amount and details."""
-    said = event["said"] or {}
+    details = event["said"] or {}
     is_single = unit == _PIECE and event["amount"] == 1
-    much = formatting.amount(event["amount"], unit) if event["amount"] and not is_single else ""
-    kind = _(_DID.get(event["kind"], event["kind"]), much=much).strip(" :")
+    amount_text = (
+        formatting.amount(event["amount"], unit) if event["amount"] and not is_single else ""
+    )
+    kind = _(_EVENT_LABELS.get(event["kind"], event["kind"]), much=amount_text).strip(" :")
     if event["kind"] in {"made", "registered", "described"}:
         return kind
-    value = said.get("value")
-    measured = "" if value is None else measure_words(value, said.get("unit"))
-    told = [said.get("what"), measured, said.get("text")]
-    more = clean(", ".join(part for part in told if part))
+    value = details.get("value")
+    measurement = "" if value is None else measure_words(value, details.get("unit"))
+    parts = [details.get("what"), measurement, details.get("text")]
+    details_text = clean(", ".join(part for part in parts if part))
     signed = _("signed by who did it") if event["signed_by"] else ""
     return (
-        f"{kind}: {more}"
-        if more and not signed
-        else ", ".join(filter(None, (f"{kind}: {more}" if more else kind, signed)))
+        f"{kind}: {details_text}"
+        if details_text and not signed
+        else ", ".join(filter(None, (f"{kind}: {details_text}" if details_text else kind, signed)))
     )
 
 
 def history_lines(thing: dict[str, Any]) -> list[str]:
     """Return a line for each of an item's events, oldest first, then its provenance lines."""
     unit, events = unit_of(thing), thing["events"]
-    came = next((one for one in reversed(events) if one["kind"] == "received"), None)
+    last_received = next((event for event in reversed(events) if event["kind"] == "received"), None)
     lines = [
-        f"  {formatting.day(one['at_ms'])}  "
-        + (_("came to you") if one is came and "is_here" in thing else event_words(one, unit))
-        for one in sorted(events, key=lambda one: one["at_ms"])
+        f"  {formatting.day(event['at_ms'])}  "
+        + (
+            _("came to you")
+            if event is last_received and "is_here" in thing
+            else event_words(event, unit)
+        )
+        for event in sorted(events, key=lambda event: event["at_ms"])
     ]
     return [*lines, *level_lines(thing)]
 
@@ -75,7 +81,10 @@ def level_lines(thing: dict[str, Any]) -> list[str]:
 
 def caution_lines(thing: dict[str, Any]) -> list[str]:
     """Return a line for each warning about an item, with serious ones first and in bold."""
-    return [click.style(f"! {clean(one.text)}", bold=one.is_grave) for one in cautions(thing)]
+    return [
+        click.style(f"! {clean(caution.text)}", bold=caution.is_grave)
+        for caution in cautions(thing)
+    ]
 
 
 def fact_lines(thing: dict[str, Any]) -> list[str]:
@@ -89,9 +98,13 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
         # "In 2019" is stored as 1 January, so show only the year for that date.
         formatting.day(notes["bought_ms"]).removesuffix("-01-01") if notes.get("bought_ms") else "",
     ]
-    grams, best = product.get("grams"), thing["best_before_ms"]
-    ends = "" if best is None else f"{formatting.day(best)}, {formatting.until(best)}"
-    until = product.get("warranty_until_ms")
+    grams, best_before_ms = product.get("grams"), thing["best_before_ms"]
+    best_before_text = (
+        ""
+        if best_before_ms is None
+        else f"{formatting.day(best_before_ms)}, {formatting.until(best_before_ms)}"
+    )
+    warranty_ms = product.get("warranty_until_ms")
     return formatting.facts(
         [
             (
@@ -101,16 +114,19 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
                 else _("{left} of {whole}", left=left or "0", whole=whole),
             ),
             ("lies in", clean(", ".join(notes.get("place") or ()))),
-            ("use by", ends if product.get("use_by") else ""),
-            ("best before", "" if product.get("use_by") else ends),
-            ("warranty", "" if until is None else _("until {day}", day=formatting.day(until))),
+            ("use by", best_before_text if product.get("use_by") else ""),
+            ("best before", "" if product.get("use_by") else best_before_text),
+            (
+                "warranty",
+                "" if warranty_ms is None else _("until {day}", day=formatting.day(warranty_ms)),
+            ),
             ("maker", clean(product.get("brand") or "")),
             ("model", clean(product.get("model") or "")),
             ("serial number", clean(product.get("serial") or "")),
             ("batch", clean(product.get("batch") or "")),
             ("bar code", clean(product.get("gtin") or "")),
             ("weight", formatting.amount(grams, "GRM") if grams else ""),
-            *_battery(product),
+            *_battery_facts(product),
             ("bought", ", ".join(part for part in bought if part)),
             ("note", clean(", ".join((notes.get("text") or "").splitlines()))),
             ("tags", clean(", ".join(notes.get("tags") or ()))),
@@ -119,7 +135,7 @@ def fact_lines(thing: dict[str, Any]) -> list[str]:
     )
 
 
-def _battery(product: dict[str, Any]) -> list[tuple[str, str]]:
+def _battery_facts(product: dict[str, Any]) -> list[tuple[str, str]]:
     from passby.node.features.items.standards.battery_passport import battery_words
 
     return [(name, clean(value)) for name, value in battery_words(product.get("battery") or {})]
@@ -128,13 +144,13 @@ def _battery(product: dict[str, Any]) -> list[tuple[str, str]]:
 def standing(thing: dict[str, Any]) -> str:
     """Return an item's status, such as "used up", "lost" or "open", or "" if there is none."""
     if not thing["amount"]:
-        return _(_GONE.get(thing["last"], "gone"))
+        return _(_GONE_LABELS.get(thing["last"], "gone"))
     if thing["is_lost"]:
         return _("lost")
     return _("open") if thing["opened_ms"] else ""
 
 
-_GONE: Final = {
+_GONE_LABELS: Final = {
     "used": "used up",
     "wasted": "thrown away",
     "recycled": "recycled",

@@ -34,11 +34,13 @@ from passby.protocol.units import Unit
 HISTORY_WITHIN_S: Final = 0.5
 """Seconds that a page waits for an item's history before it renders and requests it again."""
 
-_DRAWN: Final = 7
+_DRAWN_MAX: Final = 7
 """Maximum number of events drawn in a timeline, which is one row on a wide page."""
-_LEAVES: Final = frozenset({"used", "wasted", "recycled", "split", "merged_into", "handed_on"})
-_BEGINS: Final = frozenset({"made", "registered", "received", "split_off"})
-_SIGNS: Final = {
+_REDUCING_KINDS: Final = frozenset(
+    {"used", "wasted", "recycled", "split", "merged_into", "handed_on"}
+)
+_STARTING_KINDS: Final = frozenset({"made", "registered", "received", "split_off"})
+_ICONS: Final = {
     "opened": "package-open",
     "measured": "search",
     "repaired": "wrench",
@@ -57,7 +59,7 @@ _MOODS: Final = {
     "found": "good",
     "recycled": "good",
 }
-_QUIET: Final = frozenset({"described"})
+_LIST_ONLY_KINDS: Final = frozenset({"described"})
 """Event kinds that appear only in the full list of events, not in the drawn timeline."""
 
 
@@ -103,22 +105,25 @@ def day_of(visit: RequestContext, at_ms: int | None) -> str:
 
 def life_view(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> LifeView:
     """Build the timeline for an item from its API JSON, which must include `events`."""
-    found = tuple(_moments(thing, now_ms, zone))
-    shown = [moment for kind, moment in found if kind not in _QUIET]
-    if len(shown) > _DRAWN:
-        shown = [shown[0], *shown[1 - _DRAWN :]]
-    return LifeView(tuple(shown), tuple(moment for _, moment in found))
+    moments = tuple(_moments(thing, now_ms, zone))
+    drawn = [moment for kind, moment in moments if kind not in _LIST_ONLY_KINDS]
+    if len(drawn) > _DRAWN_MAX:
+        drawn = [drawn[0], *drawn[1 - _DRAWN_MAX :]]
+    return LifeView(tuple(drawn), tuple(moment for _, moment in moments))
 
 
 def with_recalls(thing: dict[str, Any], recalls: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return an item's JSON with its events sorted by date and its maker's recalls inserted."""
     events = in_order(thing["events"])
-    for one in (one for one in recalls if one["is_makers_word"]):
-        told = {"text": one["maker_name"]}
-        event = {"kind": "recalled", "said": told, "amount": 0, "refs": [], "signed_by": None}
-        later = (at for at, other in enumerate(events) if other["at_ms"] > one["at_ms"])
+    for recall in (recall for recall in recalls if recall["is_makers_word"]):
+        details = {"text": recall["maker_name"]}
+        event = {"kind": "recalled", "said": details, "amount": 0, "refs": [], "signed_by": None}
+        later_indexes = (
+            index for index, other in enumerate(events) if other["at_ms"] > recall["at_ms"]
+        )
         events.insert(
-            max(next(later, len(events)), 1), {**event, "id": one["id"], "at_ms": one["at_ms"]}
+            max(next(later_indexes, len(events)), 1),
+            {**event, "id": recall["id"], "at_ms": recall["at_ms"]},
         )
     return {**thing, "events": events}
 
@@ -126,49 +131,57 @@ def with_recalls(thing: dict[str, Any], recalls: Sequence[dict[str, Any]]) -> di
 def in_short(thing: dict[str, Any]) -> str:
     """Summarise an item's history in a few words, such as "2 owners, opened, mended once"."""
     kinds = [event["kind"] for event in thing["events"]]
-    mended = kinds.count("repaired")
-    parts = kinds.count("part_in")
+    repairs = kinds.count("repaired")
+    new_parts = kinds.count("part_in")
     return ", ".join(
         (
             _("history from a file")
             if thing.get("is_imported")
             else gettext_plural(thing["owners"], "{number} owner", "{number} owners"),
             *((_("opened"),) if thing["opened_ms"] else ()),
-            *((gettext_plural(mended, "mended once", "mended {number} times"),) if mended else ()),
-            *((gettext_plural(parts, "{number} new part", "{number} new parts"),) if parts else ()),
+            *(
+                (gettext_plural(repairs, "mended once", "mended {number} times"),)
+                if repairs
+                else ()
+            ),
+            *(
+                (gettext_plural(new_parts, "{number} new part", "{number} new parts"),)
+                if new_parts
+                else ()
+            ),
         )
     )
 
 
-def _moments(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[str, Moment]]:
+def _moments(item: dict[str, Any], now_ms: int, zone: tzinfo) -> Iterator[tuple[str, Moment]]:
     """Yield the kind and `Moment` of each event. Consecutive "used" events are combined."""
-    unit = (thing["product"] or {}).get("unit", Unit.PIECE.value)
+    unit = (item["product"] or {}).get("unit", Unit.PIECE.value)
     amount = whole = 0
-    for kind, group in groupby(thing["events"], key=lambda event: event["kind"]):
+    for kind, group in groupby(item["events"], key=lambda event: event["kind"]):
         events = list(group)
-        for some in [events] if kind == "used" else [[event] for event in events]:
-            much = sum(event["amount"] for event in some)
-            if kind in _BEGINS:
-                whole = much if much < amount else max(whole, much)
-                amount = much
-            elif kind in _LEAVES:
-                amount -= much
+        for combined in [events] if kind == "used" else [[event] for event in events]:
+            event_amount = sum(event["amount"] for event in combined)
+            if kind in _STARTING_KINDS:
+                whole = event_amount if event_amount < amount else max(whole, event_amount)
+                amount = event_amount
+            elif kind in _REDUCING_KINDS:
+                amount -= event_amount
             else:
-                amount += much if kind == "merged" else 0
+                amount += event_amount if kind == "merged" else 0
             whole = max(whole, amount)
-            last = some[-1]
+            last = combined[-1]
             yield (
                 kind,
                 Moment(
-                    title=_title(kind, some),
+                    title=_title(kind, combined),
                     when=formatting.ago(last["at_ms"], now_ms, zone),
-                    detail=_detail(kind, last, much, unit),
+                    detail=_detail(kind, last, event_amount, unit),
                     amount=f"{amount:,}" if unit in VESSELS else "",
                     vessel=VESSELS.get(unit, ""),
                     level=level_of(amount, whole),
-                    sign=_SIGNS.get(kind, ""),
+                    sign=_ICONS.get(kind, ""),
                     mood=_MOODS.get(kind, ""),
-                    is_shown=kind not in _SIGNS,
+                    is_shown=kind not in _ICONS,
                     house=last["id"][:16] if kind == "received" else "",
                     is_gone=not amount,
                 ),
@@ -203,17 +216,17 @@ def _title(kind: str, events: Sequence[dict[str, Any]]) -> str:
     return titles.get(kind, kind)
 
 
-def _detail(kind: str, event: dict[str, Any], much: int, unit: str) -> str:
+def _detail(kind: str, event: dict[str, Any], amount: int, unit: str) -> str:
     """Return an event's amount, its details and a note if the person who did the work signed."""
-    said = event["said"] or {}
+    details = event["said"] or {}
     parts = []
-    if much and not (unit == Unit.PIECE.value and much == 1):
-        parts.append(formatting.amount(much, unit))
-    if kind not in _BEGINS | _QUIET:
-        parts.append(said.get("what") or "")
-        if said.get("value") is not None:
-            parts.append(measure_words(said["value"], said.get("unit")))
-        parts.append(said.get("text") or "")
+    if amount and not (unit == Unit.PIECE.value and amount == 1):
+        parts.append(formatting.amount(amount, unit))
+    if kind not in _STARTING_KINDS | _LIST_ONLY_KINDS:
+        parts.append(details.get("what") or "")
+        if details.get("value") is not None:
+            parts.append(measure_words(details["value"], details.get("unit")))
+        parts.append(details.get("text") or "")
     if event["signed_by"]:
         parts.append(_("signed by who did it"))
     return ", ".join(part for part in parts if part)
@@ -255,31 +268,33 @@ async def history_of(visit: RequestContext, lot: dict[str, Any]) -> OfferHistory
     page then renders without the history and repeats the request with the query parameter `whole`,
     which removes the timeout.
     """
-    found = None
+    report = None
     with trio.move_on_after(float("inf") if "whole" in visit.query else HISTORY_WITHIN_S):
-        found = await visit.node.feature(ItemsFeature).on_offer(lot["id"], anyway=True)
-    against = cautions(found or {"is_away": True})
-    told = partial(OfferHistory, warning=against[0].text if against else "", cautions=against)
-    if found is None:
-        return told("coming")
-    if "is_away" in found:
-        return told("away" if found["is_away"] else "none")
-    if found["fault"]:
-        return told("false", found["fault"])
-    checked = gettext_plural(
-        found["signatures"],
+        report = await visit.node.feature(ItemsFeature).on_offer(lot["id"], anyway=True)
+    warnings = cautions(report or {"is_away": True})
+    make_history = partial(
+        OfferHistory, warning=warnings[0].text if warnings else "", cautions=warnings
+    )
+    if report is None:
+        return make_history("coming")
+    if "is_away" in report:
+        return make_history("away" if report["is_away"] else "none")
+    if report["fault"]:
+        return make_history("false", report["fault"])
+    checked_text = gettext_plural(
+        report["signatures"],
         "Your node has just checked it: {number} signature",
         "Your node has just checked it: {number} signatures",
     )
-    return told(
+    return make_history(
         "known",
-        levels=list(levels(found, partial(day_of, visit))),
-        short=in_short(found),
-        life=life_view(with_recalls(found, found["recalls"]), visit.now_ms, visit.zone),
+        levels=list(levels(report, partial(day_of, visit))),
+        short=in_short(report),
+        life=life_view(with_recalls(report, report["recalls"]), visit.now_ms, visit.zone),
         thing=kept_thing(
-            {**found, "notes": {"pictures": lot["pictures"]}}, visit.now_ms, visit.zone
+            {**report, "notes": {"pictures": lot["pictures"]}}, visit.now_ms, visit.zone
         ),
-        facts=(Fact("check", checked),),
+        facts=(Fact("check", checked_text),),
     )
 
 
@@ -290,14 +305,14 @@ _SOON_MS: Final = 7 * 24 * 3600 * 1000
 
 A week is early enough to eat it or give it away.
 """
-_PHOTO: Final = re.compile(r"[0-9a-f]{88}")
+_PHOTO_REF: Final = re.compile(r"[0-9a-f]{88}")
 """Matches the reference to a photo stored on this node. Imported notes hold file names instead."""
 VESSELS: Final = {Unit.MILLILITRE.value: "bottle", Unit.GRAM.value: "jar"}
 """Maps a unit code to the container that is drawn, filled to the item's remaining quantity."""
 FULL: Final = 100
-_LABELS: Final = 4
+_LABEL_COLOURS: Final = 4
 """Number of label colours available for drawn containers."""
-_NO_PARCEL: Final = ("other.svg", "boxes.svg")
+_GENERIC_PICTURE_SWAP: Final = ("other.svg", "boxes.svg")
 """The generic picture and its replacement for inventory items.
 
 The generic picture is a parcel with a bow, which would suggest a gift, so a plain box is used.
@@ -354,7 +369,7 @@ class KeptThing(NamedTuple):
 def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> KeptThing:
     """Build the view model of an item from its API JSON."""
     product, notes = thing["product"] or {}, thing.get("notes") or {}
-    drawn = looks_of(product, notes.get("pictures", ()))
+    looks = looks_of(product, notes.get("pictures", ()))
     place = [f"{part[0].upper()}{part[1:]}" for part in notes.get("place", ()) if part]
     ends_ms, unit = thing["best_before_ms"], unit_of(thing)
     name = product.get("name") or _("Something")
@@ -363,14 +378,14 @@ def kept_thing(thing: dict[str, Any], now_ms: int, zone: tzinfo) -> KeptThing:
         id=thing["id"],
         name=name,
         path=f"/at-home/{thing['id']}",
-        picture=picture_of(drawn).replace(*_NO_PARCEL),
-        sketch=sketch_of(drawn),
-        photos=photos_of(drawn),
-        vessel="" if drawn["pictures"] else VESSELS.get(unit_of(thing), ""),
+        picture=picture_of(looks).replace(*_GENERIC_PICTURE_SWAP),
+        sketch=sketch_of(looks),
+        photos=photos_of(looks),
+        vessel="" if looks["pictures"] else VESSELS.get(unit_of(thing), ""),
         level=level_of(thing["amount"], thing["whole"]),
         room=place[0] if place else "",
         spot=", ".join(place[1:]),
-        look=f"of-{drawn['category'].partition('/')[0]} label-{len(name) % _LABELS}",
+        look=f"of-{looks['category'].partition('/')[0]} label-{len(name) % _LABEL_COLOURS}",
         much=amount_of(thing["amount"], unit) if left else "",
         left=left,
         ends=good_until(ends_ms, now_ms, zone) if ends_ms else "",
@@ -388,14 +403,14 @@ def looks_of(product: dict[str, Any], pictures: Iterable[str]) -> dict[str, Any]
     return {
         "name": name,
         "category": product.get("category") or category_of_name(name),
-        "pictures": [one for one in pictures if _PHOTO.fullmatch(one)],
+        "pictures": [picture for picture in pictures if _PHOTO_REF.fullmatch(picture)],
     }
 
 
 def unit_of(thing: dict[str, Any]) -> str:
     """Return the code of an item's unit. The default is "H87" (piece)."""
-    found: str = (thing["product"] or {}).get("unit", Unit.PIECE.value)
-    return found
+    unit: str = (thing["product"] or {}).get("unit", Unit.PIECE.value)
+    return unit
 
 
 def level_of(amount: int, whole: int) -> int:
@@ -417,8 +432,8 @@ def left_of(thing: dict[str, Any]) -> str:
         return ""
     if left >= whole:
         return amount_of(left, unit)
-    much = formatting.amount(left, unit)
-    return _("{amount} of {whole}", amount=much, whole=formatting.amount(whole, unit))
+    left_text = formatting.amount(left, unit)
+    return _("{amount} of {whole}", amount=left_text, whole=formatting.amount(whole, unit))
 
 
 def good_until(ends_ms: int, now_ms: int, zone: tzinfo) -> str:

@@ -41,69 +41,76 @@ def thing_list(session: Session, *, words: tuple[str, ...], gone: bool, limit: i
 
     With WORDS, what has them in its name, place or notes.
     """
-    things = session.get("/v1/things", gone=int(gone))["things"]
-    found = _with_words(things, words)
-    session.out({"things": found}, lambda: _listed(session, things, found, limit))
+    items = session.get("/v1/things", gone=int(gone))["things"]
+    matches = _filter_by_words(items, words)
+    session.out({"things": matches}, lambda: _table_lines(session, items, matches, limit))
 
 
-def _with_words(things: list[dict[str, Any]], words: Sequence[str]) -> list[dict[str, Any]]:
-    wanted = folded(" ".join(words)).split()
-    return [one for one in things if all(word in _words_of(one) for word in wanted)]
+def _filter_by_words(items: list[dict[str, Any]], words: Sequence[str]) -> list[dict[str, Any]]:
+    terms = folded(" ".join(words)).split()
+    return [item for item in items if all(word in _search_text(item) for word in terms)]
 
 
 def show_found(session: Session, words: Sequence[str]) -> None:
     """Search the inventory for the words. Print a single match in full, or several as a table."""
-    things = session.get("/v1/things")["things"]
-    found = _with_words(things, words)
-    if len(found) == 1:
-        show_thing(session, found[0]["id"])
+    items = session.get("/v1/things")["things"]
+    matches = _filter_by_words(items, words)
+    if len(matches) == 1:
+        show_thing(session, matches[0]["id"])
         return
-    session.out({"things": found}, lambda: _listed(session, things, found, len(found)))
+    session.out({"things": matches}, lambda: _table_lines(session, items, matches, len(matches)))
 
 
-def _words_of(thing: dict[str, Any]) -> str:
+def _search_text(item: dict[str, Any]) -> str:
     """Return an item's searchable text, normalised: its description, location, tags and note."""
-    product, notes = thing["product"] or {}, thing["notes"]
-    said = [product.get(key) for key in ("name", "brand", "model", "serial", "batch", "category")]
-    noted = [*notes.get("place", ()), *notes.get("tags", ()), notes.get("text")]
-    return folded(" ".join(str(one) for one in (*said, *noted) if one))
+    product, notes = item["product"] or {}, item["notes"]
+    product_fields = [
+        product.get(key) for key in ("name", "brand", "model", "serial", "batch", "category")
+    ]
+    note_fields = [*notes.get("place", ()), *notes.get("tags", ()), notes.get("text")]
+    return folded(" ".join(str(value) for value in (*product_fields, *note_fields) if value))
 
 
-def _is_recalled(session: Session, thing: dict[str, Any]) -> bool:
-    if not thing["amount"] or not (thing["product"] or {}).get("maker"):
+def _is_recalled(session: Session, item: dict[str, Any]) -> bool:
+    if not item["amount"] or not (item["product"] or {}).get("maker"):
         return False
-    return any(one["is_makers_word"] for one in session.get(f"/v1/things/{thing['id']}")["recalls"])
+    return any(
+        recall["is_makers_word"] for recall in session.get(f"/v1/things/{item['id']}")["recalls"]
+    )
 
 
-def _listed(
-    session: Session, things: list[dict[str, Any]], found: list[dict[str, Any]], limit: int
+def _table_lines(
+    session: Session, items: list[dict[str, Any]], matches: list[dict[str, Any]], limit: int
 ) -> list[str]:
-    if not things:
+    if not items:
         return [
             _(
                 "You have written down no things yet. Write one down: {command}",
                 command=session.line("thing add bike"),
             )
         ]
-    if not found:
+    if not matches:
         return [_("None of your things has these words.")]
     rows = [
         [
-            formatting.short(one["id"]),
-            name_of(one),
-            much_of(one) if one["amount"] else "",
-            clean(", ".join(one["notes"].get("place", ()))),
-            formatting.until(one["best_before_ms"]) if one["amount"] else "",
-            _("recalled") if _is_recalled(session, one) else standing(one),
+            formatting.short(item["id"]),
+            name_of(item),
+            much_of(item) if item["amount"] else "",
+            clean(", ".join(item["notes"].get("place", ()))),
+            formatting.until(item["best_before_ms"]) if item["amount"] else "",
+            _("recalled") if _is_recalled(session, item) else standing(item),
         ]
-        for one in found[:limit]
+        for item in matches[:limit]
     ]
-    heads = ["id", "what", ">left", "lies in", "best before", ""]
-    kept = [at for at in range(len(heads)) if any(row[at] for row in rows)]
-    lines = formatting.table([heads[at] for at in kept], [[row[at] for at in kept] for row in rows])
-    if (more := len(found) - limit) > 0:
-        said = gettext_plural(more, "One more is not shown.", "{number} more are not shown.")
-        lines.append(f"  {said}")
+    headers = ["id", "what", ">left", "lies in", "best before", ""]
+    used_columns = [column for column in range(len(headers)) if any(row[column] for row in rows)]
+    lines = formatting.table(
+        [headers[column] for column in used_columns],
+        [[row[column] for column in used_columns] for row in rows],
+    )
+    if (hidden := len(matches) - limit) > 0:
+        message = gettext_plural(hidden, "One more is not shown.", "{number} more are not shown.")
+        lines.append(f"  {message}")
     return lines
 
 
@@ -116,11 +123,11 @@ def thing_show(session: Session, *, thing: tuple[str, ...]) -> None:
 
 def show_thing(session: Session, identity: str) -> None:
     """Print an inventory item with its warnings, details and history. `identity` is its id."""
-    found = session.get(f"/v1/things/{identity}")
-    state = standing(found)
-    title = click.style(name_of(found), bold=True) + (f" ({state})" if state else "")
+    item = session.get(f"/v1/things/{identity}")
+    state = standing(item)
+    title = click.style(name_of(item), bold=True) + (f" ({state})" if state else "")
     session.out(
-        found, lambda: [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
+        item, lambda: [title, *caution_lines(item), *fact_lines(item), *history_lines(item)]
     )
 
 
@@ -138,23 +145,25 @@ def thing_history(session: Session, *, offer: tuple[str, ...]) -> None:
             raise
         show_thing(session, which(session, "owned", offer))
         return
-    found = session.get(f"/v1/lots/{lot}/history", anyway=1)
-    if "is_away" in found:
-        for line in caution_lines({"recalls": found["recalls"]}):
+    report = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    if "is_away" in report:
+        for line in caution_lines({"recalls": report["recalls"]}):
             session.note(line)
-        found = session.get(f"/v1/lots/{lot}/history")  # raises an error that explains why
-    if found.get("fault"):
+        report = session.get(f"/v1/lots/{lot}/history")  # raises an error that explains why
+    if report.get("fault"):
         raise RefusedError(
-            _("The history of this is false: {why}.", why=clean(found["fault"])),
+            _("The history of this is false: {why}.", why=clean(report["fault"])),
             "Do not rely on what is said of it.",
         )
-    session.out(found, lambda: _checked(found))
+    session.out(report, lambda: _offer_history_lines(report))
 
 
-def _checked(found: dict[str, Any]) -> list[str]:
-    owners = gettext_plural(found["owners"], "one owner on record", "{number} owners on record")
-    title = click.style(name_of(found), bold=True) + ("" if found["is_imported"] else f": {owners}")
-    return [title, *caution_lines(found), *fact_lines(found), *history_lines(found)]
+def _offer_history_lines(report: dict[str, Any]) -> list[str]:
+    owners = gettext_plural(report["owners"], "one owner on record", "{number} owners on record")
+    title = click.style(name_of(report), bold=True) + (
+        "" if report["is_imported"] else f": {owners}"
+    )
+    return [title, *caution_lines(report), *fact_lines(report), *history_lines(report)]
 
 
 def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
@@ -165,13 +174,13 @@ def before_asking(session: Session, lot: str, *, anyway: bool) -> None:
     Raises:
         UsageError: confirmation is needed and the session is not interactive.
     """
-    found = session.get(f"/v1/lots/{lot}/history", anyway=1)
+    report = session.get(f"/v1/lots/{lot}/history", anyway=1)
     if session.as_json:
         # Anyone can list a duplicate, which must not block scripts. They can read the listing's
         # `warning` field instead.
-        found["rivals"] = []
-    heed(session, found, _("Do you want it all the same?"), anyway=anyway)
-    for line in level_lines(found):
+        report["rivals"] = []
+    heed(session, report, _("Do you want it all the same?"), anyway=anyway)
+    for line in level_lines(report):
         session.note(line)
 
 
@@ -183,13 +192,13 @@ def heed(session: Session, found: dict[str, Any], question: str, *, anyway: bool
     Raises:
         UsageError: confirmation is needed and the session is not interactive.
     """
-    is_asked = not anyway and any(one.is_grave for one in cautions(found))
-    if is_asked and not session.can_ask:
-        told = " ".join(clean(one.text) for one in cautions(found))
-        raise UsageError(told, _("{question} Then add --anyway.", question=question))
+    needs_confirmation = not anyway and any(caution.is_grave for caution in cautions(found))
+    if needs_confirmation and not session.can_ask:
+        message = " ".join(clean(caution.text) for caution in cautions(found))
+        raise UsageError(message, _("{question} Then add --anyway.", question=question))
     for line in caution_lines(found):
         session.note(line)
-    if is_asked:
+    if needs_confirmation:
         click.confirm(question, abort=True)
 
 
@@ -208,25 +217,25 @@ def offers_of(
     """
     if not thing["published"]:
         return []
-    found = []
+    offers = []
     for lot in session.get("/v1/book", own=1, side="offer")["lots"]:
         # Skip the offers of another (lost) device, which can no longer fulfil them.
         if (entry := lot.get("thing")) and not (
             (lot["lent_s"] and not lent) or lot["other_device"]
         ):
-            (about, *_) = session.get(f"/v1/ledger/entries/{entry}")["facts"]
-            found += [lot] if about == thing["id"] else []
-    return found
+            (item_id, *_) = session.get(f"/v1/ledger/entries/{entry}")["facts"]
+            offers += [lot] if item_id == thing["id"] else []
+    return offers
 
 
 def check_free(session: Session, thing: dict[str, Any], amount: int) -> None:
     """Raise `RefusedError` if existing offers plus `amount` would exceed an item's quantity."""
     offered = offers_of(session, thing)
     if offered and sum(lot["remaining"] for lot in offered) + amount > thing["amount"]:
-        short, cheaper = formatting.short(offered[0]["id"]), _("to 5 euro")
+        short_id, cheaper = formatting.short(offered[0]["id"]), _("to 5 euro")
         raise RefusedError(
             _("{name} is on offer already.", name=name_of(thing)),
-            f"{session.line(f'edit {short} {cheaper}')}\n{session.line(f'close {short}')}",
+            f"{session.line(f'edit {short_id} {cheaper}')}\n{session.line(f'close {short_id}')}",
         )
 
 
@@ -239,10 +248,12 @@ def too_much_offered(session: Session, thing: dict[str, Any]) -> list[tuple[str,
     offered = offers_of(session, thing, lent=not left)
     if sum(lot["remaining"] for lot in offered) <= left:
         return []
-    short = formatting.short(offered[0]["id"])
+    short_id = formatting.short(offered[0]["id"])
     if left and not offered[1:]:
-        much = formatting.amount(left, unit_of(thing))
-        return [("still on offer", session.line(f"edit {short} {_('{much} left', much=much)}"))]
+        left_text = formatting.amount(left, unit_of(thing))
+        return [
+            ("still on offer", session.line(f"edit {short_id} {_('{much} left', much=left_text)}"))
+        ]
     return [
         ("still on offer", session.line(f"close {formatting.short(lot['id'])}")) for lot in offered
     ]
@@ -263,7 +274,7 @@ FIGURES: Final = {
 }
 """Maps each lifecycle total to its label, in display order."""
 
-_TOLD: Final = ("kept", "mended", "handed_on", "recycled", "wasted")
+_SUMMARY_FIGURES: Final = ("kept", "mended", "handed_on", "recycled", "wasted")
 """The totals that are included in the one-line summary."""
 
 
@@ -293,40 +304,40 @@ def thing_account(
 
     Of THING, all of its life counts, also with former owners.
     """
-    chosen = which(session, "owned", thing) if thing else None
-    found = session.get("/v1/things/account", year=year, thing=chosen, maker=maker, figure=each)
-    session.out(found, lambda: _lines(session, found, year))
+    item_id = which(session, "owned", thing) if thing else None
+    totals = session.get("/v1/things/account", year=year, thing=item_id, maker=maker, figure=each)
+    session.out(totals, lambda: _account_lines(session, totals, year))
 
 
-def _lines(session: Session, found: dict[str, Any], year: int | None) -> list[str]:
-    years = [one for one in found["years"] if any(one[key]["pieces"] for key in FIGURES)]
+def _account_lines(session: Session, totals: dict[str, Any], year: int | None) -> list[str]:
+    years = [row for row in totals["years"] if any(row[key]["pieces"] for key in FIGURES)]
     if not years:
         return [
             _("Nothing is written down for that."),
             _("Write down what you have: {command}", command=session.line("thing add bike")),
         ]
-    columns = [(str(one["year"]), one) for one in years]
+    columns = [(str(row["year"]), row) for row in years]
     if year is None and len(years) > 1:
-        columns.append((_("in all"), found["all"]))
+        columns.append((_("in all"), totals["all"]))
     rows = [
-        [_(words), *(much(one[key]) for _, one in columns)]
-        for key, words in FIGURES.items()
-        if any(one[key]["pieces"] for _, one in columns)
+        [_(label), *(much(row[key]) for _, row in columns)]
+        for key, label in FIGURES.items()
+        if any(row[key]["pieces"] for _, row in columns)
     ]
-    lines = formatting.table(["", *(f">{head}" for head, _ in columns)], rows)
+    lines = formatting.table(["", *(f">{header}" for header, _ in columns)], rows)
     last = columns[-1][1]
     if any(last[key]["unweighed"] for key in FIGURES):
         lines.append(_("  Things of unknown weight are counted, and not weighed."))
-    if "entries" in found:
+    if "entries" in totals:
         rows = [
             [
-                formatting.day(one["at_ms"]),
-                clean(one["name"] or "?"),
-                formatting.amount(one["amount"], one["unit"]),
-                "" if one["grams"] is None else formatting.amount(one["grams"], "GRM"),
-                formatting.short(one["thing"]),
+                formatting.day(row["at_ms"]),
+                clean(row["name"] or "?"),
+                formatting.amount(row["amount"], row["unit"]),
+                "" if row["grams"] is None else formatting.amount(row["grams"], "GRM"),
+                formatting.short(row["thing"]),
             ]
-            for one in found["entries"]
+            for row in totals["entries"]
         ]
         lines += ["", *formatting.table(["day", "what", ">amount", ">weight", "id"], rows)]
     return lines
@@ -342,17 +353,20 @@ def account_line(session: Session, from_ms: int, until_ms: int) -> list[str]:
 
     first, last = (moment(at_ms, local_zone()).year for at_ms in (from_ms, until_ms - 1))
     year = first if first == last else None
-    found = session.get("/v1/things/account", year=year)
-    figures = found["all"] if year is None else next(iter(found["years"]), {})
-    told = [
+    totals = session.get("/v1/things/account", year=year)
+    figures = totals["all"] if year is None else next(iter(totals["years"]), {})
+    parts = [
         _("{what} {much}", what=_(FIGURES[key]), much=much(figures[key]))
-        for key in _TOLD
+        for key in _SUMMARY_FIGURES
         if figures and figures[key]["pieces"]
     ]
-    if not told:
+    if not parts:
         return []
-    line = session.line("thing account")
-    return ["", _("Your things: {told}. More: {command}", told=", ".join(told), command=line)]
+    more_command = session.line("thing account")
+    return [
+        "",
+        _("Your things: {told}. More: {command}", told=", ".join(parts), command=more_command),
+    ]
 
 
 def much(figure: dict[str, int]) -> str:

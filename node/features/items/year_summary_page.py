@@ -20,11 +20,11 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 _YEAR: Final = re.compile(r"[0-9]{4}")
-_SHOWN: Final = ("kept", "handed_on", "mended", "recycled", "wasted")
+_FIGURES: Final = ("kept", "handed_on", "mended", "recycled", "wasted")
 """The totals shown in the yearly picture, from the top floor to the ground floor."""
-_ALWAYS: Final = frozenset({"kept", "wasted"})
+_ALWAYS_SHOWN: Final = frozenset({"kept", "wasted"})
 """Totals that the SVG file shows even when zero: having thrown nothing away is worth showing."""
-_SIGNS: Final = {
+_ICONS: Final = {
     "kept": "house",
     "handed_on": "gift",
     "mended": "wrench",
@@ -35,43 +35,54 @@ _SIGNS: Final = {
 
 async def year(visit: RequestContext) -> Response:
     """Show a year's totals, and the entries of the total named by the `figure` parameter."""
-    chosen, figure = _year_of(visit, visit.query.get("year", "")), visit.query.get("figure", "")
-    opened = figure if figure in _SHOWN else None
-    found = await visit.node.feature(ItemsFeature).account(figure=opened, year=chosen)
-    years = [one["year"] for one in (await visit.node.feature(ItemsFeature).account())["years"]]
+    selected_year, figure = (
+        _parse_year(visit, visit.query.get("year", "")),
+        visit.query.get("figure", ""),
+    )
+    expanded_figure = figure if figure in _FIGURES else None
+    totals = await visit.node.feature(ItemsFeature).account(
+        figure=expanded_figure, year=selected_year
+    )
+    years = [row["year"] for row in (await visit.node.feature(ItemsFeature).account())["years"]]
     return await visit.page(
         "year",
-        year=chosen,
-        years=sorted({*years, chosen}, reverse=True),
-        floors=_floors(found, chosen),
-        signs=_SIGNS,
-        figure=opened or "",
+        year=selected_year,
+        years=sorted({*years, selected_year}, reverse=True),
+        floors=_floors(totals, selected_year),
+        signs=_ICONS,
+        figure=expanded_figure or "",
         entries=[
             {
-                "name": _named(one),
-                "path": f"/at-home/{one['thing']}",
-                "text": ", ".join(part for part in (_much(one), _when(visit, one)) if part),
+                "name": _entry_name(entry),
+                "path": f"/at-home/{entry['thing']}",
+                "text": ", ".join(
+                    part for part in (_entry_amount(entry), _entry_date(visit, entry)) if part
+                ),
             }
-            for one in found.get("entries", ())
+            for entry in totals.get("entries", ())
         ],
     )
 
 
 async def picture(visit: RequestContext) -> Response:
     """Serve the picture of a year's totals as a standalone SVG file, to save or share."""
-    chosen = _year_of(visit, visit.part("year"))
-    found = await visit.node.feature(ItemsFeature).account(year=chosen)
-    floors = [one for one in _floors(found, chosen) if one.things or one.kind in _ALWAYS]
-    svg = year_picture(f"{chosen}", floors)
+    selected_year = _parse_year(visit, visit.part("year"))
+    totals = await visit.node.feature(ItemsFeature).account(year=selected_year)
+    floors = [
+        floor
+        for floor in _floors(totals, selected_year)
+        if floor.things or floor.kind in _ALWAYS_SHOWN
+    ]
+    svg = year_picture(f"{selected_year}", floors)
     return Response(svg, 200, {"Cache-Control": "no-store"}, "image/svg+xml")
 
 
-def _year_of(visit: RequestContext, typed: str) -> int:
+def _parse_year(visit: RequestContext, typed: str) -> int:
     now = datetime.fromtimestamp(visit.now_ms / 1000, visit.zone)
     return int(typed) if _YEAR.fullmatch(typed) else now.year
 
 
-def _floors(found: dict[str, Any], chosen: int) -> list[YearFloor]:
+def _floors(totals: dict[str, Any], selected_year: int) -> list[YearFloor]:
     """Return the floors of a year's picture. A total without entries is zero."""
     names = {
         "kept": _("kept in use"),
@@ -80,12 +91,14 @@ def _floors(found: dict[str, Any], chosen: int) -> list[YearFloor]:
         "recycled": _("recycled"),
         "wasted": _("thrown away"),
     }
-    figures: dict[str, Any] = next((one for one in found["years"] if one["year"] == chosen), {})
-    nothing = {"things": 0, "grams": 0}
+    figures: dict[str, Any] = next(
+        (row for row in totals["years"] if row["year"] == selected_year), {}
+    )
+    zero = {"things": 0, "grams": 0}
     return [
-        YearFloor(name, one["things"], names[name], _weight(one["grams"]))
-        for name in _SHOWN
-        for one in [figures.get(name, nothing)]
+        YearFloor(name, figure["things"], names[name], _weight(figure["grams"]))
+        for name in _FIGURES
+        for figure in [figures.get(name, zero)]
     ]
 
 
@@ -93,19 +106,19 @@ def _weight(grams: int) -> str:
     return formatting.amount(grams, Unit.GRAM.value) if grams else ""
 
 
-def _named(entry: dict[str, Any]) -> str:
+def _entry_name(entry: dict[str, Any]) -> str:
     """Return an entry's item name, preceded by the count if there are several: "380 screws"."""
     name, amount = entry["name"] or _("Something"), entry["amount"]
     return f"{amount:,} {name}" if entry["unit"] == Unit.PIECE.value and amount > 1 else name
 
 
-def _much(entry: dict[str, Any]) -> str:
+def _entry_amount(entry: dict[str, Any]) -> str:
     """Return an entry's formatted amount, or "" if the item is counted in pieces."""
     is_counted = entry["unit"] == Unit.PIECE.value or not entry["amount"]
     return "" if is_counted else formatting.amount(entry["amount"], entry["unit"])
 
 
-def _when(visit: RequestContext, entry: dict[str, Any]) -> str:
+def _entry_date(visit: RequestContext, entry: dict[str, Any]) -> str:
     return formatting.last_day(entry["at_ms"], visit.now_ms, visit.zone)
 
 

@@ -56,14 +56,17 @@ CONTEXTS: Final = (
 )
 _UNKNOWN_COUNTRY: Final = {"countryCode": "ZZ", "countryName": "unknown"}
 """Placeholder for an unknown country. ZZ is user-assigned in ISO 3166 and means unknown in CLDR."""
-_GS1: Final = {"type": ["IdentifierScheme"], "id": HOST, "name": "GS1 Digital Link"}
-_HASHES: Final = {
+_GS1_SCHEME: Final = {"type": ["IdentifierScheme"], "id": HOST, "name": "GS1 Digital Link"}
+_HASH_SCHEME: Final = {
     "type": ["IdentifierScheme"],
     "id": "https://www.rfc-editor.org/rfc/rfc6920",
     "name": "Hash of how its life began (RFC 6920)",
 }
-_CATEGORIES: Final = {"schemeId": OWN_FIELDS + "category", "schemeName": "passby categories"}
-_MATERIALS: Final = {"schemeId": OWN_FIELDS + "material", "schemeName": "As its maker calls it"}
+_CATEGORY_SCHEME: Final = {"schemeId": OWN_FIELDS + "category", "schemeName": "passby categories"}
+_MATERIAL_SCHEME: Final = {
+    "schemeId": OWN_FIELDS + "material",
+    "schemeName": "As its maker calls it",
+}
 _LAST_MS: Final = 253_402_300_799_999
 """The end of the year 9999, to which later dates are clamped because they cannot be formatted."""
 
@@ -114,28 +117,30 @@ def product_passport(
 
 
 def _subject(
-    product: Product, thing: bytes, made_at: Factory | None, reader: BatteryReader
+    product: Product, item_id: bytes, made_at: Factory | None, reader: BatteryReader
 ) -> Json:
-    uri = thing_uri(product, thing)
-    of_kind = kind_uri(product, thing)
-    place, address, country = made_at or Factory("unknown", f"{named(thing)}#factory", "")
+    uri = thing_uri(product, item_id)
+    product_uri = kind_uri(product, item_id)
+    facility_name, facility_uri, country = made_at or Factory(
+        "unknown", f"{named(item_id)}#factory", ""
+    )
     fields = {
         "type": ["Product"],
         "id": uri,
         "name": product.name,
-        "idScheme": _GS1 if uri.startswith(HOST) else _HASHES,
+        "idScheme": _GS1_SCHEME if uri.startswith(HOST) else _HASH_SCHEME,
         "modelNumber": product.model,
         "batchNumber": product.batch,
         "itemNumber": product.serial,
         "idGranularity": "item",
-        "characteristics": _own_fields(product, of_kind, reader),
-        "productCategory": [_named_class(product.category or "unknown", _CATEGORIES)],
+        "characteristics": _extension_fields(product, product_uri, reader),
+        "productCategory": [_classification(product.category or "unknown", _CATEGORY_SCHEME)],
         "relatedDocument": [{"linkURL": product.link, "linkName": "From its maker"}]
         * bool(product.link),
-        "relatedParty": _parties(product, thing),
-        "producedAtFacility": {"type": ["Facility"], "id": address, "name": place},
-        "productionDate": _day(product.made_ms),
-        "expiryDate": _day(product.best_before_ms),
+        "relatedParty": _parties(product, item_id),
+        "producedAtFacility": {"type": ["Facility"], "id": facility_uri, "name": facility_name},
+        "productionDate": _iso_date(product.made_ms),
+        "expiryDate": _iso_date(product.best_before_ms),
         "countryOfProduction": {"countryCode": country} if country else _UNKNOWN_COUNTRY,
         "dimensions": {"weight": _grams(product.grams)} if product.grams else None,
         "materialProvenance": _materials(product),
@@ -143,13 +148,13 @@ def _subject(
     return {name: value for name, value in fields.items() if value not in (None, [], {})}
 
 
-def _own_fields(product: Product, of_kind: str, reader: BatteryReader) -> Json:
+def _extension_fields(product: Product, product_uri: str, reader: BatteryReader) -> Json:
     """Return the product fields that UNTP lacks, keyed by URIs in passby's namespace."""
     fields = {
-        "kind": of_kind if product.gtin else None,
+        "kind": product_uri if product.gtin else None,
         "unit": product.unit.value,
         "openedForSeconds": product.opened_for_s,
-        "warrantyUntil": _day(product.warranty_until_ms),
+        "warrantyUntil": _iso_date(product.warranty_until_ms),
         "fits": list(product.fits),
         "takeBack": product.take_back,
         "battery": view(msgspec.to_builtins(product.battery), reader) if product.battery else None,
@@ -157,23 +162,23 @@ def _own_fields(product: Product, of_kind: str, reader: BatteryReader) -> Json:
     return {OWN_FIELDS + name: value for name, value in fields.items() if value}
 
 
-def _parties(product: Product, thing: bytes) -> list[Json]:
+def _parties(product: Product, item_id: bytes) -> list[Json]:
     if not product.brand and not product.maker:
         return []
-    uri = did_of(product.maker) if product.maker else f"{named(thing)}#brand"
+    uri = did_of(product.maker) if product.maker else f"{named(item_id)}#brand"
     role = "manufacturer" if product.maker else "brandOwner"
     party = {"type": ["Party"], "id": uri, "name": product.brand or "unknown"}
     return [{"role": role, "party": party}]
 
 
 def _materials(product: Product) -> list[Json]:
-    whole = product.grams or sum(material.grams for material in product.materials)
+    total_grams = product.grams or sum(material.grams for material in product.materials)
     return [
         {
             "name": material.name,
             "originCountry": _UNKNOWN_COUNTRY,
-            "materialType": _named_class(material.name, _MATERIALS),
-            "massFraction": round(min(1.0, material.grams / whole), 6),
+            "materialType": _classification(material.name, _MATERIAL_SCHEME),
+            "massFraction": round(min(1.0, material.grams / total_grams), 6),
             "mass": _grams(material.grams),
             "recycledMassFraction": material.recycled_percent / 100,
         }
@@ -181,7 +186,7 @@ def _materials(product: Product) -> list[Json]:
     ]
 
 
-def _named_class(name: str | None, scheme: Mapping[str, str]) -> Json:
+def _classification(name: str | None, scheme: Mapping[str, str]) -> Json:
     return {"code": name, "name": name, **scheme}
 
 
@@ -189,7 +194,7 @@ def _grams(grams: int) -> Json:
     return {"value": grams, "unit": "GRM"}
 
 
-def _day(at_ms: int | None) -> str | None:
+def _iso_date(at_ms: int | None) -> str | None:
     return None if at_ms is None else f"{from_ms(min(at_ms, _LAST_MS), UTC):%Y-%m-%d}"
 
 
@@ -205,7 +210,7 @@ def read_passport(document: Any) -> Product:
     Raises:
         UsageError: the passport has no product name, or its battery data is invalid.
     """
-    subject = _product_in(document)
+    subject = _product_fields(document)
     name = short_text(subject.get("name"), 120)
     if not name:
         raise UsageError(
@@ -213,10 +218,10 @@ def read_passport(document: Any) -> Product:
             "passby reads those of the UN Transparency Protocol, version 0.3 and later.",
         )
     path = dict(link_path(canonical_link(str(subject.get("id"))) or "") or ())
-    own = mapping(subject.get("characteristics"))
-    kind = dict(link_path(str(own.get(OWN_FIELDS + "kind"))) or ())
-    unit = str(own.get(OWN_FIELDS + "unit"))
-    opened = own.get(OWN_FIELDS + "openedForSeconds")
+    extensions = mapping(subject.get("characteristics"))
+    product_path = dict(link_path(str(extensions.get(OWN_FIELDS + "kind"))) or ())
+    unit = str(extensions.get(OWN_FIELDS + "unit"))
+    opened_for_s = extensions.get(OWN_FIELDS + "openedForSeconds")
     document_link = mapping(next(iter(listed(subject.get("relatedDocument"))), None))
     return Product(
         name=name,
@@ -224,24 +229,26 @@ def read_passport(document: Any) -> Product:
         category=_category(subject),
         brand=_brand(subject),
         model=short_text(subject.get("modelNumber")) or None,
-        gtin=gtin_or_none(path.get(GTIN) or kind.get(GTIN)),
+        gtin=gtin_or_none(path.get(GTIN) or product_path.get(GTIN)),
         batch=short_text(subject.get("batchNumber")) or path.get(BATCH),
         serial=short_text(subject.get("itemNumber") or subject.get("serialNumber"))
         or path.get(SERIAL),
         made_ms=day_start_ms(subject.get("productionDate"), UTC),
         best_before_ms=day_end_ms(subject.get("expiryDate"), UTC),
-        opened_for_s=opened if isinstance(opened, int) and 0 < opened <= 10**10 else None,
-        warranty_until_ms=day_end_ms(own.get(OWN_FIELDS + "warrantyUntil"), UTC),
+        opened_for_s=opened_for_s
+        if isinstance(opened_for_s, int) and 0 < opened_for_s <= 10**10
+        else None,
+        warranty_until_ms=day_end_ms(extensions.get(OWN_FIELDS + "warrantyUntil"), UTC),
         grams=_in_grams(mapping(subject.get("dimensions")).get("weight")),
         materials=tuple(_read_materials(subject)),
-        fits=tuple(filter(None, map(short_text, listed(own.get(OWN_FIELDS + "fits")))))[:16],
-        take_back=short_text(own.get(OWN_FIELDS + "takeBack"), 1500) or None,
+        fits=tuple(filter(None, map(short_text, listed(extensions.get(OWN_FIELDS + "fits")))))[:16],
+        take_back=short_text(extensions.get(OWN_FIELDS + "takeBack"), 1500) or None,
         link=short_text(document_link.get("linkURL"), 512) or None,
-        battery=_battery(own.get(OWN_FIELDS + "battery")),
+        battery=_battery(extensions.get(OWN_FIELDS + "battery")),
     )
 
 
-def _product_in(document: Any) -> dict[str, Any]:
+def _product_fields(document: Any) -> dict[str, Any]:
     """Return a passport's product fields as one dict, wherever its UNTP version puts them."""
     is_bare = "ProductPassport" in listed(mapping(document).get("type"))
     subject = dict(mapping(document if is_bare else mapping(document).get("credentialSubject")))
@@ -249,7 +256,7 @@ def _product_in(document: Any) -> dict[str, Any]:
     return {**subject, **product}
 
 
-_IN_PRODUCT: Final = frozenset(
+_MAPPED_FIELDS: Final = frozenset(
     {
         *("id", "name", "modelNumber", "batchNumber", "itemNumber", "serialNumber"),
         *("productionDate", "expiryDate", "idGranularity"),
@@ -259,8 +266,8 @@ _IN_PRODUCT: Final = frozenset(
 
 def passport_notes(document: Any) -> dict[str, str]:
     """Return a passport's issuer and additional product fields as text for an item's notes."""
-    said = {"issuer": mapping(document).get("issuer"), **_product_in(document)}
-    return other_fields(said, _IN_PRODUCT)
+    fields = {"issuer": mapping(document).get("issuer"), **_product_fields(document)}
+    return other_fields(fields, _MAPPED_FIELDS)
 
 
 def _battery(fields: Any) -> Battery | None:
@@ -275,19 +282,22 @@ def _battery(fields: Any) -> Battery | None:
 
 def _category(subject: Mapping[str, Any]) -> str | None:
     """Return a passport's passby category, or None. Other classification schemes are ignored."""
-    for one in map(mapping, listed(subject.get("productCategory"))):
-        if one.get("schemeId") == _CATEGORIES["schemeId"] and one.get("code") != "unknown":
-            return short_text(one.get("code")) or None
+    for category in map(mapping, listed(subject.get("productCategory"))):
+        if (
+            category.get("schemeId") == _CATEGORY_SCHEME["schemeId"]
+            and category.get("code") != "unknown"
+        ):
+            return short_text(category.get("code")) or None
     return None
 
 
-_MAKERS: Final = frozenset({"brandOwner", "manufacturer", "producer"})
+_MAKER_ROLES: Final = frozenset({"brandOwner", "manufacturer", "producer"})
 
 
 def _brand(subject: Mapping[str, Any]) -> str | None:
-    for one in map(mapping, listed(subject.get("relatedParty"))):
-        name = short_text(mapping(one.get("party")).get("name"))
-        if str(one.get("role")) in _MAKERS and name != "unknown":
+    for relation in map(mapping, listed(subject.get("relatedParty"))):
+        name = short_text(mapping(relation.get("party")).get("name"))
+        if str(relation.get("role")) in _MAKER_ROLES and name != "unknown":
             return name or None
     return short_text(mapping(subject.get("producedByParty")).get("name")) or None
 
@@ -305,22 +315,27 @@ def _in_grams(measure: Any) -> int | None:
 
 def _read_materials(subject: Mapping[str, Any]) -> list[Material]:
     """Return the materials whose weight is given, directly or as a fraction of the total."""
-    whole = _in_grams(mapping(subject.get("dimensions")).get("weight"))
-    found: list[Material] = []
-    for one in map(
+    total_grams = _in_grams(mapping(subject.get("dimensions")).get("weight"))
+    materials: list[Material] = []
+    for material in map(
         mapping, listed(subject.get("materialProvenance", subject.get("materialsProvenance")))
     ):
-        name, part = short_text(one.get("name")), one.get("massFraction")
-        grams = _in_grams(one.get("mass"))
-        if grams is None and whole and isinstance(part, int | float) and 0 < part <= 1:
-            grams = round(whole * part)
-        recycled = one.get("recycledMassFraction", one.get("recycledAmount", 0))
+        name, fraction = short_text(material.get("name")), material.get("massFraction")
+        grams = _in_grams(material.get("mass"))
+        if (
+            grams is None
+            and total_grams
+            and isinstance(fraction, int | float)
+            and 0 < fraction <= 1
+        ):
+            grams = round(total_grams * fraction)
+        recycled = material.get("recycledMassFraction", material.get("recycledAmount", 0))
         percent = (
             round(recycled * 100) if isinstance(recycled, int | float) and 0 < recycled <= 1 else 0
         )
         if name and grams:
-            found.append(Material(name, grams, percent))
-    return found[:MATERIALS_MAX]
+            materials.append(Material(name, grams, percent))
+    return materials[:MATERIALS_MAX]
 
 
 # Signatures on JSON credentials: W3C Data Integrity proofs with the suite `eddsa-jcs-2022`.
@@ -332,25 +347,25 @@ def _read_materials(subject: Mapping[str, Any]) -> list[Material]:
 # Integrity EdDSA Cryptosuites 1.0, section 3.3.
 
 _SUITE: Final = {"type": "DataIntegrityProof", "cryptosuite": "eddsa-jcs-2022"}
-_ED25519: Final = b"\xed\x01"
+_ED25519_MULTICODEC: Final = b"\xed\x01"
 """The multicodec prefix of an Ed25519 public key."""
-_PLAIN_DIGITS: Final = 21
+_PLAIN_DIGITS_MAX: Final = 21
 """Maximum number of integer digits that JavaScript prints before it switches to an exponent."""
 _PLAIN_ZEROS: Final = -6
 
 
 def did_of(public: bytes) -> str:
     """Return the DID of an Ed25519 public key: `did:key:z6Mk...`."""
-    return f"did:key:{_multibase(_ED25519 + public)}"
+    return f"did:key:{_to_multibase(_ED25519_MULTICODEC + public)}"
 
 
 def key_of(method: object) -> bytes | None:
     """Extract the Ed25519 public key from a `did:key` identifier. None if it has no valid key."""
     try:
-        named = _decoded(str(method).rpartition("#")[2].removeprefix("did:key:"))
+        decoded = _from_multibase(str(method).rpartition("#")[2].removeprefix("did:key:"))
     except ValueError:
         return None
-    public = named.removeprefix(_ED25519)
+    public = decoded.removeprefix(_ED25519_MULTICODEC)
     return public if len(public) == KEY_BYTES and is_point(public) else None
 
 
@@ -371,9 +386,9 @@ def prove(document: Mapping[str, Any], key: SigningKey, at_ms: int) -> Json:
     }
     if "@context" in document:
         proof["@context"] = document["@context"]
-    bare = {name: value for name, value in document.items() if name != "proof"}
-    proof["proofValue"] = _multibase(key.sign(_hashed(bare, proof)))
-    return {**bare, "proof": proof}
+    unsigned = {name: value for name, value in document.items() if name != "proof"}
+    proof["proofValue"] = _to_multibase(key.sign(_signing_input(unsigned, proof)))
+    return {**unsigned, "proof": proof}
 
 
 def proven_by(document: Mapping[str, Any]) -> bytes | None:
@@ -386,18 +401,21 @@ def proven_by(document: Mapping[str, Any]) -> bytes | None:
     if not isinstance(proof, Mapping) or any(proof.get(name) != _SUITE[name] for name in _SUITE):
         return None
     try:
-        public, signature = key_of(proof["verificationMethod"]), _decoded(str(proof["proofValue"]))
-        bare = {name: held for name, held in document.items() if name != "proof"}
+        public, signature = (
+            key_of(proof["verificationMethod"]),
+            _from_multibase(str(proof["proofValue"])),
+        )
+        unsigned = {name: value for name, value in document.items() if name != "proof"}
         if "@context" in proof:
-            if not _begins(bare.get("@context"), proof["@context"]):
+            if not _starts_with(unsigned.get("@context"), proof["@context"]):
                 return None
-            bare["@context"] = proof["@context"]
-        signed = _hashed(bare, proof)
+            unsigned["@context"] = proof["@context"]
+        message = _signing_input(unsigned, proof)
     except (KeyError, ValueError, RecursionError):
         return None
     if public is None or len(signature) != SIGNATURE_BYTES:
         return None
-    return public if verify(public, signature + signed) else None
+    return public if verify(public, signature + message) else None
 
 
 def canonical_json(value: Any) -> str:
@@ -412,7 +430,7 @@ def canonical_json(value: Any) -> str:
             text.encode()  # raises on a lone surrogate
             return text
         case int() | float():
-            return _number(value)
+            return _js_number(value)
         case Mapping():
             if not all(isinstance(name, str) for name in value):
                 raise ValueError("a name that is no text")
@@ -426,7 +444,7 @@ def canonical_json(value: Any) -> str:
             raise ValueError(f"{type(value).__name__} is no value of JSON")
 
 
-def _number(value: float) -> str:
+def _js_number(value: float) -> str:
     """Format a number as JavaScript does (ECMA-262, Number::toString)."""
     number = float(value)
     if not math.isfinite(number) or number != value:
@@ -436,9 +454,9 @@ def _number(value: float) -> str:
     sign, digits, exponent = Decimal(repr(number)).normalize().as_tuple()
     text, point = "".join(map(str, digits)), len(digits) + int(exponent)
     minus = "-" if sign else ""
-    if len(text) <= point <= _PLAIN_DIGITS:
+    if len(text) <= point <= _PLAIN_DIGITS_MAX:
         return minus + text.ljust(point, "0")
-    if 0 < point <= _PLAIN_DIGITS:
+    if 0 < point <= _PLAIN_DIGITS_MAX:
         return f"{minus}{text[:point]}.{text[point:]}"
     if _PLAIN_ZEROS < point <= 0:
         return f"{minus}0.{'0' * -point}{text}"
@@ -446,22 +464,22 @@ def _number(value: float) -> str:
     return f"{minus}{text[0]}{fraction}e{point - 1:+d}"
 
 
-def _hashed(document: Mapping[str, Any], proof: Mapping[str, Any]) -> bytes:
+def _signing_input(document: Mapping[str, Any], proof: Mapping[str, Any]) -> bytes:
     options = {name: value for name, value in proof.items() if name != "proofValue"}
     return b"".join(sha256(canonical_json(part).encode()).digest() for part in (options, document))
 
 
-def _begins(whole: Any, start: Any) -> bool:
-    if isinstance(whole, list) and isinstance(start, list):
-        return whole[: len(start)] == start
-    return bool(whole == start)
+def _starts_with(context: Any, prefix: Any) -> bool:
+    if isinstance(context, list) and isinstance(prefix, list):
+        return context[: len(prefix)] == prefix
+    return bool(context == prefix)
 
 
-def _multibase(data: bytes) -> str:
+def _to_multibase(data: bytes) -> str:
     return "z" + base58.b58encode(data).decode("ascii")
 
 
-def _decoded(text: str) -> bytes:
+def _from_multibase(text: str) -> bytes:
     """Decode multibase base58 text (prefix `z`). Raises `ValueError` if invalid or too long."""
     if not text.startswith("z") or len(text) > 2 * SIGNATURE_BYTES:
         raise ValueError("not in base58")

@@ -60,22 +60,22 @@ _LINK: Final = re.compile(r"https?://|[a-z][a-z0-9.-]*\.[a-z]{2,}(?::[0-9]+)?/",
 _SEPARATORS: Final = re.compile("\x1d|␝|<(?:GS|FNC1)>|\\{(?:GS|FNC1)\\}|\\^\\]", re.IGNORECASE)
 """Matches the FNC1 separator between values, as scanners, keyboards and files represent it."""
 _BRACKETED: Final = re.compile(r"\(([0-9]{2,4})\)")
-_DAYS: Final = ("17", "15", "16", "7003")
+_EXPIRY_AIS: Final = ("17", "15", "16", "7003")
 """Application identifiers of expiry dates, in order of preference.
 
 They are use by, best before, sell by, and expiry with a time of day.
 """
-_MEASURES: Final = {"310": "KGM", "315": "LTR", "316": "MTQ", "311": "MTR"}
+_CONTENT_UNITS: Final = {"310": "KGM", "315": "LTR", "316": "MTQ", "311": "MTR"}
 """Maps the first three digits of a net contents identifier to its unit code.
 
 The fourth digit gives the number of decimal places (section 3.6.2).
 """
 _CONTENT, _PIECES, _COUNT, _URL, _MADE = "02", "8006", "30", "8200", "11"
 _RETURNABLE, _PART, _PART_SERIAL = "8003", "8010", "8011"
-_ASSETS: Final = (_RETURNABLE, "8004", _PART)
-_KIND_DIGITS: Final = 14
+_ASSET_AIS: Final = (_RETURNABLE, "8004", _PART)
+_ASSET_TYPE_DIGITS: Final = 14
 """Leading digits of a returnable asset number that all assets of a type share (section 3.9.3)."""
-_HALF: Final = 50
+_YEAR_WINDOW: Final = 50
 """Window for two-digit years: at most 49 years in the past and 50 in the future (section 7.12)."""
 
 
@@ -106,12 +106,12 @@ class ScannedCode(NamedTuple):
     @property
     def is_asset(self) -> bool:
         """Whether the code has a GS1 asset or component number, as on a crate or a tool."""
-        return any(ai in self.numbers for ai in _ASSETS)
+        return any(ai in self.numbers for ai in _ASSET_AIS)
 
     @property
     def use_by(self) -> bool:
         """Whether `best_before_ms` is a use-by date, after which the item is unsafe."""
-        return next((ai for ai in _DAYS if ai in self.numbers), "") in {"17", "7003"}
+        return next((ai for ai in _EXPIRY_AIS if ai in self.numbers), "") in {"17", "7003"}
 
 
 def read_code(text: str, now_ms: int, zone: tzinfo) -> ScannedCode:
@@ -129,66 +129,72 @@ def read_code(text: str, now_ms: int, zone: tzinfo) -> ScannedCode:
     if not code or len(code) > LINK_MAX:
         raise UsageError("This is no product code.", "Scan or type the code on the thing.")
     if _LINK.match(code):
-        numbers = _of_link(code)
-        if isinstance(numbers, ScannedCode):
-            return numbers
+        elements = _parse_link(code)
+        if isinstance(elements, ScannedCode):
+            return elements
     elif code.startswith("("):
-        numbers = _of_brackets(code)
+        elements = _parse_bracketed(code)
     elif re.fullmatch(r"[0-9]+", digits := re.sub(r"[\s-]", "", code)) and len(digits) in LENGTHS:
-        numbers = {GTIN: digits}
+        elements = {GTIN: digits}
     else:
-        numbers = _of_elements(code)
-    return _said(numbers, from_ms(now_ms, zone).year, zone)
+        elements = _parse_element_string(code)
+    return _from_elements(elements, from_ms(now_ms, zone).year, zone)
 
 
-def _of_link(code: str) -> dict[str, str] | ScannedCode:
+def _parse_link(code: str) -> dict[str, str] | ScannedCode:
     url = code if re.match(r"https?:", code, re.IGNORECASE) else f"https://{code}"
-    found = link_numbers(url)
-    if found is not None:
-        return found
-    own = re.search(re.escape(OWN_PATH) + r"([0-9a-f]{64})/?(?:[?#]|$)", url)
-    if own is None:
+    elements = link_numbers(url)
+    if elements is not None:
+        return elements
+    id_match = re.search(re.escape(OWN_PATH) + r"([0-9a-f]{64})/?(?:[?#]|$)", url)
+    if id_match is None:
         raise UsageError(
             "This link names no product by its number.",
             "It may be shortened. Scan the bar code instead, or type the digits under it.",
         )
-    return ScannedCode(thing=bytes.fromhex(own[1]))
+    return ScannedCode(thing=bytes.fromhex(id_match[1]))
 
 
-def _of_brackets(code: str) -> dict[str, str]:
+def _parse_bracketed(code: str) -> dict[str, str]:
     """Parse text such as "(01)...(17)..." into values by application identifier."""
     _, *parts = _BRACKETED.split(code)
-    found = {ai: _SEPARATORS.sub("", value).strip() for ai, value in _pairs(parts)}
-    for ai, value in found.items():
-        if (known := _format(ai)) is None or not 0 < len(value) <= known.most:
-            raise _unread(f"({ai}){value}")
-    return found
+    elements = {ai: _SEPARATORS.sub("", value).strip() for ai, value in _pairs(parts)}
+    for ai, value in elements.items():
+        if (element_format := _element_format(ai)) is None or not 0 < len(
+            value
+        ) <= element_format.most:
+            raise _malformed_error(f"({ai}){value}")
+    return elements
 
 
 def _pairs(parts: list[str]) -> list[tuple[str, str]]:
     return list(zip(parts[::2], parts[1::2], strict=True))
 
 
-def _of_elements(code: str) -> dict[str, str]:
+def _parse_element_string(code: str) -> dict[str, str]:
     """Parse a raw GS1 element string into values by application identifier."""
-    found: dict[str, str] = {}
+    elements: dict[str, str] = {}
     for part in _SEPARATORS.split(code):
         rest = part
         while rest:
-            known = _format(rest)
-            if known is None:
-                raise _unread(rest)
-            length = len(known.ai)
+            element_format = _element_format(rest)
+            if element_format is None:
+                raise _malformed_error(rest)
+            length = len(element_format.ai)
             # A variable-length value ends at the next separator.
-            end = len(rest) if known.is_open else length + known.most
+            end = len(rest) if element_format.is_open else length + element_format.most
             value = rest[length:end]
-            if not value or len(value) > known.most or (not known.is_open and end > len(rest)):
-                raise _unread(rest)
-            found.setdefault(known.ai, value)
+            if (
+                not value
+                or len(value) > element_format.most
+                or (not element_format.is_open and end > len(rest))
+            ):
+                raise _malformed_error(rest)
+            elements.setdefault(element_format.ai, value)
             rest = rest[end:]
-    if not found:
-        raise _unread(code)
-    return found
+    if not elements:
+        raise _malformed_error(code)
+    return elements
 
 
 class _ElementFormat(NamedTuple):
@@ -197,56 +203,58 @@ class _ElementFormat(NamedTuple):
     is_open: bool
 
 
-def _format(text: str) -> _ElementFormat | None:
+def _element_format(text: str) -> _ElementFormat | None:
     """Return the format of the application identifier that starts `text`, or None if unknown."""
     from stdnum import numdb
 
-    ai, known = numdb.get("gs1_ai").info(text)[0]
-    if not known:
+    ai, properties = numdb.get("gs1_ai").info(text)[0]
+    if not properties:
         return None
-    lengths = re.findall(r"[0-9]+(?=[+\]\[]|$)", known["format"])
-    return _ElementFormat(ai, sum(map(int, lengths)), "fnc1" in known)
+    lengths = re.findall(r"[0-9]+(?=[+\]\[]|$)", properties["format"])
+    return _ElementFormat(ai, sum(map(int, lengths)), "fnc1" in properties)
 
 
-def _unread(text: str) -> UsageError:
+def _malformed_error(text: str) -> UsageError:
     return UsageError(
         _('"{text}" is no part of a product code', text=shown(text)),
         "scan it again, or type the digits under the bar code",
     )
 
 
-def _said(numbers: dict[str, str], year: int, zone: tzinfo) -> ScannedCode:
-    digits = numbers.get(GTIN) or numbers.get(_CONTENT) or numbers.get(_PIECES, "")[:14]
-    if not digits and (asset := next(filter(None, map(numbers.get, _ASSETS)), None)):
-        if _PART in numbers:
-            asset = f"{asset}/{numbers[_PART_SERIAL]}" if _PART_SERIAL in numbers else None
-        elif _RETURNABLE in numbers and len(asset) <= _KIND_DIGITS:
+def _from_elements(elements: dict[str, str], year: int, zone: tzinfo) -> ScannedCode:
+    digits = elements.get(GTIN) or elements.get(_CONTENT) or elements.get(_PIECES, "")[:14]
+    if not digits and (asset := next(filter(None, map(elements.get, _ASSET_AIS)), None)):
+        if _PART in elements:
+            asset = f"{asset}/{elements[_PART_SERIAL]}" if _PART_SERIAL in elements else None
+        elif _RETURNABLE in elements and len(asset) <= _ASSET_TYPE_DIGITS:
             asset = None
-        return ScannedCode(serial=asset and asset[:64], numbers=numbers)
+        return ScannedCode(serial=asset and asset[:64], numbers=elements)
     if not digits:
         raise UsageError(
             "This code names no product.",
             "It may be that of a parcel, a place, a paper or a person. Scan the thing itself.",
         )
-    ends = [_day_ms(numbers[ai], year, zone) for ai in _DAYS if ai in numbers]
-    made = _day_ms(numbers[_MADE], year, zone) if _MADE in numbers else None
-    unit, amount = _contents(numbers)
+    expiry_times = [
+        _parse_date_ms(elements[ai], year, zone) for ai in _EXPIRY_AIS if ai in elements
+    ]
+    made_ms = _parse_date_ms(elements[_MADE], year, zone) if _MADE in elements else None
+    unit, amount = _contents(elements)
     return ScannedCode(
         gtin=product_gtin(digits),
-        batch=numbers.get(BATCH),
-        serial=numbers.get(SERIAL) or numbers.get("235"),
-        made_ms=made,
-        best_before_ms=ends[0] if ends else None,
+        batch=elements.get(BATCH),
+        serial=elements.get(SERIAL) or elements.get("235"),
+        made_ms=made_ms,
+        best_before_ms=expiry_times[0] if expiry_times else None,
         unit=unit,
         amount=amount,
-        link=numbers.get(_URL),
-        numbers=numbers,
+        link=elements.get(_URL),
+        numbers=elements,
     )
 
 
-def _contents(numbers: dict[str, str]) -> tuple[Unit, int] | tuple[None, None]:
-    for ai, value in numbers.items():
-        code = _MEASURES.get(ai[:3]) if len(ai) == 4 else "H87" if ai == _COUNT else None
+def _contents(elements: dict[str, str]) -> tuple[Unit, int] | tuple[None, None]:
+    for ai, value in elements.items():
+        code = _CONTENT_UNITS.get(ai[:3]) if len(ai) == 4 else "H87" if ai == _COUNT else None
         if code and value.isdecimal() and int(value):
             exact = Fraction(int(value), 10 ** int(ai[3:] or 0))
             unit, amount = to_base(code, exact.numerator, exact.denominator)
@@ -255,18 +263,18 @@ def _contents(numbers: dict[str, str]) -> tuple[Unit, int] | tuple[None, None]:
     return None, None
 
 
-def _day_ms(text: str, year: int, zone: tzinfo) -> int:
+def _parse_date_ms(text: str, year: int, zone: tzinfo) -> int:
     """Parse YYMMDD or YYMMDDHHMM and return the end of that day or minute in Unix milliseconds."""
     try:
         if not re.fullmatch(r"[0-9]{6}(?:[0-9]{4})?", text):
             raise ValueError(text)
-        numbers = [int(text[at : at + 2]) for at in range(0, len(text), 2)]
-        full = year - year % 100 + numbers[0]
-        full += 100 * ((full - year <= -_HALF) - (full - year > _HALF))
+        numbers = [int(text[index : index + 2]) for index in range(0, len(text), 2)]
+        full_year = year - year % 100 + numbers[0]
+        full_year += 100 * ((full_year - year <= -_YEAR_WINDOW) - (full_year - year > _YEAR_WINDOW))
         # Day 00 means the last day of the month (section 3.4.6).
-        day = numbers[2] or monthrange(full, numbers[1])[1]
+        day = numbers[2] or monthrange(full_year, numbers[1])[1]
         hour, minute = numbers[3:] or (23, 59)
-        return to_ms(datetime(full, numbers[1], day, hour, minute, 59, 999_000, tzinfo=zone))
+        return to_ms(datetime(full_year, numbers[1], day, hour, minute, 59, 999_000, tzinfo=zone))
     except ValueError:
         raise UsageError(
             _('"{text}" is no day as product codes have it', text=shown(text)),
@@ -290,13 +298,13 @@ SHORT_MARK: Final = "#s="
 """Separator between the link and the signed description in a short maker-signed code."""
 
 
-_RECORD: Final = 300
+_RECORD_BYTES: Final = 300
 """Approximate size in bytes of a mint record without its payload."""
-_LINK_MAX: Final = 120
+_TYPICAL_LINK_CHARS: Final = 120
 """Typical number of characters in the link of a code, for estimating the code's length."""
 _CODE_READ_MAX: Final = 8192
 """Maximum number of characters read of a maker-signed code, more than any QR code holds."""
-_SERIAL_BYTES: Final = 256
+_SERIAL_BYTES_MAX: Final = 256
 """Maximum size in bytes of a serial number: 64 characters in UTF-8."""
 
 
@@ -324,7 +332,7 @@ def code_length(count: int, payload: int) -> int:
         payload: the size in bytes of the description that they share.
     """
     depth = (count - 1).bit_length()
-    return _LINK_MAX + (HASH_BYTES * depth + _RECORD + payload) * 4 // 3
+    return _TYPICAL_LINK_CHARS + (HASH_BYTES * depth + _RECORD_BYTES + payload) * 4 // 3
 
 
 def minted_codes(mint: Record, serials: Sequence[str]) -> Iterator[tuple[str, str, str]]:
@@ -335,17 +343,17 @@ def minted_codes(mint: Record, serials: Sequence[str]) -> Iterator[tuple[str, st
         serials: all serial numbers of the batch, in the order in which they were minted.
     """
     product = minted_product(mint)
-    tree = SerialTree([serial_leaf(product.gtin, product.batch, one) for one in serials])
+    tree = SerialTree([serial_leaf(product.gtin, product.batch, number) for number in serials])
     record = encode_record(mint)
-    for place, serial in enumerate(serials):
-        path, named = tree.path(place), serial.encode()
+    for index, serial in enumerate(serials):
+        path, serial_bytes = tree.path(index), serial.encode()
         proof = b"".join(
             (
-                encode_uvarint(place),
+                encode_uvarint(index),
                 bytes([len(path)]),
                 *path,
-                encode_uvarint(len(named)),
-                named,
+                encode_uvarint(len(serial_bytes)),
+                serial_bytes,
                 record,
             )
         )
@@ -367,8 +375,8 @@ def minted_product(mint: Record) -> Product:
     Raises:
         RemoteError: the payload is missing or invalid.
     """
-    said = decode_detail(mint.payload or b"", Product)
-    return msgspec.structs.replace(said, maker=mint.entry.author)
+    product = decode_detail(mint.payload or b"", Product)
+    return msgspec.structs.replace(product, maker=mint.entry.author)
 
 
 def read_minted_code(text: str) -> ThingDraft:
@@ -398,17 +406,17 @@ def read_minted_code(text: str) -> ThingDraft:
 
 def _read_proof(proof: bytes) -> tuple[Product, bytes]:
     """Verify the proof in a full code and return the product and the raw mint entry."""
-    place, at = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
-    depth, at = read_bytes(proof, at, 1)
-    hashes, at = read_bytes(proof, at, depth[0] * HASH_BYTES)
-    length, at = read_uvarint(proof, at, _SERIAL_BYTES)
-    serial, at = read_bytes(proof, at, length)
-    mint, end = read_record(proof, at)
+    index, offset = read_uvarint(proof, 0, 2**SERIALS_DEPTH_MAX)
+    depth, offset = read_bytes(proof, offset, 1)
+    hashes, offset = read_bytes(proof, offset, depth[0] * HASH_BYTES)
+    length, offset = read_uvarint(proof, offset, _SERIAL_BYTES_MAX)
+    serial, offset = read_bytes(proof, offset, length)
+    mint, end = read_record(proof, offset)
     check_record(mint)
     check_signature(mint.entry)
-    path = tuple(hashes[n : n + HASH_BYTES] for n in range(0, len(hashes), HASH_BYTES))
+    path = tuple(hashes[start : start + HASH_BYTES] for start in range(0, len(hashes), HASH_BYTES))
     product = msgspec.structs.replace(
-        minted_product(mint), serial=serial.decode(), minted=Minted(mint.entry.id, place, path)
+        minted_product(mint), serial=serial.decode(), minted=Minted(mint.entry.id, index, path)
     )
     if end != len(proof) or not is_minted(product, mint.entry):
         raise RemoteError(Code.BAD_SIGNATURE, "a serial number that was not given out")
