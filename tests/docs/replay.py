@@ -1,28 +1,25 @@
-"""Play what a page shows, with real nodes, and put what they really print into the page.
+"""Replay the `console` examples of the manual against real nodes, and compare the output.
 
-    python -m tests.docs.replay            say which pages are out of date
-    python -m tests.docs.replay --write    refresh them; PAGE... names some of them
+    python -m tests.docs.replay            report the pages that are out of date
+    python -m tests.docs.replay --write    update them; add PAGE... to select pages
 
-A `console` block is a scene: `anna$ passby up` is typed by Anna, and so is what follows a plain
-`$`. Each person has a home of their own on this machine, and a page is one story, from its first
-block to its last. Below a command stands what it prints, on both streams. Other commands than
-passby are not run.
+In a `console` block, `anna$ passby up` is run as Anna, who is also the user behind a plain `$`.
+Each user has a temporary data directory and a free port. State carries over from one block of a
+page to the next. The lines below a command are its stdout and stderr. Only `passby` is run.
 
-Three kinds of things differ from run to run:
+Three kinds of output differ between runs:
 
-- Ids, keys, links and codes. The page calls a lot 0e25c1be, this run a81f22d0. Each name of the
-  page is bound to the run's where both first appear in an answer, in their order, and translated
-  from then on, in what is typed and in what is printed. So they do not change in the page.
-- Times, sizes and the like: `VOLATILE` lists them. An answer that differs in nothing else is left
-  as it is.
-- Folders and addresses: each `Person` has them.
+- IDs, keys, links and codes. Each value on the page is paired with the value that appears in the
+  same position in this run, and is translated in later commands and output.
+- Times, sizes and similar values, which `VOLATILE` lists. They are ignored in comparisons.
+- Folders and addresses, which each `Person` translates.
 
-A line `...` in an answer stands for lines that the page leaves out; a refreshed answer is shown
-whole where there are several. Comments steer the replay, and readers do not see them:
+A line `...` matches any number of output lines. If outdated output has several such lines,
+`--write` replaces it with the full output. HTML comments control the replay:
 
-    <!-- not replayed: why -->    the next block is not run
-    <!-- anna saves stock.csv --> the next block, of any language, is written to that file
-    <!-- bo$ passby up --detach --> is typed, and not shown
+    <!-- not replayed: why -->          skip the next block
+    <!-- anna saves stock.csv -->       write the next block, of any language, to this file
+    <!-- bo$ passby up --detach -->     run a command without showing it
 """
 
 from __future__ import annotations
@@ -47,11 +44,13 @@ from tests.shell import run_passby
 
 from passby.node.api.client import Client
 from passby.node.cli import COMMANDS, run
+from passby.node.cli.fast_path import offered_at_once
 from passby.node.home.data_directory import Home
 from passby.protocol.errors import LocalError
 
 ROOT = Path(__file__).parents[2]
-PAGES = tuple(ROOT / name for name in ("docs/COMMANDS.md", "docs/OPERATING.md", "README.md"))
+MANUAL = (*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md")))
+PAGES = tuple(page for page in MANUAL if "\n```console\n" in page.read_text(encoding="utf-8"))
 
 VOLATILE = (
     (r"(\d{4}-\d\d-\d\d )?\d\d:\d\d(:\d\d)?( [+-]\d{4})?", "TIME"),
@@ -202,7 +201,7 @@ class Story:
         begun_s = same_since_s = time.monotonic()
         last = ""
         while True:
-            code, printed = _type(person, self.here(typed))
+            code, printed = self.execute(person, self.here(typed))
             self.names = dict(before)
             self.learn("\n".join(shown), printed)
             told = self.there(printed).splitlines()
@@ -218,6 +217,10 @@ class Story:
                 self.patience_s = 0
                 return told if was_refused else _as_long(shown, told)
             time.sleep(LOOK_EVERY_S)
+
+    def execute(self, person: Person, command: str) -> tuple[int, str]:
+        """Run one passby command as this person, and return its exit code and output."""
+        return _type(person, command)
 
     def _settle(self) -> None:
         """Wait until all who are connected hold the same, or nothing more arrives."""
@@ -264,7 +267,9 @@ def _type(person: Person, typed: str) -> tuple[int, str]:
             # A node is the child of a process that ends, as it is by hand.
             done = run_passby(*_without(words, "--listen"))
             return done.returncode, done.stdout + done.stderr
-        code = run(words)
+        code = offered_at_once(words)  # the fast path that `main` tries first
+        if code is None:
+            code = run(words)
         paper = re.findall(r"(?m)(?<=\d )[a-z]+(?=  |$)", printed.getvalue())
         if command == "init" and len(paper) == 24:
             with suppress(FileExistsError), Path("words.txt").open("x", encoding="utf-8") as file:
@@ -332,12 +337,12 @@ def refreshed(page: str, *, patience_s: float = PATIENCE_S) -> str:
     with tempfile.TemporaryDirectory(prefix="pb-") as folder:
         story = Story(Path(folder), patience_s)
         try:
-            return "\n".join(_scenes(story, page.split("\n")))
+            return "\n".join(replay_lines(story, page.split("\n")))
         finally:
             story.end()
 
 
-def _scenes(story: Story, lines: list[str]) -> Iterator[str]:
+def replay_lines(story: Story, lines: list[str]) -> Iterator[str]:
     """Yield the lines of a page, blocks as they were played."""
     comment = ""
     at = 0

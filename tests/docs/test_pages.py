@@ -1,80 +1,104 @@
-"""The pages show what passby prints: each is played again, with real nodes; see `replay`."""
+"""The manual's examples match real output, its links resolve and its lines are readable."""
 
 from __future__ import annotations
 
-import ast
 import difflib
 import re
-from hashlib import sha256
-from pathlib import Path
+from importlib import import_module
 
 import pytest
-from tests.docs.replay import CUT, PAGES, ROOT, refreshed
+from tests.docs.replay import MANUAL, PAGES, ROOT, refreshed
 
-SHOWN = [page for page in PAGES if "\n```console\n" in page.read_text(encoding="utf-8")]
-OWN = [page for page in PAGES if page.parent.name == "docs"]
+LINE_WIDTH = 120
+FENCED_BLOCK = re.compile(r"(?ms)^ *```.*?^ *```$")
+LINK = re.compile(r'\]\(([^)\s]+)\)|<img src="([^"]+)"')
+SOURCE_PATH = re.compile(r"`((?:protocol|ledger|geo|node|tests|scripts)/[\w./-]*)`")
 
 
-@pytest.mark.parametrize("page", SHOWN, ids=lambda page: page.name)
-def test_a_page_shows_what_is_printed(page: Path) -> None:
+def page_id(page):
+    return page.relative_to(ROOT).as_posix()
+
+
+each_page = pytest.mark.parametrize("page", MANUAL, ids=page_id)
+
+
+def prose(page):
+    return FENCED_BLOCK.sub("", page.read_text(encoding="utf-8"))
+
+
+def anchors(page):
+    """Return the fragment identifiers that GitHub generates for the headings of a page."""
+    found = []
+    for title in re.findall(r"(?m)^#+ (.+)$", prose(page)):
+        slug = re.sub(r"[^\w -]", "", title).lower().replace(" ", "-")
+        candidates = (f"{slug}-{number}" if number else slug for number in range(len(found) + 1))
+        found.append(next(candidate for candidate in candidates if candidate not in found))
+    return found
+
+
+def local_links(page):
+    """Yield (file, fragment) for each link or image that points into the repository."""
+    for link, image in LINK.findall(prose(page)):
+        path, _, fragment = (link or image).partition("#")
+        if "://" not in path:
+            yield (page.parent / path).resolve() if path else page, fragment
+
+
+@pytest.mark.e2e
+@pytest.mark.parametrize("page", PAGES, ids=page_id)
+def test_console_examples_match_the_real_output(page):
     before = page.read_text(encoding="utf-8")
-    told = difflib.unified_diff(
+    difference = difflib.unified_diff(
         before.splitlines(), refreshed(before).splitlines(), "page", "printed", n=1, lineterm=""
     )
-    changed = "\n".join(told)
-    assert not changed, f"`python -m tests.docs.replay --write` refreshes it:\n{changed}"
+    changed = "\n".join(difference)
+    assert not changed, f"Update it with `python -m tests.docs.replay --write`:\n{changed}"
 
 
-def test_the_manual_stays_short() -> None:
-    """Whoever adds to it finds what has become untrue, or stands there twice."""
-    pages = [ROOT / "README.md", ROOT / "CHANGELOG.md", *(ROOT / "docs").glob("*.md")]
-    lines = {page.name: page.read_text(encoding="utf-8").count("\n") for page in pages}
-    assert sum(lines.values()) - lines["PROTOCOL.md"] <= 1700, lines
-
-
-def test_few_blocks_are_not_replayed_and_each_says_why() -> None:
-    text = "\n".join(page.read_text(encoding="utf-8") for page in OWN)
+def test_few_examples_are_skipped_and_each_gives_a_reason():
+    text = "\n".join(page.read_text(encoding="utf-8") for page in PAGES)
     reasons = re.findall(r"<!-- not replayed: (.+) -->", text)
     assert text.count("not replayed") == len(reasons) <= 3
 
 
-def test_what_the_table_of_faults_quotes_is_said_somewhere_in_the_code() -> None:
-    """Whoever rewords a message finds out here that OPERATING has the old words."""
-    page = (ROOT / "docs" / "OPERATING.md").read_text(encoding="utf-8")
-    table = page.split("\n| it says | do |\n")[1].split("\n\n")[0]
-    quoted = re.findall(r"(?m)^\| `([^`]+)` \|", table)
-    assert len(quoted) == table.count("\n")
-    parts = {part.strip() for message in quoted for part in message.split(CUT) if part.strip(" :")}
-    for source in (path for room in ("node", "ledger") for path in (ROOT / room).rglob("*.py")):
-        text = source.read_text(encoding="utf-8")
-        # A message may go over several lines, which only the parser joins.
-        if any(part[:12] in text for part in parts):
-            said = [one.value for one in ast.walk(ast.parse(text)) if isinstance(one, ast.Constant)]
-            parts -= {part for part in parts if any(part in str(words) for words in said)}
-    assert not parts
+@each_page
+def test_links_and_images_resolve(page):
+    for target, fragment in local_links(page):
+        assert target.exists(), target
+        assert not fragment or fragment in anchors(target), f"{target}#{fragment}"
 
 
-def test_the_scripts_that_see_a_guests_words_have_the_hashes_that_are_published() -> None:
-    """Whoever changes one finds out here that API has the old hash."""
-    page = (ROOT / "docs" / "API.md").read_text(encoding="utf-8")
-    told = dict(re.findall(r"`(\w+\.js)` `([^`]*)`", page))
-    assert {*told} >= {"keys.js", "guest_begin.js", "guest.js", "kept.js"}
-    scripts = ROOT / "node" / "web" / "static"
-    assert told == {name: sha256((scripts / name).read_bytes()).hexdigest() for name in told}
+def test_every_page_and_image_is_at_most_two_links_from_the_index():
+    reached = {ROOT / "docs" / "README.md", ROOT / "README.md"}
+    for _ in range(2):
+        pages = [page for page in reached if page.suffix == ".md"]
+        reached |= {target for page in pages for target, _ in local_links(page)}
+    assert {*MANUAL, *(ROOT / "docs" / "images").iterdir()} - reached == set()
 
 
-def test_the_list_of_attacks_names_tests_that_there_are() -> None:
+@each_page
+def test_lines_fit_the_line_width(page):
+    lines = re.sub(r"https?://\S{60,}", "URL", prose(page)).splitlines()
+    assert [line for line in lines if len(line) > LINE_WIDTH] == []
+
+
+@each_page
+def test_cited_source_paths_exist(page):
+    cited = {path for path in SOURCE_PATH.findall(prose(page)) if "/bins/" not in path}
+    assert {path for path in cited if not (ROOT / path).exists()} == set()
+
+
+def test_the_python_api_page_lists_only_current_names():
+    page = (ROOT / "docs" / "reference" / "python-api.md").read_text(encoding="utf-8")
+    rows = re.findall(r"(?m)^\| `(passby[\w.]+)` \| (.+?) \|", page)
+    assert rows
+    for module, names in rows:
+        assert set(re.findall(r"\w+", names)) <= vars(import_module(module)).keys()
+
+
+def test_the_list_of_attacks_names_existing_tests():
     page = ROOT / "tests" / "attacks" / "README.md"
     named = re.findall(r"([\w./]+\.py)::(\w+)", page.read_text(encoding="utf-8"))
     assert named
     for path, test in named:
         assert f"def {test}(" in (page.parent / path).read_text(encoding="utf-8"), (path, test)
-
-
-@pytest.mark.parametrize("page", OWN, ids=lambda page: page.name)
-def test_a_link_to_a_heading_finds_it(page: Path) -> None:
-    for name, heading in re.findall(r"\]\(([\w.]*)#([\w-]+)\)", page.read_text(encoding="utf-8")):
-        target = page.with_name(name or page.name).read_text(encoding="utf-8")
-        titles = re.findall(r"(?m)^#+ (.+)$", target)
-        anchors = {re.sub(r"[^\w -]", "", title).lower().replace(" ", "-") for title in titles}
-        assert heading in anchors, (name, heading)

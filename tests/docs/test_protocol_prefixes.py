@@ -13,7 +13,7 @@ from passby.node.features.learning.search_counts import encode_searches, parse_s
 from passby.protocol.codec import Value, encode
 from passby.protocol.errors import Code, RemoteError
 from passby.protocol.keys import SIGNATURE_BYTES, STATEMENT_PREFIX, Certificate, SigningKey
-from passby.protocol.root_statements import Heal, Opening, Seal, parse_statement
+from passby.protocol.root_statements import ForkResolution, Opening, Revocation, parse_statement
 
 ROOT = Path(__file__).resolve().parents[2]
 SPECIFICATION = ROOT / "docs" / "reference" / "protocol"
@@ -25,9 +25,9 @@ KEY = SigningKey(b"\x01" * 32)
 CERTIFICATE = Certificate.issue(KEY, KEY.public, 0)
 STATEMENTS = {
     "certificate": CERTIFICATE.raw,
-    "revocation": Seal.issue(KEY, KEY.public, 1, bytes(32), 0).raw,
-    "fork resolution": Heal.issue(KEY, KEY.public, 1, bytes(32), 0).raw,
-    "revocation with opening": Seal.issue(
+    "revocation": Revocation.issue(KEY, KEY.public, 1, bytes(32), 0).raw,
+    "fork resolution": ForkResolution.issue(KEY, KEY.public, 1, bytes(32), 0).raw,
+    "revocation with opening": Revocation.issue(
         KEY, KEY.public, 1, bytes(32), 0, Opening(bytes(16), CERTIFICATE)
     ).raw,
 }

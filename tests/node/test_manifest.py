@@ -1,4 +1,4 @@
-"""Feature manifests match the code that they describe, and mypy checks them."""
+"""Feature manifests match the code that they describe."""
 
 from __future__ import annotations
 
