@@ -1,13 +1,13 @@
-"""One chain, verified again from its stored bytes.
+"""Replay one chain from its stored bytes, and the report types of an audit.
 
-Nothing is believed because it was stored. Every entry is read, hashed and linked anew, and
-its stock rule folded anew. A signature is checked at the end of every run that the store
-gives (256 entries at most), or at each entry if so asked; it vouches for all entries that
-link to it.
+No stored value is trusted. Every entry is parsed and hashed again, its link to the previous entry
+is checked, and the stock rules are reapplied. A signature is verified at the end of each run that
+the store returns (at most 256 entries), or optionally on every entry. A valid signature
+authenticates all earlier entries through the hash links.
 
-Whoever is accused must have signed it. A flipped bit can look like a lie, so a breach is
-reported only where signatures vouch for every accused entry, and of lots that were opened
-after the last damage; before that the missing part might explain it.
+A flipped bit on disk can look like misbehaviour. A breach is therefore reported only if signatures
+authenticate every accused entry. Stock is checked only for offers made after the last damaged
+entry, because the missing data might explain an apparent breach in an earlier offer.
 """
 
 from __future__ import annotations
@@ -37,16 +37,19 @@ from passby.protocol.root_statements import Statement
 from passby.protocol.stock_accounting import STOCK_TYPES, LotStock, Reserve, StockBreach, apply
 
 NOTES_MAX: Final = 200
-"""Findings of an audit that are only worth knowing: anybody can cause them."""
+"""Maximum number of informational findings that a report lists. Anyone can cause them."""
 
 FINDINGS_MAX: Final = 1000
-"""Findings that an audit keeps; nobody reads more, and a broken disk makes millions."""
+"""Maximum number of other findings that a report lists. A failing disk can cause millions."""
 
-# What an audit says: counts, findings, and the exit code they amount to.
+# The audit report: counts, findings and the resulting exit code.
 
 
 class AuditExit(IntEnum):
-    """Exit codes of an audit; of several, 2 comes before 1 and 1 before 3."""
+    """Exit codes of `passby audit`.
+
+    If several apply, CORRUPT takes precedence over PROVEN, and PROVEN over INCOMPLETE.
+    """
 
     CLEAN = 0
     PROVEN = 1
@@ -57,20 +60,21 @@ class AuditExit(IntEnum):
 
 
 class Severity(StrEnum):
-    """What a finding means for whoever reads it."""
+    """The category of an audit finding, which determines the exit code."""
 
     PROVEN = "misbehaviour proven"
     CORRUPT = "local data corrupt"
     INCOMPLETE = "incomplete"
     NOTED = "worth knowing"
-    """Nobody's fault and nothing lost; it leaves the exit code as it is."""
+    """Informational: no misbehaviour and no data loss. Does not affect the exit code."""
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """One thing that is not as it should be.
+    """One problem or notice reported by an audit.
 
-    `author` is the accused where the severity is PROVEN, else whose chain it is about; `seqs`
-    and `entries` (ids) are places in it, as far as they are known.
+    `author` is the accused if the severity is PROVEN, and otherwise the author of the affected
+    chain. `seqs` and `entries` are the sequence numbers and ids of the affected entries, where
+    known.
     """
 
     severity: Severity
@@ -81,11 +85,16 @@ class Finding(msgspec.Struct, frozen=True):
 
 
 class RootWord(msgspec.Struct, frozen=True):
-    """What a root's statements do to a device's chain.
+    """The revocation and fork resolution of one device, as listed in an audit report.
 
-    `sealed_at` and `healed_at` are the seqs that seal and heal name, `kept` the id of the branch
-    that a heal keeps. Of the entries held `above` a seal, `obliged` stand by themselves, since
-    another person relies on them.
+    Attributes:
+        author: the device key.
+        sealed_at: the seq of the last valid entry according to the revocation, if there is one.
+        healed_at: the seq of the resolved fork, if there is one.
+        kept: the id of the first entry of the branch that the fork resolution keeps.
+        above: the number of stored entries that are revoked.
+        obliged: how many of the revoked entries remain binding because another person relies on
+            them.
     """
 
     author: bytes
@@ -98,22 +107,31 @@ class RootWord(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class Report:
-    """The result of an audit.
+    """The counts and findings of an audit.
 
-    Every entry looked at is counted once: `verified` are those that a signature vouches for,
-    their own or one that links to them, `unverified` the others. `missing` entries are named
-    by the store and not there. Of payloads, `erased` counts those forgotten here on purpose, and
-    `unsent` those that never arrived, since whoever sent the entry had none; neither leaves
-    anything unproven. Of what was pruned, `trusted` is history that witnesses vouch for, as many as
-    the policy asks for, and `on_word` what rests on a checkpoint of its author alone.
-
-    `checkpoints` are those whose root came out again from what is held; of them, `cosigned` have
-    the witnesses that the policy asks for.
-
-    `statements` are root statements, each with its signature; `seals` and `heals` the chains
-    that one of them seals or heals, of which `root_words` lists ROOT_WORDS_MAX. Of the
-    hand-overs, returns too, `secrets` revealed what opens the receiver's hash; the others
-    show no custody. `named` are entries that refer to what was asked for.
+    Attributes:
+        verified: entries authenticated by their own signature or by that of a later, linked entry.
+        unverified: all other examined entries. Each examined entry counts as verified or
+            unverified.
+        trusted: pruned entries covered by a checkpoint whose cosignatures satisfy the policy.
+        on_word: pruned entries that rest on their author's checkpoint alone.
+        erased: payloads deliberately erased on this node. They do not affect verification.
+        unsent: payloads that never arrived because the sender of the entry lacked them. They do not
+            affect verification either.
+        missing: entries that the store should have but does not.
+        chains: chains audited.
+        trades: trades audited.
+        signatures: entry signatures checked.
+        checkpoints: checkpoints whose root was reproduced from the stored data.
+        cosigned: how many of those checkpoints satisfy the witness policy.
+        statements: root statements, each with a verified signature.
+        seals: chains of revoked devices.
+        heals: chains with a valid fork resolution.
+        root_words: details of the chains in `seals` and `heals`, at most `ROOT_WORDS_MAX`.
+        handovers: handover entries, including returns.
+        secrets: handovers that reveal the receiver's handover code. The others do not prove
+            custody.
+        named: entries that refer to the item being audited.
     """
 
     verified: int = 0
@@ -136,20 +154,21 @@ class Report:
     secrets: int = 0
     named: int = 0
     authors: list[bytes] = field(default_factory=list)
-    """Whose chains and proofs were looked at."""
+    """The authors whose chains and misbehaviour proofs were audited."""
     findings: list[Finding] = field(default_factory=list)
     unlisted: int = 0
-    """Findings beyond FINDINGS_MAX or NOTES_MAX, counted and not kept."""
+    """Number of findings omitted because `FINDINGS_MAX` or `NOTES_MAX` was reached."""
     _severities: Counter[Severity] = field(default_factory=Counter)
 
     def add(self, finding: Finding) -> None:
-        """Keep `finding`, or count it where there are too many to read."""
+        """Add a finding to the list, or only count it if the list's limit has been reached."""
         self._severities[finding.severity] += 1
         noted = self._severities[Severity.NOTED]
         if finding.severity is Severity.NOTED:
             keep = noted <= NOTES_MAX
         else:
-            # What anybody can cause by the thousand must not crowd out what is proven.
+            # Notes have their own limit, since anyone can cause thousands and crowd out real
+            # findings.
             keep = self._severities.total() - noted <= FINDINGS_MAX
         if keep:
             self.findings.append(finding)
@@ -157,7 +176,7 @@ class Report:
             self.unlisted += 1
 
     def take(self, part: Report) -> None:
-        """Add all that a part of the audit came to, as if it had been said here."""
+        """Merge the counts and findings of a partial report into this report."""
         for name in _COUNTS:
             setattr(self, name, getattr(self, name) + getattr(part, name))
         self.root_words += part.root_words
@@ -169,7 +188,7 @@ class Report:
 
     @property
     def exit_code(self) -> AuditExit:
-        """What `passby audit` exits with."""
+        """The exit code of `passby audit`, determined by the most serious finding."""
         if Severity.CORRUPT in self._severities:
             return AuditExit.CORRUPT
         if Severity.PROVEN in self._severities:
@@ -184,20 +203,22 @@ _COUNTS = [one.name for one in fields(Report) if one.default == 0]
 
 F = TypeVar("F", LotStock, Reserve)
 SEQS_SHOWN: Final = 8
-"""Places of one finding: enough to look at."""
-# By name: a member of an enum is looked up for longer than a hash takes.
+"""Maximum number of sequence numbers listed in one finding. A few are enough to investigate."""
+# Module-level aliases for speed: looking up an enum member takes longer than computing a hash.
 _GENESIS: Final = EntryType.GENESIS
 _OFFER: Final = EntryType.OFFER
 _PROPOSE: Final = EntryType.PROPOSE
 _STATEMENT: Final = EntryType.STATEMENT
 _THING: Final = EntryType.THING
 _PAYLOAD_TYPES: Final = frozenset({_GENESIS, _PROPOSE, _STATEMENT})
-"""Types whose payload is held against the entry that it came with, or read."""
+"""Entry types whose payload the audit parses or compares with the entry's facts."""
 _FOLDED_TYPES: Final = PLACED_TYPES | {EntryType.PROPOSE, EntryType.VOUCH}
-"""Types of which a store keeps a fold of their own, besides stock."""
+"""Entry types for which the store maintains derived rows other than stock."""
 GAP_MAX: Final = 4096
-"""Places looked at in a row without an entry, before the rest of a chain counts as missing: a
-flipped bit in a stored head would otherwise have us look at four thousand million."""
+"""Number of consecutive absent entries after which the rest of a chain counts as missing.
+
+Without this limit, a flipped bit in a stored head could make the audit probe four billion seqs.
+"""
 
 
 class _BrokenRule(NamedTuple):
@@ -206,12 +227,12 @@ class _BrokenRule(NamedTuple):
 
 
 class ChainAudit:
-    """The replay of one chain, and what it came to.
+    """Replays one chain from its stored bytes and retains the results.
 
     Args:
-        author: whose chain.
-        report: where counts and findings go.
-        each: check every signature, not only those at the ends of runs.
+        author: the public key of the chain's author.
+        report: receives the counts and findings.
+        each: verify every signature, not only the last one of each run.
     """
 
     def __init__(self, author: bytes, report: Report, *, each: bool) -> None:
@@ -220,29 +241,29 @@ class ChainAudit:
         self.lots: dict[int, LotStock] = {}
         self.reserves: dict[int, Reserve] = {}
         self.trade_entries: dict[bytes, bytes] = {}
-        """Own id -> propose id, of every entry of a trade that a signature vouches for."""
+        """Maps the id of each authenticated trade entry to the id of its propose entry."""
         self.offers: set[bytes] = set()
-        """Ids of the offers that a signature vouches for."""
+        """Ids of the authenticated offers."""
         self.things: set[bytes] = set()
-        """The same of entries about things, and of offers that name one."""
+        """Ids of the authenticated item entries, and of offers that refer to an item."""
         self.statements: dict[int, Statement] = {}
-        """Root statements that its entries carry, by seq."""
+        """The root statements carried by the chain's entries, by seq."""
         self.ids: list[bytes | None] = []
-        """The id of each entry, None where none was read."""
+        """The id of each entry in chain order, or None for an entry that could not be read."""
         self.skipped: set[int] = set()
-        """The last seqs of the blocks that were pruned."""
+        """The last seq of each pruned block."""
         self.pruned_to_ms = 0
-        """Until when entries may have been pruned."""
+        """Time up to which entries of this chain may have been pruned, in Unix milliseconds."""
         self.gone: set[int] = set()
-        """Lots that cannot be followed, since entries of theirs were pruned."""
+        """Seqs of the offers whose stock cannot be replayed because some entries were pruned."""
         self.report = report
         self._each = each
         self._pending: list[bytes] = []
-        """Entries up to `last`, each linked to the one before, that no signature covers yet."""
+        """Linked raw entries, ending at `last`, that no verified signature covers yet."""
         self._accusations: list[_BrokenRule] = []
         self._doubtful: set[int] = set()
         self._damaged_to = 0
-        """The last seq that is missing, unreadable or vouched for by nobody."""
+        """The highest seq that is missing, unreadable or unauthenticated, or 0 if there is none."""
         self._gaps: list[tuple[int, int]] = []
         self._broken_lots: set[int] = set()
         self._erased: frozenset[int] = frozenset()
@@ -251,18 +272,18 @@ class ChainAudit:
         self._vouches: dict[int, tuple[bytes, bool]] = {}
 
     def close(self) -> None:
-        """Forget what nobody asks of a replay that is over, so that it can be sent on."""
+        """Discard the working state of a finished replay, so that the results can be sent on."""
         self.last = None
         for folds in (self.lots, self.reserves, self._until_ms, self._proposes, self._vouches):
             folds.clear()
 
     @property
     def whole(self) -> bool:
-        """Whether every entry up to the last is there and vouched for."""
+        """Whether no entry of the chain is missing, unreadable or unauthenticated."""
         return not self._damaged_to
 
     def id_row(self, start: int, end: int) -> list[bytes]:
-        """Return the ids behind `start` up to `end`, up to the first that was not read."""
+        """Return the entry ids at indexes `start` to `end` - 1, stopping at the first gap."""
         row: list[bytes] = []
         for found in self.ids[start:end]:
             if found is None:
@@ -271,7 +292,10 @@ class ChainAudit:
         return row
 
     def run(self, source: SqliteReader, head: Head, progress: Callable[[int], None]) -> None:
-        """Replay the chain that the store says ends in `head`."""
+        """Replay the chain up to its stored `head` and add the results to the report.
+
+        `progress` is called with the number of entries processed since its last call.
+        """
         seq = 1
         empty = 0
         self._erased = source.erased(self.author)
@@ -310,18 +334,24 @@ class ChainAudit:
         try:
             pruned = source.pruned(self.author)
         except DamagedError:
-            # Said where the chain's tree is judged.
+            # `TreeAudit` reports this damage.
             return NOTHING_PRUNED
         self.gone.update(pruned.lots)
         return pruned
 
     def _skip(self, seq: int) -> None:
-        """Pass over the block that begins at `seq`: what is left before it vouches for itself."""
+        """Skip the pruned block that starts at `seq`.
+
+        The entries before the block must be authenticated by their own signatures.
+        """
         self._settle()
         self.skipped.add(seq + BLOCK - 1)
 
     def _is_gone(self, stock: tuple[int, ...]) -> bool:
-        """Tell whether a lot cannot be followed, since something that its entry names went."""
+        """Return whether pruning prevents replaying the offer that a stock field belongs to.
+
+        If so, the offer is recorded in `gone`.
+        """
         lot_seq, previous_seq, reserve_seq, *_ = stock
         if lot_seq in self.gone:
             return True
@@ -331,7 +361,10 @@ class ChainAudit:
         return False
 
     def _take_one(self, source: SqliteReader, seq: int) -> bool:
-        """Read one place by itself, for the rest of its run cannot be read."""
+        """Replay the single entry at `seq`, as a fallback when its run cannot be read.
+
+        Returns False if no entry is stored at `seq`.
+        """
         try:
             found = source.stored(self.author, seq, 1)
         except DamagedError as error:
@@ -343,11 +376,11 @@ class ChainAudit:
         self._take_all(found)
         return True
 
-    # --- one entry ---------------------------------------------------------------------
+    # --- replaying entries -------------------------------------------------------------
 
     def _take_all(self, found: Sequence[Stored]) -> None:
-        """Take entries that lie in a row, and check the last signature that was checked before."""
-        # One loop with few calls and with names of its own: what is here, each entry costs.
+        """Replay consecutive stored entries, and verify the last signature marked as checked."""
+        # This loop runs once per entry, so it uses local variables and avoids calls.
         author, ids, each = self.author, self.ids, self._each
         signed = next((seq for seq, *_, checked in reversed(found) if checked), 0)
         last = self.last
@@ -356,7 +389,7 @@ class ChainAudit:
                 entry = parse_entry(raw)
                 body = entry.body
                 check_form(body)
-            # A flipped bit can give a column another type than its table has.
+            # A flipped bit can make a column return a value of the wrong type.
             except (RemoteError, TypeError) as error:
                 self._damage(seq, f"entry {seq} is not one: {error}")
                 continue
@@ -386,21 +419,21 @@ class ChainAudit:
                 self._check_last()
 
     def _place(self, entry: Entry) -> None:
-        """Take an entry's id behind a gap."""
+        """Record the id of an entry that follows a gap, padding `ids` with None."""
         seq = entry.body.seq
         self.ids += [None] * (seq - 1 - len(self.ids)) + [entry.id]
         if seq - 1 in self.skipped:
             self.pruned_to_ms = entry.body.at_ms
 
     def _take_misfit(self, last: Entry, entry: Entry) -> None:
-        """Take note that `entry` does not follow the last one that could be read."""
+        """Handle an entry that does not link to `last` or has an earlier timestamp."""
         seq = entry.seq
         if last.seq != seq - 1:
             return
         if entry.body.prev == last.id:
             self._accusations.append(_BrokenRule(str(ChainRule.TIME), (seq - 1, seq)))
             return
-        # Whichever of the two a signature vouches for is the one that is whole.
+        # The link is broken. The signatures determine which of the two entries is intact.
         self._settle()
         self._note(Severity.CORRUPT, f"entry {seq} does not name the one before it", seq)
         self._damaged_to = max(self._damaged_to, seq - 1)
@@ -442,7 +475,7 @@ class ChainAudit:
             self._read_payload(seq, carried, entry)
 
     def _read_payload(self, seq: int, carried: bytes, entry: Entry) -> None:
-        """Hold a payload that is the one committed to against what the entry says itself."""
+        """Check a payload, whose hash is already verified, for consistency with its entry."""
         kind = entry.body.type
         if kind == _STATEMENT:
             self._take_statement(Record(entry, carried[:SALT_BYTES], carried[SALT_BYTES:]))
@@ -468,14 +501,14 @@ class ChainAudit:
         judged = apply(self.lots.get(lot_seq), self.reserves.get(reserve_seq), entry)
         if isinstance(judged, StockBreach):
             self._accusations.append(_BrokenRule(str(judged.rule), judged.accused))
-            # What follows in this lot follows from the lie.
+            # Later errors in this offer's stock would only be consequences of this breach.
             self._broken_lots.add(lot_seq)
             return
         self.lots[lot_seq] = judged.lot
         if judged.reserve is not None:
             self.reserves[judged.reserve.seq] = judged.reserve
 
-    # --- who vouches for what ----------------------------------------------------------
+    # --- signatures and damage ---------------------------------------------------------
 
     def _check_last(self) -> None:
         last = self.last
@@ -494,7 +527,10 @@ class ChainAudit:
         return verify(self.author, raw)
 
     def _settle(self) -> None:
-        """Nothing more will link to what is pending: let its own signatures vouch for it."""
+        """Verify the pending entries by their own signatures, as no later entry links to them.
+
+        Entries after the last valid signature are reported as corrupt.
+        """
         pending, self._pending = self._pending, []
         seq = self.last.seq if self.last is not None else 0
         while pending and not self._signed(pending[-1]):
@@ -543,11 +579,11 @@ class ChainAudit:
             if not self._doubtful.intersection(accused):
                 self._note(Severity.PROVEN, rule, *accused)
 
-    # --- what the store made of it -----------------------------------------------------
+    # --- comparison with the store's derived data --------------------------------------
 
     def _compare(self, source: SqliteReader, head: Head) -> None:
         last = self.last
-        # That the entries up to the head are missing has been said.
+        # Entries missing before the head have already been reported.
         if last is not None and (last.seq >= head.seq or self.whole):
             found = Head(last.seq, last.id, last.at_ms)
             if head != found:
@@ -571,7 +607,7 @@ class ChainAudit:
         self._hold("vouches", self._vouches, held.vouches)
 
     def _followed(self, found: dict[int, F]) -> dict[int, F]:
-        """Leave out lots that end in a lie or were pruned; of most chains nothing."""
+        """Return the rows without those of offers that have a stock breach or pruned entries."""
         apart = self._broken_lots | self.gone
         if not apart:
             return found
@@ -591,7 +627,11 @@ class ChainAudit:
 
 
 def opens(payload: bytes, entry: Entry) -> bool:
-    """Tell whether a genesis' payload shows what the genesis committed to, if it shows any."""
+    """Return whether the certificate in a genesis payload matches the entry's commitment.
+
+    The certificate must be valid and name the entry's author. Returns True if the payload cannot be
+    decoded or does not reveal a certificate.
+    """
     try:
         shown = decode_payload(payload, Genesis)
     except RemoteError:
@@ -607,9 +647,10 @@ def opens(payload: bytes, entry: Entry) -> bool:
 
 
 def agrees(payload: bytes, entry: Entry) -> bool:
-    """Tell whether a propose's terms are those its facts commit to, unknown keys and all.
+    """Return whether the terms in a propose payload match the terms hash in its entry.
 
-    A payload that shows no terms is sealed to the parties, and says nothing to others.
+    The hash covers unknown keys too. Returns True if the payload has no readable terms, as when it
+    is encrypted for the trade's parties.
     """
     try:
         match decode(payload, PAYLOAD_MAX):

@@ -1,14 +1,14 @@
-r"""Checkpoints of chains, and the cosignatures of witnesses, in C2SP's formats.
+r"""Checkpoints of chains and witness cosignatures, in the C2SP formats.
 
     text        = origin "\n" size "\n" base64(root b32) "\n"        c2sp.org/tlog-checkpoint
     origin      = "passby/1/chain/" ‖ hex(author), also the name of the author's key
     cosigned    = "cosignature/v1\ntime " seconds "\n" ‖ text        c2sp.org/tlog-cosignature
     cosignature = seconds u64 ‖ Ed25519(witness, cosigned)
 
-A checkpoint is the author's word that its chain of `size` entries has this tree; it is signed
-by the key that signs the chain's entries. What such a key signs begins with 0x00 (an entry) or
-"p" (a checkpoint), so neither can pass for the other. A witness has a key of its own: an
-author who could sign both would vouch for itself.
+A checkpoint is an author's signed statement of the Merkle root of the first `size` entries of their
+chain. It is signed with the same key as the entries. A signed entry starts with 0x00 and a
+checkpoint starts with "p", so neither can be mistaken for the other. Witnesses use a separate key,
+because an author who could sign in both roles could witness their own chain.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ from passby.protocol.limits import (
     TREE_SIZE_MAX,
 )
 
-# Signed notes and verifier keys, as c2sp.org/signed-note v1.0.0 writes them.
+# Signed notes and verifier keys, as specified by c2sp.org/signed-note v1.0.0.
 #
 #     note = text ‖ "\n" ‖ ("— " name " " base64(key id b4 ‖ signature) "\n") x 1..
 #     key id = SHA-256(name ‖ "\n" ‖ kind u8 ‖ public key)[:4]
 #     vkey = name "+" hex(key id) "+" base64(kind u8 ‖ public key)
 #
-# A note's text means nothing until a known key's signature was verified. Signature lines of
-# unknown keys are kept and passed over: anybody may add a line to a note.
+# A note's text is untrusted until the signature of a known key has been verified. Signature lines
+# of unknown keys are preserved but ignored, because anyone can add a line to a note.
 
 KEY_ID_BYTES: Final = 4
 _DASH: Final = "\N{EM DASH} "
@@ -52,16 +52,16 @@ _CONTROLS: Final = frozenset(map(chr, range(0x20))) - {"\n"}
 
 
 class KeyKind(IntEnum):
-    """What a key signs; the byte is part of its id, so that one kind never passes for another."""
+    """The signature type of a key. It is hashed into the key id, so types cannot be confused."""
 
     ED25519 = 1
-    """The text of a note."""
+    """Signs the text of a note with plain Ed25519."""
     COSIGNATURE = 4
-    """A checkpoint with the time, as a witness (c2sp.org/tlog-cosignature)."""
+    """Cosigns a checkpoint together with a timestamp (c2sp.org/tlog-cosignature)."""
 
 
 class VerifierKey(msgspec.Struct, frozen=True):
-    """A public key, the name that its signature lines bear, and what it signs."""
+    """A public key that verifies signed notes, with its name and signature type."""
 
     name: str
     kind: KeyKind
@@ -69,7 +69,7 @@ class VerifierKey(msgspec.Struct, frozen=True):
 
     @property
     def id(self) -> bytes:
-        """The four bytes before each of its signatures."""
+        """The four-byte key id that precedes each of this key's signatures."""
         named = self.name.encode() + b"\n" + bytes([self.kind]) + self.public
         return hashlib.sha256(named).digest()[:KEY_ID_BYTES]
 
@@ -78,7 +78,7 @@ class VerifierKey(msgspec.Struct, frozen=True):
 
 
 class NoteSignature(msgspec.Struct, frozen=True):
-    """One signature line; `signature` is whatever the key's kind makes of it."""
+    """One signature line of a signed note. The format of `signature` depends on the key kind."""
 
     name: str
     key_id: bytes
@@ -90,7 +90,7 @@ class NoteSignature(msgspec.Struct, frozen=True):
 
 
 class SignedNote(msgspec.Struct, frozen=True):
-    """A text that ends in a newline, and the signature lines below it, in their order."""
+    """A C2SP signed note: a newline-terminated text and its signature lines, in order."""
 
     text: bytes
     signatures: tuple[NoteSignature, ...]
@@ -99,13 +99,13 @@ class SignedNote(msgspec.Struct, frozen=True):
         return self.text + b"\n" + b"".join(one.line for one in self.signatures)
 
     def by(self, key: VerifierKey) -> list[NoteSignature]:
-        """Return the lines that claim to be `key`'s; nothing is verified."""
+        """Return the signature lines that have `key`'s name and id, without verifying them."""
         key_id = key.id
         return [one for one in self.signatures if one.name == key.name and one.key_id == key_id]
 
 
 def parse_vkey(text: str) -> VerifierKey:
-    """Read a verifier key."""
+    """Parse a verifier key in the form `name+id+base64`. Raises RemoteError if it is invalid."""
     parts = text.split("+", 2)
     if len(parts) != 3:
         raise RemoteError(Code.MALFORMED, "a verifier key without its three parts")
@@ -123,7 +123,7 @@ def parse_vkey(text: str) -> VerifierKey:
 
 
 def parse_note(data: bytes) -> SignedNote:
-    """Read a note strictly; no signature is verified."""
+    """Parse a signed note without verifying its signatures. Raises RemoteError if malformed."""
     if len(data) > NOTE_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a note of {len(data)} bytes")
     parting = data.rfind(b"\n\n")
@@ -135,7 +135,7 @@ def parse_note(data: bytes) -> SignedNote:
 
 
 def parse_signatures(data: bytes) -> tuple[NoteSignature, ...]:
-    """Read one signature line or more, which `data` must fill exactly."""
+    """Parse one or more signature lines. Raises RemoteError if `data` contains anything else."""
     text = read_text(data)
     if not text.endswith("\n"):
         raise RemoteError(Code.MALFORMED, "a signature line is cut off")
@@ -146,13 +146,17 @@ def parse_signatures(data: bytes) -> tuple[NoteSignature, ...]:
 
 
 def sign_note(text: bytes, key: SigningKey, name: str) -> SignedNote:
-    """Return `text` as a note signed by `key` under `name`."""
+    """Sign `text` with `key` under the key name `name`, and return the signed note."""
     made = VerifierKey(name, KeyKind.ED25519, key.public)
     return SignedNote(text, (NoteSignature(name, made.id, key.sign(text)),))
 
 
 def check_signed(note: SignedNote, key: VerifierKey) -> None:
-    """Verify that `key`, of kind ED25519, has signed the text of `note`."""
+    """Verify that the ED25519 key `key` has signed the note's text.
+
+    Raises:
+        RemoteError: the note has no signature line for `key`, or one of those lines is invalid.
+    """
     assert key.kind is KeyKind.ED25519
     lines = note.by(key)
     if not lines:
@@ -165,7 +169,11 @@ def check_signed(note: SignedNote, key: VerifierKey) -> None:
 
 
 def read_text(data: bytes) -> str:
-    """Return `data` as text without control characters other than newlines."""
+    """Decode UTF-8 text that may contain no control characters other than newlines.
+
+    Raises:
+        RemoteError: `data` is not such a text.
+    """
     try:
         text = data.decode()
     except UnicodeDecodeError:
@@ -176,7 +184,7 @@ def read_text(data: bytes) -> str:
 
 
 def read_base64(text: str) -> bytes:
-    """Return the bytes of standard base64 with padding, in its one form."""
+    """Decode standard, padded base64. Raises RemoteError if empty, invalid or not canonical."""
     try:
         data = b64decode(text.encode(), validate=True)
     except (binascii.Error, ValueError):
@@ -203,7 +211,7 @@ def _check_name(name: str) -> None:
     try:
         length = len(name.encode())
     except UnicodeEncodeError:
-        # A file that is no UTF-8 comes here with surrogates.
+        # A name read from a file that is not UTF-8 contains surrogate escapes.
         raise RemoteError(Code.BAD_FIELD, "a key name that is no text") from None
     if length > KEY_NAME_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a key name of over {KEY_NAME_MAX} bytes")
@@ -221,23 +229,23 @@ _STAMP_BYTES = 8
 
 
 class Checkpoint(msgspec.Struct, frozen=True):
-    """The text of a checkpoint: `size` leaves of the log `origin` have this root."""
+    """The unsigned content of a checkpoint: the Merkle root of `size` leaves of log `origin`."""
 
     origin: str
     size: int
     root: bytes
     extension: tuple[str, ...] = ()
-    """Further lines, which mean nothing here; a chain's checkpoint has none."""
+    """C2SP extension lines, which passby does not interpret. A chain's checkpoint has none."""
 
     @property
     def text(self) -> bytes:
-        """What is signed and cosigned."""
+        """The serialised checkpoint, which the author signs and witnesses cosign."""
         lines = (self.origin, str(self.size), b64encode(self.root).decode(), *self.extension)
         return "".join(f"{line}\n" for line in lines).encode()
 
 
 class SignedCheckpoint(msgspec.Struct, frozen=True):
-    """A checkpoint with the note that carries it."""
+    """A parsed checkpoint (`head`) and the signed note that contains it."""
 
     head: Checkpoint
     note: SignedNote
@@ -246,20 +254,21 @@ class SignedCheckpoint(msgspec.Struct, frozen=True):
         return self.note.encode()
 
     def with_lines(self, lines: tuple[NoteSignature, ...]) -> SignedCheckpoint:
-        """Return the same checkpoint with further signature lines, each once, as many as fit."""
+        """Return a copy with `lines` added, without duplicates and up to the signature limit."""
         kept = tuple(dict.fromkeys((*self.note.signatures, *lines)))[:NOTE_SIGNATURES_MAX]
         return SignedCheckpoint(self.head, SignedNote(self.note.text, kept))
 
     def only_by(self, key: VerifierKey) -> SignedCheckpoint:
-        """Return the same checkpoint with no lines but one of `key`'s."""
+        """Return a copy that has only the first signature line of `key`, if there is one."""
         return SignedCheckpoint(self.head, SignedNote(self.note.text, tuple(self.note.by(key)[:1])))
 
 
 def merged(signed: SignedCheckpoint, other: SignedCheckpoint) -> SignedCheckpoint:
-    """Return a checkpoint with the lines of another note of the same tree, one for each key.
+    """Merge the signature lines of two copies of a checkpoint, keeping one line per key.
 
-    Of two cosignatures by one witness the later counts, which begins with the later time; the
-    lines must have been verified. At most NOTE_SIGNATURES_MAX, those of `signed` first.
+    All lines must already be verified. If a witness cosigned both copies, the later cosignature
+    wins. It compares greater because it starts with its timestamp. The result has at most
+    `NOTE_SIGNATURES_MAX` lines, with those of `signed` first.
     """
     assert signed.note.text == other.note.text
     lines: dict[tuple[str, bytes], NoteSignature] = {}
@@ -272,7 +281,7 @@ def merged(signed: SignedCheckpoint, other: SignedCheckpoint) -> SignedCheckpoin
 
 
 class WitnessKey:
-    """The key that a node cosigns with; never the one that signs its chain."""
+    """The private key with which a node cosigns checkpoints. It is never the device key."""
 
     __slots__ = ("_key", "verifier")
 
@@ -282,9 +291,9 @@ class WitnessKey:
         self.verifier = VerifierKey(named, KeyKind.COSIGNATURE, key.public)
 
     def cosign(self, text: bytes, at_s: int) -> NoteSignature:
-        """Return the cosignature line of a checkpoint's `text`, dated `at_s` (Unix seconds).
+        """Return a cosignature line for a checkpoint's `text`, dated `at_s` (Unix seconds).
 
-        A witness signs what it has stored, by `passby.ledger.witness.cosignature`.
+        A witness must store the checkpoint first, so use `passby.ledger.witness.cosignature`.
         """
         assert at_s > 0
         signature = self._key.sign(_cosigned(text, at_s))
@@ -293,12 +302,12 @@ class WitnessKey:
 
 
 def origin_of(author: bytes) -> str:
-    """Return the origin of an author's chain."""
+    """Return the checkpoint origin string that identifies an author's chain."""
     return ORIGIN + author.hex()
 
 
 def author_of(origin: str) -> bytes:
-    """Return the author whose chain an origin names."""
+    """Return the author key in a checkpoint origin. Raises RemoteError if it names no chain."""
     found = _ORIGIN.fullmatch(origin)
     if not found or not is_point(author := bytes.fromhex(found[1])):
         raise RemoteError(Code.BAD_FIELD, "an origin that names no chain")
@@ -306,15 +315,15 @@ def author_of(origin: str) -> bytes:
 
 
 def chain_key(author: bytes) -> VerifierKey:
-    """Return the key that signs the checkpoints of an author's chain."""
+    """Return the verifier key for the checkpoints of an author's chain."""
     return VerifierKey(origin_of(author), KeyKind.ED25519, author)
 
 
 def sign_checkpoint(key: SigningKey, size: int, root: bytes) -> SignedCheckpoint:
-    """Return the checkpoint of the own chain at `size` entries.
+    """Sign a checkpoint stating that the first `size` entries of `key`'s chain have `root`.
 
-    Promises to sign what it is given and no more: an author that signs two roots of one size,
-    or a tree that does not begin with an earlier one, has forked its chain.
+    The arguments are not checked against the chain. Signing two roots for one size, or a tree that
+    does not extend an earlier one, forks the chain.
     """
     assert 1 <= size <= SEQ_MAX
     head = Checkpoint(origin_of(key.public), size, root)
@@ -322,9 +331,13 @@ def sign_checkpoint(key: SigningKey, size: int, root: bytes) -> SignedCheckpoint
 
 
 def parse_checkpoint(data: bytes) -> SignedCheckpoint:
-    """Read a checkpoint of any log; no signature is verified."""
+    """Parse a checkpoint of any transparency log without verifying its signatures.
+
+    Raises:
+        RemoteError: the checkpoint is malformed.
+    """
     note = parse_note(data)
-    # Lines end in "\n" alone: splitlines() would break at other characters, too.
+    # Only "\n" ends a line. splitlines() would also split at other characters.
     lines = read_text(note.text)[:-1].split("\n")
     if len(lines) < 3 or not all(lines):
         raise RemoteError(Code.MALFORMED, "a checkpoint without its three lines")
@@ -337,7 +350,13 @@ def parse_checkpoint(data: bytes) -> SignedCheckpoint:
 
 
 def check_chain(signed: SignedCheckpoint) -> bytes:
-    """Verify the checkpoint of a chain, and return its author; cosignatures are not looked at."""
+    """Verify the author's signature on a chain's checkpoint, and return the author.
+
+    Cosignatures are not checked.
+
+    Raises:
+        RemoteError: the checkpoint is not valid for a passby chain, or its author did not sign it.
+    """
     author = author_of(signed.head.origin)
     if not 1 <= signed.head.size <= SEQ_MAX or signed.head.extension:
         raise RemoteError(Code.BAD_FIELD, "a checkpoint that no chain has")
@@ -346,7 +365,11 @@ def check_chain(signed: SignedCheckpoint) -> bytes:
 
 
 def cosigned_at(note: SignedNote, witness: VerifierKey) -> int | None:
-    """Return when `witness` last cosigned the note (Unix seconds), None if it did not."""
+    """Return the Unix time in seconds of `witness`'s latest cosignature, or None if it has none.
+
+    Raises:
+        RemoteError: one of the witness's cosignatures on the note is invalid.
+    """
     assert witness.kind is KeyKind.COSIGNATURE
     newest: int | None = None
     for line in note.by(witness):
@@ -363,7 +386,7 @@ def cosigned_at(note: SignedNote, witness: VerifierKey) -> int | None:
 
 
 def read_decimal(text: str) -> int:
-    """Return 0 to TREE_SIZE_MAX, written without leading zeroes."""
+    """Parse a tree size: a decimal number from 0 to `TREE_SIZE_MAX` without leading zeros."""
     if not _DECIMAL.fullmatch(text) or (number := int(text)) > TREE_SIZE_MAX:
         raise RemoteError(Code.BAD_FIELD, "not the size of a tree")
     return number
@@ -373,15 +396,16 @@ def _cosigned(text: bytes, at_s: int) -> bytes:
     return b"cosignature/v1\ntime %d\n" % at_s + text
 
 
-# What an author is bound to by a checkpoint it signed: an entry at a seq, or a root at a size.
+# Claims: the statements that a signed checkpoint commits its author to. A claim states either the
+# id of the entry at a seq, or the Merkle root at a size.
 #
 #    claim = 01 ‖ uvarint n ‖ note[n] ‖ seq u32 ‖ id b32 ‖ h u8 ‖ hash b32 x h    id is leaf seq - 1
 #          | 02 ‖ uvarint n ‖ note[n]                                the root at the note's size
 #
-# A signed entry says the same of its place as a leaf does. So two claims, or a claim and an
-# entry, about one place of one author's chain that differ in the hash are a fork; `ledger.proof`
-# holds them against each other. A fork by roots shows no differing entry: it binds the author
-# from that size on, at the latest.
+# A signed entry makes the same statement about its seq as a leaf claim does. Two claims, or a claim
+# and an entry, that give different hashes for one position in a chain therefore prove a fork (see
+# `ledger.fraud_proof`). Conflicting roots do not reveal which entry differs, only that the chain
+# forked at or before that size.
 
 _LEAF: Final = 1
 _ROOT: Final = 2
@@ -389,7 +413,7 @@ _SEQ_BYTES: Final = 4
 
 
 class LeafClaim(msgspec.Struct, frozen=True):
-    """The entry `id` stands at `seq`: it is under the root of the checkpoint `note`."""
+    """A checkpoint (`note`) and a Merkle inclusion proof that entry `id` is at `seq`."""
 
     note: bytes
     seq: int
@@ -398,7 +422,7 @@ class LeafClaim(msgspec.Struct, frozen=True):
 
 
 class RootClaim(msgspec.Struct, frozen=True):
-    """The chain has this root at this size: the checkpoint `note` says so."""
+    """A checkpoint (`note`) used as evidence of a chain's Merkle root at the checkpoint's size."""
 
     note: bytes
 
@@ -407,9 +431,10 @@ Claim = LeafClaim | RootClaim
 
 
 class Claimed(msgspec.Struct, frozen=True):
-    """What a claim binds its author to: the hash at a place in its chain.
+    """The verified content of a claim: the hash at one position in an author's chain.
 
-    `place` is a seq and `hash` an id, or the size of a tree and its root where `is_root`.
+    If `is_root` is true, `place` is a tree size and `hash` is its Merkle root. Otherwise `place` is
+    a seq and `hash` is an entry id.
     """
 
     author: bytes
@@ -419,14 +444,14 @@ class Claimed(msgspec.Struct, frozen=True):
 
 
 def check_claim(claim: Claim) -> Claimed:
-    """Return what the claim's author is bound to by it.
+    """Verify a claim and return the statement that it commits its author to.
 
     Raises:
-        RemoteError: nobody is: the signature or the inclusion proof is false.
+        RemoteError: the checkpoint, its signature or the inclusion proof is invalid.
     """
     signed = parse_checkpoint(claim.note)
     if len(signed.note.signatures) != 1:
-        # Anybody could add a line that says nothing, and make another proof of this one.
+        # Otherwise anyone could add a meaningless line and turn one proof into many distinct ones.
         raise RemoteError(Code.NOT_CANONICAL, "a claim with more lines than its author's")
     author, head = check_chain(signed), signed.head
     match claim:
@@ -441,7 +466,7 @@ def check_claim(claim: Claim) -> Claimed:
 
 
 def encode_claim(claim: Claim) -> bytes:
-    """Return the wire bytes."""
+    """Serialise a claim to its wire format."""
     note = encode_uvarint(len(claim.note)) + claim.note
     match claim:
         case LeafClaim(_, seq, leaf, hashes):
@@ -454,7 +479,7 @@ def encode_claim(claim: Claim) -> bytes:
 
 
 def read_claim(data: bytes, offset: int) -> tuple[Claim, int]:
-    """Return (claim, offset behind it); `check_claim` says whether it binds anybody."""
+    """Parse the claim at `offset` and return it with the next offset. `check_claim` verifies it."""
     kind, offset = read_bytes(data, offset, 1)
     length, offset = read_uvarint(data, offset, CLAIM_NOTE_MAX)
     note, offset = read_bytes(data, offset, length)

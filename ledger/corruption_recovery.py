@@ -1,10 +1,10 @@
-"""Salvage: what a damaged ledger file still holds, taken into a new one.
+"""Recover the readable data of a corrupt ledger file into a new one.
 
-There is one path. Every row that can be read is read, however the file is broken; what is an
-entry by its own bytes is admitted into an empty store exactly as if a peer had sent it, so
-that nothing gets in that a peer could not have brought; what was forgotten on purpose stays
-forgotten. A chain ends where its first unreadable entry was, and sync fetches the rest. The
-damaged file is only read: whoever calls sets it aside and keeps it.
+The procedure is the same for every kind of damage. Every readable row is read, and each entry is
+validated into an empty store exactly as if a peer had sent it, so nothing is accepted that a peer
+could not have delivered. Erased payloads stay erased. Each chain ends before its first unreadable
+entry, and sync fetches the rest. The damaged file is never modified, and the caller is responsible
+for moving it aside and keeping it.
 """
 
 from __future__ import annotations
@@ -35,38 +35,40 @@ from passby.protocol.limits import RUN_MAX
 from passby.protocol.root_statements import Statement, parse_statement
 
 _ROWS: Final = 256
-"""Rows asked for at once, while reading goes well."""
+"""Number of rows fetched per query while no read errors occur."""
 _PLACE_MAX: Final = 2**62
 
 
 class Salvaged(msgspec.Struct, frozen=True):
-    """What came of it: entries taken over, and where each chain ends now."""
+    """The result of `salvage`: the number of entries recovered and each chain's new head seq."""
 
     entries: int
     unreadable: int
-    """Stretches of the file that SQLite cannot read.
+    """Number of regions of the file that SQLite could not read.
 
-    Where there are none, rows may still be lost: a witness never goes on with its key."""
+    Rows may have been lost even if this is 0, so a witness must always switch to a new key.
+    """
     heads: dict[bytes, int]
 
 
 def salvage(path: Path, fresh: Path) -> Salvaged:
-    """Take what can be read of the ledger at `path` into a new one at `fresh`."""
+    """Recover the readable data of the ledger file at `path` into a new ledger at `fresh`."""
     with closing(SqliteStore(fresh)) as store:
         try:
             connection = open_damaged(path)
         except LocalError:
-            # Nothing at all can be read, not even which tables there are.
+            # Not even the list of tables is readable.
             return Salvaged(0, 1, {})
         with closing(connection):
             return _take_over(_Wreck(connection), store)
 
 
 def sound_to(reader: SqliteReader, author: bytes) -> int:
-    """Return how far the author's chain is whole: read, linked, and ending in a signature.
+    """Return the highest seq up to which the author's stored chain is intact, or 0.
 
-    All payloads up to there are those that were committed to, or are not held. What was pruned
-    on purpose is passed over; what is left before it ends in a signature of its own.
+    Intact means that the entries are readable, hash-linked and end in a valid signature, and that
+    each stored payload matches its hash. Pruned blocks are skipped, but the entry before a pruned
+    block must have a valid signature of its own.
     """
     last: Entry | None = None
     seq, signed = 1, 0
@@ -92,7 +94,7 @@ def sound_to(reader: SqliteReader, author: bytes) -> int:
         last = record.entry
         seq += 1
         pending.append(last)
-        # Relays may have garbled the signatures within a run, never a whole run's.
+        # A relaying peer may have garbled signatures inside a run, but never all of a run's.
         if len(pending) == 2 * RUN_MAX:
             if not (found := _last_signed(pending)):
                 return signed
@@ -109,15 +111,16 @@ def _last_signed(entries: Sequence[Entry]) -> int:
 
 
 class _Wreck:
-    """Rows of a file in which any page may be broken."""
+    """Reads rows from an SQLite file in which any page may be corrupt."""
 
     def __init__(self, connection: Connection) -> None:
         self._db = connection
         self.unreadable = 0
 
     def rows(self, table: str, key: str, columns: str) -> Iterator[tuple[Any, ...]]:
-        """Yield rows by their integer key, rising; passes over what cannot be read."""
-        sql = f"SELECT {key}, {columns} FROM {table} WHERE {key} >= ? ORDER BY {key} LIMIT ?"  # noqa: S608  # constants
+        """Yield a table's rows in ascending order of its integer key, skipping unreadable ones."""
+        # constants
+        sql = f"SELECT {key}, {columns} FROM {table} WHERE {key} >= ? ORDER BY {key} LIMIT ?"  # noqa: S608
         start, count, step = 1, _ROWS, 1
         while start < _PLACE_MAX:
             try:
@@ -125,7 +128,7 @@ class _Wreck:
             except (SqliteError, OverflowError):
                 found = None
             if found is None and count > 1:
-                # One bad page among good ones: closer and closer to it.
+                # The range contains a bad page. Shrink the batch to read the rows before it.
                 count = max(count // 4, 1)
                 continue
             if found is None:
@@ -134,13 +137,13 @@ class _Wreck:
                 start, step = start + step, step * 2
                 continue
             if step > 1:
-                # Past the bad page, but maybe too far: back to where it ends.
+                # The jump cleared the bad page but may have overshot. Find where the damage ends.
                 start, step = self._first_readable(sql, start - step // 2, start), 1
                 count = _ROWS
                 continue
             count = min(count * 2, _ROWS)
             for row in found:
-                # Broken pages can name each other: a place never comes twice.
+                # Corrupt pages can form a cycle, so stop if the key does not increase.
                 if not isinstance(row[0], int) or row[0] < start:
                     self.unreadable += 1
                     return
@@ -150,10 +153,11 @@ class _Wreck:
                 return
 
     def column(self, table: str, column: str) -> list[Any]:
-        """Return a column of a small table without an integer key, as far as it can be read."""
+        """Return the readable values of one column of a small table without an integer key."""
         found: list[Any] = []
         with suppress(SqliteError):
-            for (value,) in self._db.execute(f"SELECT {column} FROM {table}"):  # noqa: S608  # constants
+            # constants
+            for (value,) in self._db.execute(f"SELECT {column} FROM {table}"):  # noqa: S608
                 found.append(value)
         return found
 
@@ -176,7 +180,7 @@ def _take_over(wreck: _Wreck, store: SqliteStore) -> Salvaged:
     taking = _Chain(store)
     for place, raw, carried in wreck.rows("entries", "place", "raw, carried"):
         record = record_in(place, raw, carried, forgotten)
-        # What was erased stays so, wherever the file says it.
+        # An empty blob marks an erased payload too, even if the `erasures` row is lost.
         if record is not None and carried == b"":
             forgotten.add(record.entry.id)
         if record is not None:
@@ -198,7 +202,7 @@ def _take_over(wreck: _Wreck, store: SqliteStore) -> Salvaged:
 
 
 class _Chain:
-    """Admits the records of one chain after the other, each as far as it is whole."""
+    """Validates and stores recovered records chain by chain, stopping each at its first break."""
 
     def __init__(self, store: SqliteStore) -> None:
         self._store = store
@@ -228,12 +232,12 @@ class _Chain:
             self._admit()
 
     def end(self) -> None:
-        """Admit what waits."""
+        """Validate and store the buffered records."""
         if self._waiting:
             self._admit()
 
     def _admit(self) -> None:
-        # Every signature: garbage inside a run is damage here, and a neighbour has the real one.
+        # Verify every signature. An invalid one is damage here, and a peer has the valid one.
         run, self._waiting = self._waiting, []
         batch = admit(self._store.view(run), run, SignatureCheck.EACH)
         self._broken = len(batch.appended) < len(run)
@@ -250,7 +254,7 @@ def _statements(wreck: _Wreck) -> Iterator[Statement]:
 
 
 def _checkpoints(wreck: _Wreck) -> Iterator[SignedCheckpoint]:
-    """Yield the checkpoints that their authors' signatures still fit."""
+    """Yield the stored checkpoints that still have a valid signature from their author."""
     for _, note in wreck.rows("checkpoints", "author", "note"):
         with suppress(RemoteError, TypeError):
             signed = parse_checkpoint(note)
@@ -268,7 +272,7 @@ def _witnessed(wreck: _Wreck) -> Iterator[CosignedTree]:
 
 
 def _known(wreck: _Wreck) -> dict[bytes, int]:
-    """Return since when chains were held, as far as that can be read; older files do not say."""
+    """Return the readable first-stored times by author. Older files do not record them."""
     pairs = wreck.column("authors", "hex(key) || ' ' || known_ms")
     found = (pair.partition(b" ") for pair in pairs if isinstance(pair, bytes))
     return {
@@ -279,10 +283,10 @@ def _known(wreck: _Wreck) -> dict[bytes, int]:
 
 
 def _listed(wreck: _Wreck) -> dict[RowKey, ListedRow]:
-    """Return what is noted of rows of files, as far as that can be read."""
+    """Return the readable records of which imported file rows became which listings."""
     found: dict[RowKey, ListedRow] = {}
     if b"listed" not in wreck.column("sqlite_schema", "name"):
-        return found  # of an older passby
+        return found  # written by an older version of passby
     columns = "source, key, lot, digest, amount, until_ms"
     for _, source, key, lot, digest, amount, until_ms in wreck.rows("listed", "number", columns):
         with suppress(AttributeError, UnicodeDecodeError, msgspec.ValidationError):
@@ -302,11 +306,11 @@ def _forgotten(wreck: _Wreck) -> set[bytes]:
 
 
 def _evidence(wreck: _Wreck) -> Iterator[Evidence]:
-    """Yield the proofs that still hold."""
+    """Yield the stored misbehaviour proofs that still verify."""
     for _, _, proof, rule, packed in wreck.rows("evidence", "author", "seq, proof, rule, elements"):
         try:
             kind, text = ProofTopic(bytes(proof).decode()), bytes(rule).decode()
-            # Whom it accuses it says itself: the row's own columns may be what is damaged.
+            # Derive the accused from the proof itself, since the row's columns may be damaged.
             evidence = evidence_of(proof_in(unpack_evidence(b"", 0, kind, text, packed)))
         except (RemoteError, TypeError, ValueError):
             continue
@@ -314,22 +318,22 @@ def _evidence(wreck: _Wreck) -> Iterator[Evidence]:
             yield evidence
 
 
-# What a store holds less of than there is: payloads that were left out, garbled signatures.
+# Repair of incomplete entries: missing payloads and garbled signatures.
 #
-# Neither changes what an entry is: its id covers the body alone, so a relay can leave out what
-# the body only commits to, and swap the signatures within a run that nobody checks. Payloads
-# that are lacking, and signatures that turn out to be no good, are asked for again, by id.
+# An entry's id covers only its body. A relaying peer can therefore omit the payload, or replace the
+# unchecked signatures inside a run, without changing the id. Missing payloads, and signatures that
+# turn out to be invalid, are requested again by entry id.
 
 
 class Rechecked(msgspec.Struct, frozen=True):
-    """Whether all own signatures are looked at now, and how many just now were no good."""
+    """The result of `recheck`: whether no unchecked signatures remain, and how many were invalid."""
 
     done: bool
     garbled: int
 
 
 def recheck(store: SqliteStore, most: int) -> Rechecked:
-    """Verify the own signatures of at most so many entries."""
+    """Verify the unchecked signatures among the next `most` entries, and store the results."""
     stretches: list[SignatureResults] = []
     for author, from_seq in store.unchecked(most):
         if most <= 0:
@@ -337,14 +341,15 @@ def recheck(store: SqliteStore, most: int) -> Rechecked:
         try:
             stretch = store.stretch(author, from_seq, most)
         except DamagedError:
-            # Whoever reads the chain next sets it aside, and what comes again is looked at.
+            # The next reader of the chain quarantines the damage. Refetched entries are checked
+            # then.
             stretch = []
         good: list[int] = []
         garbled: list[int] = []
         for entry, checked in stretch:
             if not checked:
                 (good if verify(author, entry.raw) else garbled).append(entry.seq)
-        # Nothing is left to look at where entries are pruned.
+        # An empty result leaves nothing to check, as when the entries were pruned.
         to_seq = stretch[-1][0].seq if stretch else None
         stretches.append(SignatureResults(author, to_seq, good, garbled))
         most -= max(len(stretch), 1)
@@ -355,12 +360,19 @@ def recheck(store: SqliteStore, most: int) -> Rechecked:
 
 
 def completed(held: Record, signature: bytes, carried: bytes) -> tuple[Entry | None, Record | None]:
-    """Return what a neighbour's copy adds to ours: an entry that verifies, and one with payload.
+    """Return the parts of a peer's copy of an entry that can repair the local record.
 
     Args:
-        held: as it is here.
-        signature: of the copy.
-        carried: salt and payload of the copy, empty for none.
+        held: the locally stored record.
+        signature: the signature on the peer's copy.
+        carried: the salt and payload of the peer's copy, or empty if it has none.
+
+    Returns:
+        The entry with the peer's signature, if that is valid and differs from ours, and the record
+        with the peer's payload, if there is one. Each is None otherwise.
+
+    Raises:
+        RemoteError: the payload does not match the entry's payload hash.
     """
     entry: Entry | None = None
     body = held.entry.raw[SIGNATURE_BYTES:]

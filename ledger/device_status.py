@@ -1,7 +1,9 @@
-"""What a root's statements make of a device's chain: sealed, healed, or as it was.
+"""Determine the status of a device's chain from its root key's statements.
 
-A root has a say over a device when the device's genesis commits to its certificate. Statements
-of others about it are kept, since the genesis may come later, but mean nothing.
+A root key can revoke a device (a "seal" in the code) or resolve a fork in its chain (a "heal"). A
+root key has this authority only if the device's genesis entry commits to a certificate from that
+key. Statements by other root keys are stored, because the genesis may arrive later, but have no
+effect.
 """
 
 from __future__ import annotations
@@ -31,10 +33,10 @@ from passby.protocol.root_statements import (
 
 
 class ChainStanding(msgspec.Struct, frozen=True, gc=False):
-    """A chain's seal and heal, as far as they count.
+    """The revocation (`seal`) and fork resolution (`heal`) in effect for a chain.
 
-    Entries up to `obliged_to` are appended though they lie above the seal: one of them binds
-    the chain's person to somebody else, and the others lead to it.
+    Entries up to seq `obliged_to` are appended even though they are revoked, because another person
+    relies on one of them and the earlier ones link to it.
     """
 
     seal: Revocation | None = None
@@ -44,14 +46,20 @@ class ChainStanding(msgspec.Struct, frozen=True, gc=False):
 
 _FORKS: Final = (ProofTopic.FORK, ProofTopic.CHECKPOINT)
 FREE: Final = ChainStanding()
-"""The standing of nearly every chain; compare by identity."""
+"""The status of a chain with no revocation or fork resolution. Compare with `is`."""
 CERTIFICATES_READ_MAX: Final = 4096
-"""Some 2 MB. To verify one takes longer than all else that tells whose a device is."""
+"""Maximum number of verified certificates to cache, about 2 MB.
+
+Verifying the certificate is the slowest step in determining the owner of a device.
+"""
 _certificate = lru_cache(maxsize=CERTIFICATES_READ_MAX)(Certificate.parse)
 
 
 class Device(msgspec.Struct, frozen=True):
-    """A device of a person: its key, the date of its certificate, and what became of it."""
+    """One of a person's devices: its key, its certificate's date and its revocation, if any.
+
+    `begun` is false if the device is certified but no entry of its chain is stored.
+    """
 
     key: bytes
     certified_at_ms: int
@@ -60,7 +68,7 @@ class Device(msgspec.Struct, frozen=True):
 
 
 def statement_in(record: Record) -> Statement | None:
-    """Return the root statement that an entry carries, if it carries a true one."""
+    """Return the root statement in a record's payload, or None if it has no valid one."""
     if record.entry.body.type != EntryType.STATEMENT or record.payload is None:
         return None
     try:
@@ -70,7 +78,11 @@ def statement_in(record: Record) -> Statement | None:
 
 
 def certificate_in(genesis: Record | None) -> Certificate | None:
-    """Return the certificate that a genesis commits to and shows, None for a private one."""
+    """Return the device certificate that a genesis payload reveals, or None.
+
+    The result is None if the payload is missing or omits the certificate, or if the certificate
+    does not match the entry's author and commitment.
+    """
     if genesis is None or genesis.payload is None:
         return None
     try:
@@ -90,11 +102,12 @@ def certificate_in(genesis: Record | None) -> Certificate | None:
 def certificate_of(
     genesis: Record | None, statements: Callable[[], Iterable[Statement]]
 ) -> Certificate | None:
-    """Return the certificate that a genesis commits to, shown by itself or opened by a seal.
+    """Return a device's certificate as revealed by its genesis or a revocation, or None.
 
     Args:
-        genesis: the author's first record.
-        statements: gives what is said of the author; asked only where the genesis shows nothing.
+        genesis: the first record of the device's chain.
+        statements: returns the root statements about the device. It is called only if the genesis
+            does not reveal the certificate.
     """
     shown = certificate_in(genesis)
     if shown is not None or genesis is None:
@@ -106,12 +119,12 @@ def certificate_of(
 
 
 def has_say(statement: Statement, genesis: Record | None, person: bytes) -> bool:
-    """Tell whether the statement's root has a say over the device, by its word or before.
+    """Return whether the statement's root key has authority over the device.
 
     Args:
-        statement: what the root says.
-        genesis: the device's first record.
-        person: whose the device is as far as known without it; the device's key for nobody.
+        statement: the root statement, which may itself reveal the device's certificate.
+        genesis: the first record of the device's chain.
+        person: the device's root key as known before this statement, or the device key if unknown.
     """
     if person == statement.root:
         return True
@@ -120,22 +133,26 @@ def has_say(statement: Statement, genesis: Record | None, person: bytes) -> bool
 
 
 def is_above(seal: Revocation, entry: Entry) -> bool:
-    """Tell whether `entry`, of the sealed chain, is none of those that its owner answers for."""
+    """Return whether an entry of a revoked device falls under the revocation `seal`.
+
+    That is the case if the entry comes after the last valid entry, or has the same seq but a
+    different id.
+    """
     return entry.seq > seal.seq or (entry.seq == seal.seq and entry.id != seal.id)
 
 
 def stands(entry: Entry, trade: Iterable[Entry], person_of: Callable[[bytes], bytes]) -> bool:
-    """Tell whether an entry above its chain's seal binds all the same.
+    """Return whether a revoked entry remains binding because another person relied on it.
 
-    It does when an entry of another person names it in the same trade: who relied on it must
-    not lose it to a seal, whenever that was and however it is dated. Only dates could tell
-    "before the seal" from "after", and the root dates the seal itself. A thief gains nothing
-    but obligations to whoever helped.
+    A trade entry remains binding if an entry by another person in the same trade refers to it. That
+    person must not be harmed by a revocation, regardless of its date. Only timestamps could
+    distinguish entries written before the revocation from later ones, and the root key chooses the
+    revocation's date. A thief gains nothing from this rule except obligations to an accomplice.
 
     Args:
-        entry: what lies above the seal.
-        trade: entries of its trade, from anybody.
-        person_of: gives an author's person, the author itself where that is not known.
+        entry: the revoked entry.
+        trade: the entries of the same trade, by any author.
+        person_of: returns an author's root key, or the author's own key if that is unknown.
     """
     if entry.body.type not in TRADE_TYPES:
         return False
@@ -149,16 +166,16 @@ def stands(entry: Entry, trade: Iterable[Entry], person_of: Callable[[bytes], by
 
 
 def finishes(entry: Entry, trade: Iterable[Entry]) -> bool:
-    """Tell whether `entry`, above its author's freeze, ends what was open when it froze.
+    """Return whether a frozen author may append `entry` to finish a trade that was open.
 
-    The author must not lose what it had agreed to before, nor the other side its handover or
-    release: of a trade in which the author has reserved or proposed and somebody else has written
-    it may still hand over, receipt, release and cancel, as often as anybody looks at. Such an entry
-    must follow the held head without a gap; a weaker rule would need a second kind of storage.
+    Freezing must not cost either party a trade that was already agreed. If the author has proposed
+    or reserved in the trade and another author has written in it too, the author may still append
+    handover, receipt, release and cancel entries, up to `TRADE_STEPS_MAX` entries in the trade. The
+    entry must directly follow the stored head. Allowing gaps would need a second kind of storage.
 
     Args:
-        entry: what lies above the freeze, linked to the branch that is held.
-        trade: entries of its trade that are held, from anybody.
+        entry: an entry at or above the frozen seq that links to the stored branch.
+        trade: the stored entries of the same trade, by any author.
     """
     if entry.body.type not in FINISHING_TYPES:
         return False
@@ -169,7 +186,10 @@ def finishes(entry: Entry, trade: Iterable[Entry]) -> bool:
 
 
 def finishes_among(entry: Entry, trade: Callable[[bytes], Iterable[Record]]) -> bool:
-    """Tell whether `entry` finishes a trade, among what `trade` gives of its trade's id."""
+    """Return whether a frozen author may append `entry` to finish an open trade.
+
+    Like `finishes`, but `trade` is a function that looks up a trade's records by propose id.
+    """
     if entry.body.type not in FINISHING_TYPES:
         return False
     return finishes(entry, (record.entry for record in trade(entry.body.refs[0])))
@@ -180,19 +200,23 @@ def stands_among(
     trade: Callable[[bytes], Iterable[Record]],
     person_of: Callable[[bytes], bytes],
 ) -> bool:
-    """Tell whether `entry` stands, among what `trade` gives of its trade's id."""
+    """Return whether a revoked entry remains binding because another person relied on it.
+
+    Like `stands`, but `trade` is a function that looks up a trade's records by propose id.
+    """
     if entry.body.type not in TRADE_TYPES:
         return False
     return stands(entry, (record.entry for record in trade(trade_of(entry))), person_of)
 
 
 def heals(heal: ForkResolution, evidence: Evidence | None, held: Iterable[Entry]) -> bool:
-    """Tell whether `heal` lifts what `evidence` proves.
+    """Return whether a fork resolution is valid, given the proof and the stored branch.
 
     Args:
-        heal: the one that counts for the chain.
-        evidence: what its author is proven false by.
-        held: the chain's entries at and above the heal's seq, as far as they are held.
+        heal: the fork resolution that applies to the chain.
+        evidence: the misbehaviour proof against the author. If None, the resolution is valid only
+            if the kept branch is the stored one.
+        held: the chain's stored entries from the resolution's seq onwards.
     """
     branch = list(held)
     holds_kept = bool(branch) and branch[0].id == heal.id
@@ -202,7 +226,7 @@ def heals(heal: ForkResolution, evidence: Evidence | None, held: Iterable[Entry]
         return False
     abandoned = [] if holds_kept else branch
     if evidence.proof is ProofTopic.CHECKPOINT:
-        # It says that there were two branches, and shows nothing of the one given up.
+        # A checkpoint proof shows that two branches existed, but no abandoned entries.
         pass
     elif evidence.seq == heal.seq:
         sides = [element for element in evidence.elements if element]
@@ -210,7 +234,7 @@ def heals(heal: ForkResolution, evidence: Evidence | None, held: Iterable[Entry]
             return False
         abandoned += [entry for side in sides if side[0].id != heal.id for entry in side]
     elif not abandoned:
-        # The kept branch forked again, or what turned up of the other one binds somebody.
+        # The kept branch forked again, or a trade entry was found on the abandoned branch.
         return False
     return may_be_abandoned(entry.body.type for entry in abandoned)
 
@@ -218,10 +242,11 @@ def heals(heal: ForkResolution, evidence: Evidence | None, held: Iterable[Entry]
 def stand_ins(
     sealed: Container[bytes], person_of: Callable[[bytes], bytes]
 ) -> Callable[[bytes, bytes], bool]:
-    """Return what tells whether an author gives receipts in the place of a party to a trade.
+    """Return a predicate `(author, party)`: may `author` issue receipts on behalf of `party`?
 
-    Another device of the party's person does once the party's chain is `sealed`: the lost device
-    cannot say any more that money or goods came, and a receipt moves no stock.
+    Another device of the same person may do so once the party's device is in `sealed`, the set of
+    revoked devices. The lost device can no longer acknowledge goods or payment, and a receipt does
+    not change any stock.
     """
 
     def stands_in(author: bytes, party: bytes) -> bool:
@@ -234,13 +259,13 @@ def stand_ins(
 
 
 class Roots:
-    """Statements by device, and the standing that they give it.
+    """An in-memory index of root statements that computes and caches each device's status.
 
     Args:
-        statements: what is held already.
-        genesis: gives an author's first record.
-        evidence: gives what an author is proven false by.
-        held_from: gives an author's entries from a seq on.
+        statements: the statements already stored.
+        genesis: returns the first record of an author's chain.
+        evidence: returns the misbehaviour proof against an author, or None.
+        held_from: yields an author's stored entries from a given seq onwards.
     """
 
     def __init__(
@@ -259,7 +284,7 @@ class Roots:
             self.add(statement)
 
     def add(self, statement: Statement) -> bool:
-        """Take a statement; False if it was held."""
+        """Add a root statement. Return False if it was already present."""
         said = self._said.setdefault(statement.device, {})
         if statement.raw in said:
             return False
@@ -268,7 +293,7 @@ class Roots:
         return True
 
     def remove(self, statements: Iterable[Statement]) -> None:
-        """Let go of statements."""
+        """Remove root statements and invalidate the cached status of their devices."""
         for statement in statements:
             said = self._said.get(statement.device, {})
             said.pop(statement.raw, None)
@@ -277,24 +302,24 @@ class Roots:
             self.look_again(statement.device)
 
     def __len__(self) -> int:
-        """Return how many statements are held."""
+        """Return the total number of root statements."""
         return sum(map(len, self._said.values()))
 
     def about(self, device: bytes | None) -> list[Statement]:
-        """Return the statements about a device, or all, in the order of their bytes."""
+        """Return the statements about a device (or all devices if None), sorted by raw bytes."""
         found = self._said.values() if device is None else [self._said.get(device, {})]
         return sorted((one for said in found for one in said.values()), key=lambda one: one.raw)
 
     def concerns(self, author: bytes) -> bool:
-        """Tell whether anything is said of the author at all."""
+        """Return whether there is any root statement about this author."""
         return author in self._said
 
     def look_again(self, author: bytes) -> None:
-        """Forget what was worked out: the author's genesis, evidence or statements changed."""
+        """Invalidate an author's cached status after its genesis, proof or statements change."""
         self._standing.pop(author, None)
 
     def standing(self, author: bytes) -> ChainStanding:
-        """Return what the statements of the author's own root make of its chain."""
+        """Return the revocation and fork resolution in effect for the author's chain."""
         if author not in self._said:
             return FREE
         found = self._standing.get(author)
@@ -303,17 +328,17 @@ class Roots:
         return found
 
     def root_of(self, author: bytes) -> bytes | None:
-        """Return the author's person, where the author shows it or a seal has opened it."""
+        """Return the author's root key, or None if no genesis or revocation reveals it."""
         certificate = self.certificate_of(author)
         return None if certificate is None else certificate.root
 
     def certificate_of(self, author: bytes) -> Certificate | None:
-        """Return the certificate that makes the author a device, as far as it is known."""
+        """Return the certificate that links the author to a root key, or None if unknown."""
         said = self._said.get(author, {})
         return certificate_of(self._genesis(author), said.values)
 
     def person_of(self, author: bytes) -> bytes:
-        """Return the author's person; the author itself where it keeps that private."""
+        """Return the author's root key, or the author's own key if the owner is unknown."""
         return self.root_of(author) or author
 
     def _judge(self, author: bytes) -> ChainStanding:
@@ -332,10 +357,11 @@ class Roots:
 def devices_of(
     root: bytes, authors: Iterable[bytes], genesis: Callable[[bytes], Record | None], roots: Roots
 ) -> list[Device]:
-    """Return the devices of a person: those whose chains show it, and those only certified.
+    """Return the devices of the person with root key `root`, oldest certificate first.
 
-    A device that was certified and has not begun counts on its root's word alone: nothing of
-    it is held, so nobody else can have been meant by it.
+    The result includes each of `authors` whose chain commits to a certificate from `root`. It also
+    includes certified devices with no stored chain. These rest on the root's certificate alone,
+    which is safe because no stored entries can be misattributed.
     """
     shown: dict[bytes, Device] = {}
     for author in authors:
