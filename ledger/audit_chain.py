@@ -165,12 +165,12 @@ class Report:
         self._severities[finding.severity] += 1
         noted = self._severities[Severity.NOTED]
         if finding.severity is Severity.NOTED:
-            keep = noted <= NOTES_MAX
+            should_list = noted <= NOTES_MAX
         else:
             # Notes have their own limit, since anyone can cause thousands and crowd out real
             # findings.
-            keep = self._severities.total() - noted <= FINDINGS_MAX
-        if keep:
+            should_list = self._severities.total() - noted <= FINDINGS_MAX
+        if should_list:
             self.findings.append(finding)
         else:
             self.unlisted += 1
@@ -183,8 +183,8 @@ class Report:
         self.authors += part.authors
         for finding in part.findings:
             self.add(finding)
-        kept = Counter(finding.severity for finding in part.findings)
-        self._severities.update(part._severities - kept)
+        listed_counts = Counter(finding.severity for finding in part.findings)
+        self._severities.update(part._severities - listed_counts)
 
     @property
     def exit_code(self) -> AuditExit:
@@ -212,7 +212,7 @@ _STATEMENT: Final = EntryType.STATEMENT
 _THING: Final = EntryType.THING
 _PAYLOAD_TYPES: Final = frozenset({_GENESIS, _PROPOSE, _STATEMENT})
 """Entry types whose payload the audit parses or compares with the entry's facts."""
-_FOLDED_TYPES: Final = PLACED_TYPES | {EntryType.PROPOSE, EntryType.VOUCH}
+_DERIVED_TYPES: Final = PLACED_TYPES | {EntryType.PROPOSE, EntryType.VOUCH}
 """Entry types for which the store maintains derived rows other than stock."""
 GAP_MAX: Final = 4096
 """Number of consecutive absent entries after which the rest of a chain counts as missing.
@@ -257,11 +257,11 @@ class ChainAudit:
         self.gone: set[int] = set()
         """Seqs of the offers whose stock cannot be replayed because some entries were pruned."""
         self.report = report
-        self._each = each
+        self._check_all_signatures = each
         self._pending: list[bytes] = []
         """Linked raw entries, ending at `last`, that no verified signature covers yet."""
         self._accusations: list[_BrokenRule] = []
-        self._doubtful: set[int] = set()
+        self._unverified_seqs: set[int] = set()
         self._damaged_to = 0
         """The highest seq that is missing, unreadable or unauthenticated, or 0 if there is none."""
         self._gaps: list[tuple[int, int]] = []
@@ -285,10 +285,10 @@ class ChainAudit:
     def id_row(self, start: int, end: int) -> list[bytes]:
         """Return the entry ids at indexes `start` to `end` - 1, stopping at the first gap."""
         row: list[bytes] = []
-        for found in self.ids[start:end]:
-            if found is None:
+        for leaf_id in self.ids[start:end]:
+            if leaf_id is None:
                 break
-            row.append(found)
+            row.append(leaf_id)
         return row
 
     def run(self, source: SqliteReader, head: Head, progress: Callable[[int], None]) -> None:
@@ -297,38 +297,38 @@ class ChainAudit:
         `progress` is called with the number of entries processed since its last call.
         """
         seq = 1
-        empty = 0
+        absent_count = 0
         self._erased = source.erased(self.author)
         pruned = self._read_pruned(source)
         while True:
             try:
-                found = source.stored(self.author, seq, RUN_MAX)
+                rows = source.stored(self.author, seq, RUN_MAX)
             except DamagedError:
-                found = []
-            if found:
-                empty = 0
-                self._take_all(found)
-                seq += len(found)
-                progress(len(found))
+                rows = []
+            if rows:
+                absent_count = 0
+                self._replay_rows(rows)
+                seq += len(rows)
+                progress(len(rows))
                 continue
             if seq > head.seq:
                 break
             if seq + BLOCK - 1 in pruned.blocks:
-                self._skip(seq)
+                self._skip_pruned_block(seq)
                 seq += BLOCK
                 progress(BLOCK)
                 continue
-            if empty >= GAP_MAX:
-                self._lack(seq, head.seq)
+            if absent_count >= GAP_MAX:
+                self._record_missing(seq, head.seq)
                 break
             for _ in range(min(RUN_MAX, head.seq - seq + 1)):
-                empty = 0 if self._take_one(source, seq) else empty + 1
+                absent_count = 0 if self._replay_one(source, seq) else absent_count + 1
                 seq += 1
                 progress(1)
         self._settle()
-        self._tell_gaps()
-        self._accuse()
-        self._compare(source, head)
+        self._report_gaps()
+        self._report_breaches()
+        self._compare_with_store(source, head)
 
     def _read_pruned(self, source: SqliteReader) -> PrunedHistory:
         try:
@@ -339,7 +339,7 @@ class ChainAudit:
         self.gone.update(pruned.lots)
         return pruned
 
-    def _skip(self, seq: int) -> None:
+    def _skip_pruned_block(self, seq: int) -> None:
         """Skip the pruned block that starts at `seq`.
 
         The entries before the block must be authenticated by their own signatures.
@@ -347,7 +347,7 @@ class ChainAudit:
         self._settle()
         self.skipped.add(seq + BLOCK - 1)
 
-    def _is_gone(self, stock: tuple[int, ...]) -> bool:
+    def _is_lot_pruned(self, stock: tuple[int, ...]) -> bool:
         """Return whether pruning prevents replaying the offer that a stock field belongs to.
 
         If so, the offer is recorded in `gone`.
@@ -360,72 +360,72 @@ class ChainAudit:
             return True
         return False
 
-    def _take_one(self, source: SqliteReader, seq: int) -> bool:
+    def _replay_one(self, source: SqliteReader, seq: int) -> bool:
         """Replay the single entry at `seq`, as a fallback when its run cannot be read.
 
         Returns False if no entry is stored at `seq`.
         """
         try:
-            found = source.stored(self.author, seq, 1)
+            rows = source.stored(self.author, seq, 1)
         except DamagedError as error:
-            self._damage(seq, error.message)
+            self._report_damage(seq, error.message)
             return True
-        if not found:
-            self._lack(seq, seq)
+        if not rows:
+            self._record_missing(seq, seq)
             return False
-        self._take_all(found)
+        self._replay_rows(rows)
         return True
 
     # --- replaying entries -------------------------------------------------------------
 
-    def _take_all(self, found: Sequence[Stored]) -> None:
+    def _replay_rows(self, rows: Sequence[Stored]) -> None:
         """Replay consecutive stored entries, and verify the last signature marked as checked."""
         # This loop runs once per entry, so it uses local variables and avoids calls.
-        author, ids, each = self.author, self.ids, self._each
-        signed = next((seq for seq, *_, checked in reversed(found) if checked), 0)
+        author, ids, check_all = self.author, self.ids, self._check_all_signatures
+        last_checked_seq = next((seq for seq, *_, checked in reversed(rows) if checked), 0)
         last = self.last
-        for seq, raw, carried, head8, _ in found:
+        for seq, raw, carried, head8, _ in rows:
             try:
                 entry = parse_entry(raw)
                 body = entry.body
                 check_form(body)
             # A flipped bit can make a column return a value of the wrong type.
             except (RemoteError, TypeError) as error:
-                self._damage(seq, f"entry {seq} is not one: {error}")
+                self._report_damage(seq, f"entry {seq} is not one: {error}")
                 continue
-            found_id, kind, stock = entry.id, body.type, body.stock
-            if body.seq != seq or body.author != author or id8(found_id) != head8:
-                self._damage(seq, f"entry {seq} is not the one that came to be there")
+            parsed_id, kind, stock = entry.id, body.type, body.stock
+            if body.seq != seq or body.author != author or id8(parsed_id) != head8:
+                self._report_damage(seq, f"entry {seq} is not the one that came to be there")
                 continue
             if len(ids) == seq - 1:
-                ids.append(found_id)
+                ids.append(parsed_id)
             else:
-                self._place(entry)
+                self._record_id_after_gap(entry)
             if last is not None and (body.prev != last.id or body.at_ms < last.body.at_ms):
-                self._take_misfit(last, entry)
+                self._handle_bad_successor(last, entry)
             if carried or body.payload_hash is not None:
-                self._take_payload(seq, carried, entry)
+                self._check_payload(seq, carried, entry)
             if stock and kind in STOCK_TYPES and stock[0] > self._damaged_to:
-                self._take_stock(stock[0], stock[2], entry)
+                self._apply_stock(stock[0], stock[2], entry)
             if kind in TRADE_TYPES and kind != _PROPOSE:
-                self.trade_entries[found_id] = body.refs[0]
-            elif kind in _FOLDED_TYPES:
-                self._take_fold(seq, entry)
+                self.trade_entries[parsed_id] = body.refs[0]
+            elif kind in _DERIVED_TYPES:
+                self._record_derived(seq, entry)
             elif kind == _THING:
-                self.things.add(found_id)
+                self.things.add(parsed_id)
             self.last = last = entry
             self._pending.append(raw)
-            if each or seq == signed:
-                self._check_last()
+            if check_all or seq == last_checked_seq:
+                self._verify_last_signature()
 
-    def _place(self, entry: Entry) -> None:
+    def _record_id_after_gap(self, entry: Entry) -> None:
         """Record the id of an entry that follows a gap, padding `ids` with None."""
         seq = entry.body.seq
         self.ids += [None] * (seq - 1 - len(self.ids)) + [entry.id]
         if seq - 1 in self.skipped:
             self.pruned_to_ms = entry.body.at_ms
 
-    def _take_misfit(self, last: Entry, entry: Entry) -> None:
+    def _handle_bad_successor(self, last: Entry, entry: Entry) -> None:
         """Handle an entry that does not link to `last` or has an earlier timestamp."""
         seq = entry.seq
         if last.seq != seq - 1:
@@ -438,7 +438,7 @@ class ChainAudit:
         self._note(Severity.CORRUPT, f"entry {seq} does not name the one before it", seq)
         self._damaged_to = max(self._damaged_to, seq - 1)
 
-    def _take_fold(self, seq: int, entry: Entry) -> None:
+    def _record_derived(self, seq: int, entry: Entry) -> None:
         kind = entry.body.type
         if kind == _PROPOSE:
             self._proposes[seq] = entry.at_ms
@@ -452,7 +452,7 @@ class ChainAudit:
                 if entry.body.refs:
                     self.things.add(entry.id)
 
-    def _take_payload(self, seq: int, carried: bytes | None, entry: Entry) -> None:
+    def _check_payload(self, seq: int, carried: bytes | None, entry: Entry) -> None:
         body = entry.body
         if not carried:
             if seq in self._erased:
@@ -472,13 +472,13 @@ class ChainAudit:
         ):
             self._note(Severity.CORRUPT, f"the payload of entry {seq} is not the one it names", seq)
         elif body.type in _PAYLOAD_TYPES:
-            self._read_payload(seq, carried, entry)
+            self._check_payload_content(seq, carried, entry)
 
-    def _read_payload(self, seq: int, carried: bytes, entry: Entry) -> None:
+    def _check_payload_content(self, seq: int, carried: bytes, entry: Entry) -> None:
         """Check a payload, whose hash is already verified, for consistency with its entry."""
         kind = entry.body.type
         if kind == _STATEMENT:
-            self._take_statement(Record(entry, carried[:SALT_BYTES], carried[SALT_BYTES:]))
+            self._record_statement(Record(entry, carried[:SALT_BYTES], carried[SALT_BYTES:]))
         elif kind == _GENESIS and not opens(carried[SALT_BYTES:], entry):
             self._accusations.append(_BrokenRule("a certificate that is not the device's", (1,)))
         elif kind == _PROPOSE and not agrees(carried[SALT_BYTES:], entry):
@@ -486,35 +486,35 @@ class ChainAudit:
                 _BrokenRule("terms that are not those of its terms hash", (seq,))
             )
 
-    def _take_statement(self, record: Record) -> None:
+    def _record_statement(self, record: Record) -> None:
         entry, statement = record.entry, statement_in(record)
         if statement is not None:
             self.statements[entry.seq] = statement
         else:
             self._note(Severity.NOTED, "what it carries is no root statement", entry.seq)
 
-    def _take_stock(self, lot_seq: int, reserve_seq: int, entry: Entry) -> None:
+    def _apply_stock(self, lot_seq: int, reserve_seq: int, entry: Entry) -> None:
         if lot_seq in self._broken_lots:
             return
-        if (self.skipped or self.gone) and self._is_gone(entry.body.stock):
+        if (self.skipped or self.gone) and self._is_lot_pruned(entry.body.stock):
             return
-        judged = apply(self.lots.get(lot_seq), self.reserves.get(reserve_seq), entry)
-        if isinstance(judged, StockBreach):
-            self._accusations.append(_BrokenRule(str(judged.rule), judged.accused))
+        result = apply(self.lots.get(lot_seq), self.reserves.get(reserve_seq), entry)
+        if isinstance(result, StockBreach):
+            self._accusations.append(_BrokenRule(str(result.rule), result.accused))
             # Later errors in this offer's stock would only be consequences of this breach.
             self._broken_lots.add(lot_seq)
             return
-        self.lots[lot_seq] = judged.lot
-        if judged.reserve is not None:
-            self.reserves[judged.reserve.seq] = judged.reserve
+        self.lots[lot_seq] = result.lot
+        if result.reserve is not None:
+            self.reserves[result.reserve.seq] = result.reserve
 
     # --- signatures and damage ---------------------------------------------------------
 
-    def _check_last(self) -> None:
+    def _verify_last_signature(self) -> None:
         last = self.last
         if not self._pending or last is None:
             return
-        if self._signed(self._pending[-1]):
+        if self._has_valid_signature(self._pending[-1]):
             self.report.verified += len(self._pending)
             self._pending.clear()
         else:
@@ -522,7 +522,7 @@ class ChainAudit:
                 Severity.CORRUPT, f"the signature of entry {last.seq} does not hold", last.seq
             )
 
-    def _signed(self, raw: bytes) -> bool:
+    def _has_valid_signature(self, raw: bytes) -> bool:
         self.report.signatures += 1
         return verify(self.author, raw)
 
@@ -533,26 +533,26 @@ class ChainAudit:
         """
         pending, self._pending = self._pending, []
         seq = self.last.seq if self.last is not None else 0
-        while pending and not self._signed(pending[-1]):
-            doubtful = entry_id(pending.pop()[SIGNATURE_BYTES:])
-            self.offers.discard(doubtful)
-            self.things.discard(doubtful)
-            self.trade_entries.pop(doubtful, None)
+        while pending and not self._has_valid_signature(pending[-1]):
+            unverified_id = entry_id(pending.pop()[SIGNATURE_BYTES:])
+            self.offers.discard(unverified_id)
+            self.things.discard(unverified_id)
+            self.trade_entries.pop(unverified_id, None)
             self.report.unverified += 1
-            self._doubtful.add(seq)
+            self._unverified_seqs.add(seq)
             self._damaged_to = max(self._damaged_to, seq)
             self._note(Severity.CORRUPT, f"no signature vouches for entry {seq}", seq)
             seq -= 1
         self.report.verified += len(pending)
 
-    def _damage(self, seq: int, text: str) -> None:
+    def _report_damage(self, seq: int, text: str) -> None:
         self._settle()
         self.report.unverified += 1
-        self._doubtful.add(seq)
+        self._unverified_seqs.add(seq)
         self._damaged_to = seq
         self._note(Severity.CORRUPT, text, seq)
 
-    def _lack(self, from_seq: int, to_seq: int) -> None:
+    def _record_missing(self, from_seq: int, to_seq: int) -> None:
         self._settle()
         self.report.missing += to_seq - from_seq + 1
         self._damaged_to = to_seq
@@ -562,67 +562,79 @@ class ChainAudit:
         else:
             self._gaps.append((from_seq, to_seq))
 
-    def _tell_gaps(self) -> None:
+    def _report_gaps(self) -> None:
         for from_seq, to_seq in self._gaps:
-            places = (
+            subject = (
                 f"entry {from_seq} is"
                 if from_seq == to_seq
                 else f"entries {from_seq} to {to_seq} are"
             )
-            self._note(Severity.INCOMPLETE, f"{places} missing", from_seq)
+            self._note(Severity.INCOMPLETE, f"{subject} missing", from_seq)
 
     def _note(self, severity: Severity, text: str, *seqs: int) -> None:
         self.report.add(Finding(severity, text, self.author, seqs))
 
-    def _accuse(self) -> None:
+    def _report_breaches(self) -> None:
         for rule, accused in self._accusations:
-            if not self._doubtful.intersection(accused):
+            if not self._unverified_seqs.intersection(accused):
                 self._note(Severity.PROVEN, rule, *accused)
 
     # --- comparison with the store's derived data --------------------------------------
 
-    def _compare(self, source: SqliteReader, head: Head) -> None:
+    def _compare_with_store(self, source: SqliteReader, head: Head) -> None:
         last = self.last
         # Entries missing before the head have already been reported.
         if last is not None and (last.seq >= head.seq or self.whole):
-            found = Head(last.seq, last.id, last.at_ms)
-            if head != found:
+            replayed_head = Head(last.seq, last.id, last.at_ms)
+            if head != replayed_head:
                 self._note(Severity.CORRUPT, "the stored head is not the chain's", head.seq)
         if not self.whole:
             return
         try:
-            held = source.derived(self.author)
+            derived = source.derived(self.author)
         except DamagedError as error:
             self._note(Severity.CORRUPT, error.message)
             return
-        until_ms = held.until_ms
+        until_ms = derived.until_ms
         if self.skipped:
             until_ms = {
-                seq: day for seq, day in until_ms.items() if block_of(seq) not in self.skipped
+                seq: expiry_ms
+                for seq, expiry_ms in until_ms.items()
+                if block_of(seq) not in self.skipped
             }
-        self._hold("lots", self._followed(self.lots), self._followed(held.lots))
-        self._hold("reserves", self._followed(self.reserves), self._followed(held.reserves))
-        self._hold("last days", self._until_ms, until_ms)
-        self._hold("proposes", self._proposes, held.proposes)
-        self._hold("vouches", self._vouches, held.vouches)
+        self._compare_table(
+            "lots", self._without_unreplayable(self.lots), self._without_unreplayable(derived.lots)
+        )
+        self._compare_table(
+            "reserves",
+            self._without_unreplayable(self.reserves),
+            self._without_unreplayable(derived.reserves),
+        )
+        self._compare_table("last days", self._until_ms, until_ms)
+        self._compare_table("proposes", self._proposes, derived.proposes)
+        self._compare_table("vouches", self._vouches, derived.vouches)
 
-    def _followed(self, found: dict[int, F]) -> dict[int, F]:
+    def _without_unreplayable(self, rows: dict[int, F]) -> dict[int, F]:
         """Return the rows without those of offers that have a stock breach or pruned entries."""
-        apart = self._broken_lots | self.gone
-        if not apart:
-            return found
-        return {seq: one for seq, one in found.items() if one.lot_seq not in apart}
+        excluded_lots = self._broken_lots | self.gone
+        if not excluded_lots:
+            return rows
+        return {seq: row for seq, row in rows.items() if row.lot_seq not in excluded_lots}
 
-    def _hold(self, what: str, made: Mapping[int, object], stored: Mapping[int, object]) -> None:
-        if made == stored:
+    def _compare_table(
+        self, label: str, replayed: Mapping[int, object], stored: Mapping[int, object]
+    ) -> None:
+        if replayed == stored:
             return
-        differ = [
-            seq for seq in sorted(made.keys() | stored.keys()) if made.get(seq) != stored.get(seq)
+        differing_seqs = [
+            seq
+            for seq in sorted(replayed.keys() | stored.keys())
+            if replayed.get(seq) != stored.get(seq)
         ]
         self._note(
             Severity.CORRUPT,
-            f"what is stored of its {what} is not what its entries say",
-            *differ[:SEQS_SHOWN],
+            f"what is stored of its {label} is not what its entries say",
+            *differing_seqs[:SEQS_SHOWN],
         )
 
 
@@ -633,16 +645,16 @@ def opens(payload: bytes, entry: Entry) -> bool:
     decoded or does not reveal a certificate.
     """
     try:
-        shown = decode_payload(payload, Genesis)
+        genesis = decode_payload(payload, Genesis)
     except RemoteError:
         return True
-    if shown.certificate is None or shown.certificate_salt is None:
+    if genesis.certificate is None or genesis.certificate_salt is None:
         return True
     try:
-        certificate = Certificate.parse(shown.certificate)
+        certificate = Certificate.parse(genesis.certificate)
     except RemoteError:
         return False
-    commitment = certificate_commitment(shown.certificate_salt, shown.certificate)
+    commitment = certificate_commitment(genesis.certificate_salt, genesis.certificate)
     return certificate.device == entry.author and entry.body.facts == (commitment,)
 
 
@@ -655,8 +667,8 @@ def agrees(payload: bytes, entry: Entry) -> bool:
     try:
         match decode(payload, PAYLOAD_MAX):
             case {"terms": terms, "terms_salt": bytes(salt)}:
-                found = hashlib.sha256(b"\x03" + salt + encode(terms)).digest()
-                return entry.body.facts[0] == found
+                terms_hash = hashlib.sha256(b"\x03" + salt + encode(terms)).digest()
+                return entry.body.facts[0] == terms_hash
             case _:
                 return True
     except RemoteError:

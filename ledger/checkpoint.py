@@ -96,12 +96,12 @@ class SignedNote(msgspec.Struct, frozen=True):
     signatures: tuple[NoteSignature, ...]
 
     def encode(self) -> bytes:
-        return self.text + b"\n" + b"".join(one.line for one in self.signatures)
+        return self.text + b"\n" + b"".join(signature.line for signature in self.signatures)
 
     def by(self, key: VerifierKey) -> list[NoteSignature]:
         """Return the signature lines that have `key`'s name and id, without verifying them."""
         key_id = key.id
-        return [one for one in self.signatures if one.name == key.name and one.key_id == key_id]
+        return [line for line in self.signatures if line.name == key.name and line.key_id == key_id]
 
 
 def parse_vkey(text: str) -> VerifierKey:
@@ -109,9 +109,9 @@ def parse_vkey(text: str) -> VerifierKey:
     parts = text.split("+", 2)
     if len(parts) != 3:
         raise RemoteError(Code.MALFORMED, "a verifier key without its three parts")
-    name, key_id, packed = parts
+    name, key_id, encoded_key = parts
     _check_name(name)
-    data = read_base64(packed)
+    data = read_base64(encoded_key)
     if len(data) != 1 + KEY_BYTES or data[0] not in set(KeyKind):
         raise RemoteError(Code.BAD_KEY, "a verifier key of a kind that is not read here")
     key = VerifierKey(name, KeyKind(data[0]), data[1:])
@@ -126,12 +126,12 @@ def parse_note(data: bytes) -> SignedNote:
     """Parse a signed note without verifying its signatures. Raises RemoteError if malformed."""
     if len(data) > NOTE_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a note of {len(data)} bytes")
-    parting = data.rfind(b"\n\n")
-    if parting < 0:
+    separator_index = data.rfind(b"\n\n")
+    if separator_index < 0:
         raise RemoteError(Code.MALFORMED, "a note without signatures")
-    text = data[: parting + 1]
+    text = data[: separator_index + 1]
     read_text(text)
-    return SignedNote(text, parse_signatures(data[parting + 2 :]))
+    return SignedNote(text, parse_signatures(data[separator_index + 2 :]))
 
 
 def parse_signatures(data: bytes) -> tuple[NoteSignature, ...]:
@@ -142,13 +142,13 @@ def parse_signatures(data: bytes) -> tuple[NoteSignature, ...]:
     lines = text[:-1].split("\n")
     if len(lines) > NOTE_SIGNATURES_MAX:
         raise RemoteError(Code.TOO_LARGE, f"{len(lines)} signatures")
-    return tuple(map(_signature, lines))
+    return tuple(map(_parse_signature_line, lines))
 
 
 def sign_note(text: bytes, key: SigningKey, name: str) -> SignedNote:
     """Sign `text` with `key` under the key name `name`, and return the signed note."""
-    made = VerifierKey(name, KeyKind.ED25519, key.public)
-    return SignedNote(text, (NoteSignature(name, made.id, key.sign(text)),))
+    verifier = VerifierKey(name, KeyKind.ED25519, key.public)
+    return SignedNote(text, (NoteSignature(name, verifier.id, key.sign(text)),))
 
 
 def check_signed(note: SignedNote, key: VerifierKey) -> None:
@@ -161,9 +161,9 @@ def check_signed(note: SignedNote, key: VerifierKey) -> None:
     lines = note.by(key)
     if not lines:
         raise RemoteError(Code.BAD_SIGNATURE, f"a note not signed by {key.name}")
-    for one in lines:
-        if len(one.signature) != SIGNATURE_BYTES or not verify(
-            key.public, one.signature + note.text
+    for line in lines:
+        if len(line.signature) != SIGNATURE_BYTES or not verify(
+            key.public, line.signature + note.text
         ):
             raise RemoteError(Code.BAD_SIGNATURE, f"a note with a false signature of {key.name}")
 
@@ -194,19 +194,19 @@ def read_base64(text: str) -> bytes:
     return data
 
 
-def _signature(line: str) -> NoteSignature:
-    name, space, packed = line.removeprefix(_DASH).partition(" ")
+def _parse_signature_line(line: str) -> NoteSignature:
+    name, space, encoded = line.removeprefix(_DASH).partition(" ")
     if not line.startswith(_DASH) or not space:
         raise RemoteError(Code.MALFORMED, "not a signature line")
     _check_name(name)
-    data = read_base64(packed)
+    data = read_base64(encoded)
     if len(data) <= KEY_ID_BYTES:
         raise RemoteError(Code.MALFORMED, "a signature line without a signature")
     return NoteSignature(name, data[:KEY_ID_BYTES], data[KEY_ID_BYTES:])
 
 
 def _check_name(name: str) -> None:
-    if not name or "+" in name or any(one.isspace() or one in _CONTROLS for one in name):
+    if not name or "+" in name or any(char.isspace() or char in _CONTROLS for char in name):
         raise RemoteError(Code.BAD_FIELD, "a key name that is empty or holds a space or plus")
     try:
         length = len(name.encode())
@@ -255,8 +255,8 @@ class SignedCheckpoint(msgspec.Struct, frozen=True):
 
     def with_lines(self, lines: tuple[NoteSignature, ...]) -> SignedCheckpoint:
         """Return a copy with `lines` added, without duplicates and up to the signature limit."""
-        kept = tuple(dict.fromkeys((*self.note.signatures, *lines)))[:NOTE_SIGNATURES_MAX]
-        return SignedCheckpoint(self.head, SignedNote(self.note.text, kept))
+        all_lines = tuple(dict.fromkeys((*self.note.signatures, *lines)))[:NOTE_SIGNATURES_MAX]
+        return SignedCheckpoint(self.head, SignedNote(self.note.text, all_lines))
 
     def only_by(self, key: VerifierKey) -> SignedCheckpoint:
         """Return a copy that has only the first signature line of `key`, if there is one."""
@@ -273,11 +273,11 @@ def merged(signed: SignedCheckpoint, other: SignedCheckpoint) -> SignedCheckpoin
     assert signed.note.text == other.note.text
     lines: dict[tuple[str, bytes], NoteSignature] = {}
     for line in (*signed.note.signatures, *other.note.signatures):
-        held = lines.get((line.name, line.key_id))
-        if held is None or line.signature > held.signature:
+        existing = lines.get((line.name, line.key_id))
+        if existing is None or line.signature > existing.signature:
             lines[line.name, line.key_id] = line
-    kept = tuple(lines.values())[:NOTE_SIGNATURES_MAX]
-    return SignedCheckpoint(signed.head, SignedNote(signed.note.text, kept))
+    merged_lines = tuple(lines.values())[:NOTE_SIGNATURES_MAX]
+    return SignedCheckpoint(signed.head, SignedNote(signed.note.text, merged_lines))
 
 
 class WitnessKey:
@@ -286,9 +286,9 @@ class WitnessKey:
     __slots__ = ("_key", "verifier")
 
     def __init__(self, key: SigningKey, name: str | None = None) -> None:
-        named = name or WITNESS + key.public.hex()
+        key_name = name or WITNESS + key.public.hex()
         self._key = key
-        self.verifier = VerifierKey(named, KeyKind.COSIGNATURE, key.public)
+        self.verifier = VerifierKey(key_name, KeyKind.COSIGNATURE, key.public)
 
     def cosign(self, text: bytes, at_s: int) -> NoteSignature:
         """Return a cosignature line for a checkpoint's `text`, dated `at_s` (Unix seconds).
@@ -296,7 +296,7 @@ class WitnessKey:
         A witness must store the checkpoint first, so use `passby.ledger.witness.cosignature`.
         """
         assert at_s > 0
-        signature = self._key.sign(_cosigned(text, at_s))
+        signature = self._key.sign(_cosignature_message(text, at_s))
         stamped = at_s.to_bytes(_STAMP_BYTES, "big") + signature
         return NoteSignature(self.verifier.name, self.verifier.id, stamped)
 
@@ -308,8 +308,8 @@ def origin_of(author: bytes) -> str:
 
 def author_of(origin: str) -> bytes:
     """Return the author key in a checkpoint origin. Raises RemoteError if it names no chain."""
-    found = _ORIGIN.fullmatch(origin)
-    if not found or not is_point(author := bytes.fromhex(found[1])):
+    origin_match = _ORIGIN.fullmatch(origin)
+    if not origin_match or not is_point(author := bytes.fromhex(origin_match[1])):
         raise RemoteError(Code.BAD_FIELD, "an origin that names no chain")
     return author
 
@@ -341,8 +341,8 @@ def parse_checkpoint(data: bytes) -> SignedCheckpoint:
     lines = read_text(note.text)[:-1].split("\n")
     if len(lines) < 3 or not all(lines):
         raise RemoteError(Code.MALFORMED, "a checkpoint without its three lines")
-    origin, size, packed, *extension = lines
-    root = read_base64(packed)
+    origin, size, encoded_root, *extension = lines
+    root = read_base64(encoded_root)
     if len(root) != HASH_BYTES:
         raise RemoteError(Code.BAD_FIELD, "a checkpoint's root that is no hash")
     head = Checkpoint(origin, read_decimal(size), root, tuple(extension))
@@ -378,7 +378,9 @@ def cosigned_at(note: SignedNote, witness: VerifierKey) -> int | None:
         if (
             len(stamped) != _STAMP_BYTES + SIGNATURE_BYTES
             or not 0 < at_s < 2**63
-            or not verify(witness.public, stamped[_STAMP_BYTES:] + _cosigned(note.text, at_s))
+            or not verify(
+                witness.public, stamped[_STAMP_BYTES:] + _cosignature_message(note.text, at_s)
+            )
         ):
             raise RemoteError(Code.BAD_SIGNATURE, f"a false cosignature of {witness.name}")
         newest = max(newest or 0, at_s)
@@ -392,7 +394,7 @@ def read_decimal(text: str) -> int:
     return number
 
 
-def _cosigned(text: bytes, at_s: int) -> bytes:
+def _cosignature_message(text: bytes, at_s: int) -> bytes:
     return b"cosignature/v1\ntime %d\n" % at_s + text
 
 
@@ -470,8 +472,8 @@ def encode_claim(claim: Claim) -> bytes:
     note = encode_uvarint(len(claim.note)) + claim.note
     match claim:
         case LeafClaim(_, seq, leaf, hashes):
-            place = seq.to_bytes(_SEQ_BYTES, "big") + leaf
-            return bytes((_LEAF,)) + note + place + bytes((len(hashes),)) + b"".join(hashes)
+            position = seq.to_bytes(_SEQ_BYTES, "big") + leaf
+            return bytes((_LEAF,)) + note + position + bytes((len(hashes),)) + b"".join(hashes)
         case RootClaim():
             return bytes((_ROOT,)) + note
         case _:
@@ -493,5 +495,7 @@ def read_claim(data: bytes, offset: int) -> tuple[Claim, int]:
     if count[0] > PROOF_HASHES_MAX:
         raise RemoteError(Code.TOO_LARGE, f"an inclusion proof of {count[0]} hashes")
     packed, offset = read_bytes(data, offset, count[0] * HASH_BYTES)
-    hashes = tuple(packed[at : at + HASH_BYTES] for at in range(0, len(packed), HASH_BYTES))
+    hashes = tuple(
+        packed[start : start + HASH_BYTES] for start in range(0, len(packed), HASH_BYTES)
+    )
     return LeafClaim(note, int.from_bytes(seq, "big"), leaf, hashes), offset

@@ -34,7 +34,7 @@ from passby.protocol.keys import KEY_BYTES, SIGNATURE_BYTES, verify
 from passby.protocol.limits import RUN_MAX
 from passby.protocol.root_statements import Statement, parse_statement
 
-_ROWS: Final = 256
+_BATCH_ROWS: Final = 256
 """Number of rows fetched per query while no read errors occur."""
 _PLACE_MAX: Final = 2**62
 
@@ -60,7 +60,7 @@ def salvage(path: Path, fresh: Path) -> Salvaged:
             # Not even the list of tables is readable.
             return Salvaged(0, 1, {})
         with closing(connection):
-            return _take_over(_Wreck(connection), store)
+            return _recover(_DamagedDatabase(connection), store)
 
 
 def sound_to(reader: SqliteReader, author: bytes) -> int:
@@ -71,16 +71,16 @@ def sound_to(reader: SqliteReader, author: bytes) -> int:
     block must have a valid signature of its own.
     """
     last: Entry | None = None
-    seq, signed = 1, 0
+    seq, signed_to = 1, 0
     pending: list[Entry] = []
     pruned = reader.pruned(author).blocks
     while True:
         if (block := block_of(seq)) in pruned:
-            signed = _last_signed(pending) or signed
-            if signed != seq - 1:
-                return signed
+            signed_to = _last_signed(pending) or signed_to
+            if signed_to != seq - 1:
+                return signed_to
             last, pending = None, []
-            seq, signed = block + 1, block
+            seq, signed_to = block + 1, block
             continue
         try:
             record = reader.record_at(author, seq)
@@ -96,11 +96,11 @@ def sound_to(reader: SqliteReader, author: bytes) -> int:
         pending.append(last)
         # A relaying peer may have garbled signatures inside a run, but never all of a run's.
         if len(pending) == 2 * RUN_MAX:
-            if not (found := _last_signed(pending)):
-                return signed
-            signed = found
-            pending = pending[len(pending) - (last.seq - found) :]
-    return _last_signed(pending) or signed
+            if not (last_signed_seq := _last_signed(pending)):
+                return signed_to
+            signed_to = last_signed_seq
+            pending = pending[len(pending) - (last.seq - last_signed_seq) :]
+    return _last_signed(pending) or signed_to
 
 
 def _last_signed(entries: Sequence[Entry]) -> int:
@@ -110,7 +110,7 @@ def _last_signed(entries: Sequence[Entry]) -> int:
     return 0
 
 
-class _Wreck:
+class _DamagedDatabase:
     """Reads rows from an SQLite file in which any page may be corrupt."""
 
     def __init__(self, connection: Connection) -> None:
@@ -121,17 +121,17 @@ class _Wreck:
         """Yield a table's rows in ascending order of its integer key, skipping unreadable ones."""
         # constants
         sql = f"SELECT {key}, {columns} FROM {table} WHERE {key} >= ? ORDER BY {key} LIMIT ?"  # noqa: S608
-        start, count, step = 1, _ROWS, 1
+        start, count, step = 1, _BATCH_ROWS, 1
         while start < _PLACE_MAX:
             try:
-                found = self._db.execute(sql, (start, count)).fetchall()
+                page_rows = self._db.execute(sql, (start, count)).fetchall()
             except (SqliteError, OverflowError):
-                found = None
-            if found is None and count > 1:
+                page_rows = None
+            if page_rows is None and count > 1:
                 # The range contains a bad page. Shrink the batch to read the rows before it.
                 count = max(count // 4, 1)
                 continue
-            if found is None:
+            if page_rows is None:
                 if step == 1:
                     self.unreadable += 1
                 start, step = start + step, step * 2
@@ -139,27 +139,27 @@ class _Wreck:
             if step > 1:
                 # The jump cleared the bad page but may have overshot. Find where the damage ends.
                 start, step = self._first_readable(sql, start - step // 2, start), 1
-                count = _ROWS
+                count = _BATCH_ROWS
                 continue
-            count = min(count * 2, _ROWS)
-            for row in found:
+            count = min(count * 2, _BATCH_ROWS)
+            for row in page_rows:
                 # Corrupt pages can form a cycle, so stop if the key does not increase.
                 if not isinstance(row[0], int) or row[0] < start:
                     self.unreadable += 1
                     return
                 yield row
                 start = row[0] + 1
-            if not found:
+            if not page_rows:
                 return
 
     def column(self, table: str, column: str) -> list[Any]:
         """Return the readable values of one column of a small table without an integer key."""
-        found: list[Any] = []
+        values: list[Any] = []
         with suppress(SqliteError):
             # constants
             for (value,) in self._db.execute(f"SELECT {column} FROM {table}"):  # noqa: S608
-                found.append(value)
-        return found
+                values.append(value)
+        return values
 
     def _first_readable(self, sql: str, bad: int, good: int) -> int:
         while good - bad > 1:
@@ -173,35 +173,35 @@ class _Wreck:
         return good
 
 
-def _take_over(wreck: _Wreck, store: SqliteStore) -> Salvaged:
-    for statement in _statements(wreck):
+def _recover(source: _DamagedDatabase, store: SqliteStore) -> Salvaged:
+    for statement in _statements(source):
         store.add_statement(statement)
-    forgotten = _forgotten(wreck)
-    taking = _Chain(store)
-    for place, raw, carried in wreck.rows("entries", "place", "raw, carried"):
-        record = record_in(place, raw, carried, forgotten)
+    erased_ids = _erased_ids(source)
+    importer = _ChainImporter(store)
+    for place, raw, carried in source.rows("entries", "place", "raw, carried"):
+        record = record_in(place, raw, carried, erased_ids)
         # An empty blob marks an erased payload too, even if the `erasures` row is lost.
         if record is not None and carried == b"":
-            forgotten.add(record.entry.id)
+            erased_ids.add(record.entry.id)
         if record is not None:
-            taking.take(place >> SEQ_BITS, record)
-    taking.end()
-    store.never_take(forgotten)
-    store.note_known(_known(wreck))
-    store.note(NoteChanges(rows=_listed(wreck)))
-    for evidence in _evidence(wreck):
+            importer.take(place >> SEQ_BITS, record)
+    importer.end()
+    store.never_take(erased_ids)
+    store.note_known(_first_stored_times(source))
+    store.note(NoteChanges(rows=_imported_rows(source)))
+    for evidence in _evidence(source):
         store.commit([Batch(evidence=[evidence])], durable=True)
-    for signed in _checkpoints(wreck):
+    for signed in _checkpoints(source):
         store.keep_checkpoint(signed)
-    for held in _witnessed(wreck):
-        origin = parse_checkpoint(held.note).head.origin
-        store.witness(origin, EMPTY, held)
+    for cosigned_tree in _cosigned_trees(source):
+        origin = parse_checkpoint(cosigned_tree.note).head.origin
+        store.witness(origin, EMPTY, cosigned_tree)
     return Salvaged(
-        taking.entries, wreck.unreadable, {author: head.seq for author, head in store.heads()}
+        importer.entries, source.unreadable, {author: head.seq for author, head in store.heads()}
     )
 
 
-class _Chain:
+class _ChainImporter:
     """Validates and stores recovered records chain by chain, stopping each at its first break."""
 
     def __init__(self, store: SqliteStore) -> None:
@@ -221,10 +221,10 @@ class _Chain:
         last = self._waiting[-1].entry if self._waiting else None
         if last is None:
             head = self._store.head(entry.author)
-            following, prev = (head.seq + 1, head.id) if head is not None else (1, None)
+            expected_seq, prev = (head.seq + 1, head.id) if head is not None else (1, None)
         else:
-            following, prev = last.seq + 1, last.id
-        if entry.seq != following or entry.body.prev != prev:
+            expected_seq, prev = last.seq + 1, last.id
+        if entry.seq != expected_seq or entry.body.prev != prev:
             self._broken = True
             return
         self._waiting.append(record)
@@ -245,25 +245,25 @@ class _Chain:
         self.entries += len(batch.appended)
 
 
-def _statements(wreck: _Wreck) -> Iterator[Statement]:
-    for raw in wreck.column("statements", "raw"):
+def _statements(source: _DamagedDatabase) -> Iterator[Statement]:
+    for raw in source.column("statements", "raw"):
         try:
             yield parse_statement(raw)
         except (RemoteError, TypeError):
             continue
 
 
-def _checkpoints(wreck: _Wreck) -> Iterator[SignedCheckpoint]:
+def _checkpoints(source: _DamagedDatabase) -> Iterator[SignedCheckpoint]:
     """Yield the stored checkpoints that still have a valid signature from their author."""
-    for _, note in wreck.rows("checkpoints", "author", "note"):
+    for _, note in source.rows("checkpoints", "author", "note"):
         with suppress(RemoteError, TypeError):
             signed = parse_checkpoint(note)
             check_chain(signed)
             yield signed
 
 
-def _witnessed(wreck: _Wreck) -> Iterator[CosignedTree]:
-    for _, size, root, note, at_s in wreck.rows("witnessed", "number", "size, root, note, at_s"):
+def _cosigned_trees(source: _DamagedDatabase) -> Iterator[CosignedTree]:
+    for _, size, root, note, at_s in source.rows("witnessed", "number", "size, root, note, at_s"):
         with suppress(RemoteError, TypeError):
             signed = parse_checkpoint(note)
             check_chain(signed)
@@ -271,43 +271,45 @@ def _witnessed(wreck: _Wreck) -> Iterator[CosignedTree]:
                 yield CosignedTree(size, root, note, at_s)
 
 
-def _known(wreck: _Wreck) -> dict[bytes, int]:
+def _first_stored_times(source: _DamagedDatabase) -> dict[bytes, int]:
     """Return the readable first-stored times by author. Older files do not record them."""
-    pairs = wreck.column("authors", "hex(key) || ' ' || known_ms")
-    found = (pair.partition(b" ") for pair in pairs if isinstance(pair, bytes))
+    pairs = source.column("authors", "hex(key) || ' ' || known_ms")
+    split_pairs = (pair.partition(b" ") for pair in pairs if isinstance(pair, bytes))
     return {
         bytes.fromhex(key.decode()): int(at_ms)
-        for key, _, at_ms in found
+        for key, _, at_ms in split_pairs
         if len(key) == 2 * KEY_BYTES and at_ms.isdigit()
     }
 
 
-def _listed(wreck: _Wreck) -> dict[RowKey, ListedRow]:
+def _imported_rows(wreck: _DamagedDatabase) -> dict[RowKey, ListedRow]:
     """Return the readable records of which imported file rows became which listings."""
-    found: dict[RowKey, ListedRow] = {}
+    listed_rows: dict[RowKey, ListedRow] = {}
     if b"listed" not in wreck.column("sqlite_schema", "name"):
-        return found  # written by an older version of passby
+        return listed_rows  # written by an older version of passby
     columns = "source, key, lot, digest, amount, until_ms"
     for _, source, key, lot, digest, amount, until_ms in wreck.rows("listed", "number", columns):
         with suppress(AttributeError, UnicodeDecodeError, msgspec.ValidationError):
             row = ListedRow(lot, digest.decode(), amount, until_ms)
-            plain = msgspec.structs.asdict(row)
-            msgspec.convert(plain, ListedRow, builtin_types=(bytes,))
-            found[source.decode(), key.decode()] = row
-    return found
+            row_fields = msgspec.structs.asdict(row)
+            msgspec.convert(row_fields, ListedRow, builtin_types=(bytes,))
+            listed_rows[source.decode(), key.decode()] = row
+    return listed_rows
 
 
-def _forgotten(wreck: _Wreck) -> set[bytes]:
+def _erased_ids(source: _DamagedDatabase) -> set[bytes]:
     return {
         entry_id
-        for _, entry_id in wreck.rows("erasures", "number", "id")
+        for _, entry_id in source.rows("erasures", "number", "id")
         if isinstance(entry_id, bytes) and len(entry_id) == HASH_BYTES
     }
 
 
-def _evidence(wreck: _Wreck) -> Iterator[Evidence]:
+def _evidence(source: _DamagedDatabase) -> Iterator[Evidence]:
     """Yield the stored misbehaviour proofs that still verify."""
-    for _, _, proof, rule, packed in wreck.rows("evidence", "author", "seq, proof, rule, elements"):
+    for _, _, proof, rule, packed in source.rows(
+        "evidence", "author", "seq, proof, rule, elements"
+    ):
         try:
             kind, text = ProofTopic(bytes(proof).decode()), bytes(rule).decode()
             # Derive the accused from the proof itself, since the row's columns may be damaged.
@@ -334,28 +336,28 @@ class Rechecked(msgspec.Struct, frozen=True):
 
 def recheck(store: SqliteStore, most: int) -> Rechecked:
     """Verify the unchecked signatures among the next `most` entries, and store the results."""
-    stretches: list[SignatureResults] = []
+    results: list[SignatureResults] = []
     for author, from_seq in store.unchecked(most):
         if most <= 0:
             break
         try:
-            stretch = store.stretch(author, from_seq, most)
+            entries = store.stretch(author, from_seq, most)
         except DamagedError:
             # The next reader of the chain quarantines the damage. Refetched entries are checked
             # then.
-            stretch = []
+            entries = []
         good: list[int] = []
         garbled: list[int] = []
-        for entry, checked in stretch:
+        for entry, checked in entries:
             if not checked:
                 (good if verify(author, entry.raw) else garbled).append(entry.seq)
         # An empty result leaves nothing to check, as when the entries were pruned.
-        to_seq = stretch[-1][0].seq if stretch else None
-        stretches.append(SignatureResults(author, to_seq, good, garbled))
-        most -= max(len(stretch), 1)
-    if stretches:
-        store.mark_checked(stretches)
-    count = sum(len(looked.garbled) for looked in stretches)
+        to_seq = entries[-1][0].seq if entries else None
+        results.append(SignatureResults(author, to_seq, good, garbled))
+        most -= max(len(entries), 1)
+    if results:
+        store.mark_checked(results)
+    count = sum(len(result.garbled) for result in results)
     return Rechecked(done=not store.unchecked(1), garbled=count)
 
 

@@ -44,7 +44,7 @@ class ChainStanding(msgspec.Struct, frozen=True, gc=False):
     obliged_to: int = 0
 
 
-_FORKS: Final = (ProofTopic.FORK, ProofTopic.CHECKPOINT)
+_FORK_TOPICS: Final = (ProofTopic.FORK, ProofTopic.CHECKPOINT)
 FREE: Final = ChainStanding()
 """The status of a chain with no revocation or fork resolution. Compare with `is`."""
 CERTIFICATES_READ_MAX: Final = 4096
@@ -52,7 +52,7 @@ CERTIFICATES_READ_MAX: Final = 4096
 
 Verifying the certificate is the slowest step in determining the owner of a device.
 """
-_certificate = lru_cache(maxsize=CERTIFICATES_READ_MAX)(Certificate.parse)
+_parse_certificate = lru_cache(maxsize=CERTIFICATES_READ_MAX)(Certificate.parse)
 
 
 class Device(msgspec.Struct, frozen=True):
@@ -86,13 +86,15 @@ def certificate_in(genesis: Record | None) -> Certificate | None:
     if genesis is None or genesis.payload is None:
         return None
     try:
-        shown = decode_payload(genesis.payload, Genesis)
-        if shown.certificate is None or shown.certificate_salt is None:
+        genesis_payload = decode_payload(genesis.payload, Genesis)
+        if genesis_payload.certificate is None or genesis_payload.certificate_salt is None:
             return None
-        certificate = _certificate(shown.certificate)
+        certificate = _parse_certificate(genesis_payload.certificate)
     except RemoteError:
         return None
-    commitment = certificate_commitment(shown.certificate_salt, shown.certificate)
+    commitment = certificate_commitment(
+        genesis_payload.certificate_salt, genesis_payload.certificate
+    )
     entry = genesis.entry
     if certificate.device != entry.author or entry.body.facts != (commitment,):
         return None
@@ -109,12 +111,16 @@ def certificate_of(
         statements: returns the root statements about the device. It is called only if the genesis
             does not reveal the certificate.
     """
-    shown = certificate_in(genesis)
-    if shown is not None or genesis is None:
-        return shown
-    for said in statements():
-        if isinstance(said, Revocation) and said.opening and said.opening.opens(genesis.entry):
-            return said.opening.certificate
+    certificate = certificate_in(genesis)
+    if certificate is not None or genesis is None:
+        return certificate
+    for statement in statements():
+        if (
+            isinstance(statement, Revocation)
+            and statement.opening
+            and statement.opening.opens(genesis.entry)
+        ):
+            return statement.opening.certificate
     return None
 
 
@@ -128,8 +134,8 @@ def has_say(statement: Statement, genesis: Record | None, person: bytes) -> bool
     """
     if person == statement.root:
         return True
-    opened = certificate_of(genesis, lambda: [statement])
-    return opened is not None and opened.root == statement.root
+    certificate = certificate_of(genesis, lambda: [statement])
+    return certificate is not None and certificate.root == statement.root
 
 
 def is_above(seal: Revocation, entry: Entry) -> bool:
@@ -179,10 +185,12 @@ def finishes(entry: Entry, trade: Iterable[Entry]) -> bool:
     """
     if entry.body.type not in FINISHING_TYPES:
         return False
-    held = list(trade)
-    own = [other for other in held if other.author == entry.author]
-    opened = any(other.body.type in (EntryType.PROPOSE, EntryType.RESERVE) for other in own)
-    return opened and len(own) < min(len(held), TRADE_STEPS_MAX)
+    entries = list(trade)
+    authors_entries = [other for other in entries if other.author == entry.author]
+    has_opened = any(
+        other.body.type in (EntryType.PROPOSE, EntryType.RESERVE) for other in authors_entries
+    )
+    return has_opened and len(authors_entries) < min(len(entries), TRADE_STEPS_MAX)
 
 
 def finishes_among(entry: Entry, trade: Callable[[bytes], Iterable[Record]]) -> bool:
@@ -219,12 +227,12 @@ def heals(heal: ForkResolution, evidence: Evidence | None, held: Iterable[Entry]
         held: the chain's stored entries from the resolution's seq onwards.
     """
     branch = list(held)
-    holds_kept = bool(branch) and branch[0].id == heal.id
+    has_kept_branch = bool(branch) and branch[0].id == heal.id
     if evidence is None:
-        return holds_kept
-    if evidence.proof not in _FORKS or evidence.seq < heal.seq:
+        return has_kept_branch
+    if evidence.proof not in _FORK_TOPICS or evidence.seq < heal.seq:
         return False
-    abandoned = [] if holds_kept else branch
+    abandoned = [] if has_kept_branch else branch
     if evidence.proof is ProofTopic.CHECKPOINT:
         # A checkpoint proof shows that two branches existed, but no abandoned entries.
         pass
@@ -277,42 +285,49 @@ class Roots:
     ) -> None:
         self._genesis = genesis
         self._evidence = evidence
-        self._held_from = held_from
-        self._said: dict[bytes, dict[bytes, Statement]] = {}
+        self._entries_from = held_from
+        self._statements_by_device: dict[bytes, dict[bytes, Statement]] = {}
         self._standing: dict[bytes, ChainStanding] = {}
         for statement in statements:
             self.add(statement)
 
     def add(self, statement: Statement) -> bool:
         """Add a root statement. Return False if it was already present."""
-        said = self._said.setdefault(statement.device, {})
-        if statement.raw in said:
+        by_raw = self._statements_by_device.setdefault(statement.device, {})
+        if statement.raw in by_raw:
             return False
-        said[statement.raw] = statement
+        by_raw[statement.raw] = statement
         self.look_again(statement.device)
         return True
 
     def remove(self, statements: Iterable[Statement]) -> None:
         """Remove root statements and invalidate the cached status of their devices."""
         for statement in statements:
-            said = self._said.get(statement.device, {})
-            said.pop(statement.raw, None)
-            if not said:
-                self._said.pop(statement.device, None)
+            by_raw = self._statements_by_device.get(statement.device, {})
+            by_raw.pop(statement.raw, None)
+            if not by_raw:
+                self._statements_by_device.pop(statement.device, None)
             self.look_again(statement.device)
 
     def __len__(self) -> int:
         """Return the total number of root statements."""
-        return sum(map(len, self._said.values()))
+        return sum(map(len, self._statements_by_device.values()))
 
     def about(self, device: bytes | None) -> list[Statement]:
         """Return the statements about a device (or all devices if None), sorted by raw bytes."""
-        found = self._said.values() if device is None else [self._said.get(device, {})]
-        return sorted((one for said in found for one in said.values()), key=lambda one: one.raw)
+        groups = (
+            self._statements_by_device.values()
+            if device is None
+            else [self._statements_by_device.get(device, {})]
+        )
+        return sorted(
+            (statement for by_raw in groups for statement in by_raw.values()),
+            key=lambda statement: statement.raw,
+        )
 
     def concerns(self, author: bytes) -> bool:
         """Return whether there is any root statement about this author."""
-        return author in self._said
+        return author in self._statements_by_device
 
     def look_again(self, author: bytes) -> None:
         """Invalidate an author's cached status after its genesis, proof or statements change."""
@@ -320,12 +335,12 @@ class Roots:
 
     def standing(self, author: bytes) -> ChainStanding:
         """Return the revocation and fork resolution in effect for the author's chain."""
-        if author not in self._said:
+        if author not in self._statements_by_device:
             return FREE
-        found = self._standing.get(author)
-        if found is None:
-            found = self._standing[author] = self._judge(author)
-        return found
+        status = self._standing.get(author)
+        if status is None:
+            status = self._standing[author] = self._judge(author)
+        return status
 
     def root_of(self, author: bytes) -> bytes | None:
         """Return the author's root key, or None if no genesis or revocation reveals it."""
@@ -334,8 +349,8 @@ class Roots:
 
     def certificate_of(self, author: bytes) -> Certificate | None:
         """Return the certificate that links the author to a root key, or None if unknown."""
-        said = self._said.get(author, {})
-        return certificate_of(self._genesis(author), said.values)
+        by_raw = self._statements_by_device.get(author, {})
+        return certificate_of(self._genesis(author), by_raw.values)
 
     def person_of(self, author: bytes) -> bytes:
         """Return the author's root key, or the author's own key if the owner is unknown."""
@@ -345,10 +360,10 @@ class Roots:
         root = self.root_of(author)
         if root is None:
             return FREE
-        said = self._said[author].values()
-        seal, heal = counted_seal(said, root, author), counted_heal(said, root, author)
+        statements = self._statements_by_device[author].values()
+        seal, heal = counted_seal(statements, root, author), counted_heal(statements, root, author)
         if heal is not None and not heals(
-            heal, self._evidence(author), self._held_from(author, heal.seq)
+            heal, self._evidence(author), self._entries_from(author, heal.seq)
         ):
             heal = None
         return FREE if seal is None and heal is None else ChainStanding(seal, heal)
@@ -363,15 +378,15 @@ def devices_of(
     includes certified devices with no stored chain. These rest on the root's certificate alone,
     which is safe because no stored entries can be misattributed.
     """
-    shown: dict[bytes, Device] = {}
+    devices: dict[bytes, Device] = {}
     for author in authors:
         certificate = roots.certificate_of(author)
         if certificate is not None and certificate.root == root:
             seal = roots.standing(author).seal
-            shown[author] = Device(author, certificate.at_ms, begun=True, seal=seal)
+            devices[author] = Device(author, certificate.at_ms, begun=True, seal=seal)
     for statement in roots.about(None):
         if isinstance(statement, Certificate) and statement.root == root:
             key = statement.device
-            if key not in shown and genesis(key) is None:
-                shown[key] = Device(key, statement.at_ms, begun=False, seal=None)
-    return sorted(shown.values(), key=lambda device: (device.certified_at_ms, device.key))
+            if key not in devices and genesis(key) is None:
+                devices[key] = Device(key, statement.at_ms, begun=False, seal=None)
+    return sorted(devices.values(), key=lambda device: (device.certified_at_ms, device.key))
