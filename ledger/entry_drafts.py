@@ -1,7 +1,8 @@
-"""Own entries: from what a person means to say to signed records at the end of a chain.
+"""Turn drafts into signed entries at the end of this device's chain.
 
-A draft leaves out what only the chain knows: the seq, the link, and how much of a lot is
-left. `compose` fills that in and refuses whatever its own ledger would refuse from others.
+A draft omits the fields that depend on the chain: the seq, the link to the previous entry and the
+stock totals. `compose` fills them in, and rejects any entry that the ledger would reject from
+another author.
 """
 
 from __future__ import annotations
@@ -23,14 +24,14 @@ from passby.protocol.stock_accounting import LotStock
 
 @dataclass(frozen=True, slots=True)
 class OpenStock:
-    """The offer's own stock: all of `amount` is there."""
+    """Stock change of a new offer: all of `amount` is available."""
 
     amount: int
 
 
 @dataclass(frozen=True, slots=True)
 class ReserveStock:
-    """Set `amount` of the lot apart."""
+    """Stock change that reserves `amount` of the offer at `lot_seq`."""
 
     lot_seq: int
     amount: int
@@ -38,7 +39,11 @@ class ReserveStock:
 
 @dataclass(frozen=True, slots=True)
 class Resolve:
-    """End a reserve: `handed` of it leaves, the rest goes back (all of it in a release)."""
+    """Stock change that ends a reservation of the quantity `reserved`.
+
+    The quantity `handed` is handed over, and the rest becomes available again. For a release,
+    `handed` is 0.
+    """
 
     lot_seq: int
     reserve_seq: int
@@ -48,7 +53,7 @@ class Resolve:
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """Set what is left of the lot to `remaining`."""
+    """Stock change that sets the available quantity of the offer at `lot_seq` to `remaining`."""
 
     lot_seq: int
     remaining: int
@@ -56,7 +61,7 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class Close:
-    """Take what is left off the market, for good."""
+    """Stock change that permanently closes the offer at `lot_seq`, withdrawing what remains."""
 
     lot_seq: int
 
@@ -66,7 +71,7 @@ Move = OpenStock | ReserveStock | Resolve | Change | Close
 
 @dataclass(frozen=True, slots=True)
 class Draft:
-    """An entry to be: what it says, and what it does to a lot."""
+    """The content of an entry that is not signed yet, with its stock change (`move`), if any."""
 
     type: EntryType
     refs: tuple[bytes, ...] = ()
@@ -82,7 +87,7 @@ def compose(
     at_ms: int,
     salt: Callable[[int], bytes],
 ) -> list[Record]:
-    """Return the records of `compose_batch`."""
+    """Sign `drafts` like `compose_batch`, but return only the records."""
     return [one.record for one in compose_batch(key, view, drafts, at_ms, salt).appended]
 
 
@@ -93,17 +98,20 @@ def compose_batch(
     at_ms: int,
     salt: Callable[[int], bytes],
 ) -> Batch:
-    """Return signed records that follow the author's head in `view`, judged and ready to commit.
+    """Sign drafts as the next entries of a chain and return them as a batch ready to commit.
 
     Args:
-        key: the author's.
-        view: what is held of the author's own chain.
-        drafts: what to say; a genesis must come first where nothing is held.
-        at_ms: now; an earlier time than the head's becomes the head's.
-        salt: gives so many random bytes.
+        key: the author's signing key.
+        view: the current state of the author's chain.
+        drafts: the entries to append. If the chain is empty, the first must be a genesis.
+        at_ms: the current time in Unix milliseconds. It is raised to the head's timestamp if that
+            is later.
+        salt: returns the given number of random bytes.
 
     Raises:
-        RefusedError: more than is left, a closed lot, or a chain that may not go on.
+        RefusedError: a draft breaks a stock rule (for example, it reserves more than is available
+            or changes a closed offer), or the chain is frozen or revoked.
+        UsageError: a draft does not fit the entry format.
     """
     overlay, batch = Overlay(view), Batch()
     for draft in drafts:

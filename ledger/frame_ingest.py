@@ -1,8 +1,8 @@
-"""Frames of records from a peer, taken whole: decoded, judged, and told of in a few words.
+"""Decode and validate a peer's ENTRIES frames, and summarise the result.
 
-Whoever moves the frames need not read them: a `Digest` says which of them were good, where
-each chain now ends, and what is to be said to the peer. It crosses a pipe, where the frames
-are taken in another process.
+The code that transports the frames does not have to parse them. A `Digest` reports how many records
+were accepted, where each chain now ends, and any protocol error. If the frames are ingested in
+another process, the digest is sent back through a pipe.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from passby.protocol.limits import ENTRIES_PER_FRAME_MAX
 
 
 class FrameFault(msgspec.Struct, frozen=True):
-    """Why a frame was refused: a RemoteError's fields."""
+    """The reason why a frame was rejected, as the serialisable fields of a RemoteError."""
 
     code: Code
     detail: str
@@ -32,39 +32,42 @@ class FrameFault(msgspec.Struct, frozen=True):
 
 
 class Places(msgspec.Struct):
-    """What many new records speak of, for those who would otherwise be told of each."""
+    """The listings, trades and authors affected by a batch of new records.
+
+    Subscribers receive this summary instead of one notification per record.
+    """
 
     lots: list[tuple[bytes, int]] = []
-    """(author, seq of the offer) of each lot that is new or has changed."""
+    """(author, seq of the offer) for each new or changed offer."""
     requests: list[tuple[bytes, int]] = []
-    """(author, seq) of each new request."""
+    """(author, seq) for each new or withdrawn request."""
     trades: list[bytes] = []
-    """Ids of the proposes that new entries of a trade, or ratings, belong to."""
+    """Propose ids of the trades that have new entries or ratings."""
     statements: list[bytes] = []
-    """Root statements that new entries carry, as they travel."""
+    """The root statements carried by the new entries, in wire format."""
     begun: list[bytes] = []
-    """Authors whose first entry is new."""
+    """Authors whose genesis entry is new."""
 
 
 class Digest(msgspec.Struct):
-    """What came of frames, for those that were taken before one was refused."""
+    """Summary of ingesting a peer's frames, up to the first frame that was rejected."""
 
     appended: int = 0
     repeated: int = 0
-    """Records that were held already."""
+    """Number of records that were already stored."""
     heads: dict[bytes, Head] = {}
-    """Of every author in the frames, whether its head has moved or not."""
+    """The resulting head of each author in the frames, whether or not it changed."""
     astray: dict[bytes, int] = {}
-    """author -> the seq from which it is missing here, where its entries did not follow on."""
+    """For each author whose entries did not link to the local head, the first seq needed."""
     stopped: list[bytes] = []
-    """Authors of whom nothing more is taken: frozen, or just proven false."""
+    """Authors whose further entries are refused because they are frozen, revoked or just forked."""
     proven: list[tuple[bytes, int]] = []
-    """(author, seq) of each that was just proven false."""
+    """(author, seq) of each entry that revealed a fork or another breach."""
     fault: FrameFault | None = None
 
 
 class Frames:
-    """Frames of one peer, on their way into the ledger."""
+    """ENTRIES frames from one peer, decoded and ready to be validated against the ledger."""
 
     def __init__(self, frames: Sequence[bytes]) -> None:
         self._decoded: list[list[Record]] = []
@@ -78,13 +81,14 @@ class Frames:
 
     @property
     def records(self) -> list[Record]:
-        """All records of the frames up to the first that cannot be read."""
+        """The records of all frames before the first malformed frame."""
         return [record for frame in self._decoded for record in frame]
 
     def judge(self, view: View, spread: Spread | None = None) -> tuple[Batch, Digest]:
-        """Judge the frames in order until one is refused; nothing in `view` changes.
+        """Validate the frames in order, stopping at the first that is rejected.
 
-        `spread` is as for `admit`.
+        Returns the batch to commit and a summary. `view` is not modified. `spread` verifies
+        signatures in parallel, as in `admit`.
         """
         overlay = Overlay(view)
         whole, digest = Batch(), Digest(fault=self._refused)
@@ -140,12 +144,12 @@ def _note(digest: Digest, record: Record, outcome: Outcome) -> None:
 
 
 def news_in(batch: Batch) -> list[Record]:
-    """Return the records of `batch` that are new, or whose payload is."""
+    """Return the records of `batch` that are new or that supply a missing payload."""
     return [appended.record for appended in batch.appended] + batch.payloads
 
 
 def places_in(batch: Batch) -> Places:
-    """Return what the new records of `batch` speak of."""
+    """Return the listings, trades, statements and authors affected by a batch's new records."""
     lots = dict.fromkeys(batch.lots)
     requests: list[tuple[bytes, int]] = []
     trades: dict[bytes, None] = {}

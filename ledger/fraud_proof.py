@@ -1,21 +1,23 @@
-"""Proofs: entries of an author that together show, to anybody and offline, that it lied.
+"""Misbehaviour proofs: signed entries that let anyone verify offline that an author cheated.
 
     proof   = kind u8 ‖ rule u8 ‖ elements u8 ‖ element x 0..3
               ‖ bodies u8 ‖ (uvarint n ‖ body[n]) x 0..64          kinds 1 to 4
               | claims u8 ‖ claim x 1..2                           kind 5
     element = uvarint entries ‖ (uvarint n ‖ body[n]) x 1..256 ‖ signature b64
 
-An element is one signed entry: its body and, where its own signature is not at hand or is
-garbage, the bodies that follow it in its chain up to one with a valid signature. The links
-vouch for the rest, so no other signature travels, and no bit of a proof can be changed.
+An element authenticates one entry. It consists of the entry's body and, if the entry's own
+signature is unavailable or invalid, the following bodies of the chain up to one with a valid
+signature. The hash links authenticate the earlier bodies, so no other signature is included and no
+bit of a proof can be changed.
 
-The bodies behind the elements are what a trade's breach is judged by (the propose, offers,
-causes). They need no signature: each is named, by its hash, by what is signed, so nobody can
-bring in another one. Leaving some out proves nothing more: a fault waits for what is missing.
+The bodies after the elements are the context needed to evaluate a trade breach: the propose, the
+offers and the cited causes. They need no signatures, because signed entries refer to them by hash,
+so none can be substituted. Omitting context cannot create a breach, since a breach stays undecided
+while an entry that it depends on is missing.
 
-What stands at a seq an author says in two ways, which bind it alike: by signing the entry, and
-by signing a checkpoint whose tree holds its id (`ledger.checkpoint`). Kind 5 is a fork of which at
-least one side is a checkpoint's.
+An author commits to the entry at a seq in two equally binding ways: by signing the entry, and by
+signing a checkpoint whose tree contains its id (see `ledger.checkpoint`). Kind 5 proves a fork in
+which at least one side comes from a checkpoint.
 """
 
 from __future__ import annotations
@@ -62,11 +64,12 @@ AMOUNT: Final = 3
 
 
 def breaks(rule: StockRule, accused: tuple[Entry, ...]) -> bool:
-    """Tell whether the accused entries, in the order of their chain, show a breach of `rule`.
+    """Return whether the accused entries prove a breach of the stock rule `rule`.
 
     Args:
-        rule: what is said to be broken.
-        accused: entries of one author that have passed `check_shape`; the last one breaks it.
+        rule: the rule alleged to be broken.
+        accused: one to three entries by one author, in chain order, that have passed `check_shape`.
+            The last entry is the one that breaks the rule.
     """
     match accused:
         case (entry,):
@@ -106,10 +109,10 @@ def _is_out_of_range(entry: Entry) -> bool:
     return bool(reserve_seq) or amount < 1
 
 
-def _clash(  # noqa: PLR0912  # one branch for each rule
+def _clash(  # noqa: PLR0912 - one branch per rule
     rule: StockRule, other: Entry, entry: Entry
 ) -> bool:
-    """Tell whether `entry`, which is no offer, cannot follow `other` in one honest chain."""
+    """Return whether `entry`, which is not an offer, breaks `rule` given the earlier `other`."""
     lot_seq, previous = entry.body.stock[:2]
     match rule:
         case StockRule.NO_LOT:
@@ -179,7 +182,7 @@ def _is_reserve_of(other: Entry, entry: Entry) -> bool:
 
 
 def _adds_up(previous: Entry, reserve: Entry | None, entry: Entry) -> bool:
-    """Tell whether remaining and reserved follow from those of the entry before."""
+    """Return whether the entry's available and reserved totals follow from `previous`."""
     amount, remaining, reserved = entry.body.stock[3:]
     last, held = previous.body.stock[4:]
     if reserve is not None:
@@ -198,11 +201,11 @@ def _adds_up(previous: Entry, reserve: Entry | None, entry: Entry) -> bool:
 FORK_RULE: Final = "two entries at one seq"
 ROOTS_RULE: Final = "two trees of one size"
 NO_SIGNATURE: Final = bytes(SIGNATURE_BYTES)
-"""Stands where an entry's own signature was left out; it is valid for no key."""
+"""Placeholder for a signature omitted from a proof. It is not valid for any key."""
 
 
 class ProofKind(IntEnum):
-    """What is proven."""
+    """The kind of misbehaviour that a proof shows. The values are the wire codes."""
 
     FORK = 1
     STOCK = 2
@@ -238,18 +241,18 @@ RULES: Final[dict[ProofKind, tuple[str, ...]]] = {
     ),
     ProofKind.CHECKPOINT: (FORK_RULE, ROOTS_RULE),
 }
-"""The rules of each kind; a rule's number on the wire is its place, from 1."""
+"""The rules of each proof kind. A rule's wire code is its 1-based position in the tuple."""
 
 Element = tuple[Entry, ...]
 
 
 class Proof(msgspec.Struct, frozen=True):
-    """A claim and the entries it stands on; `verify_proof` tells whether it holds.
+    """An unverified misbehaviour proof: the alleged breach and its evidence. See `verify_proof`.
 
-    Each element begins with the entry that matters; the last of its entries is signed, the
-    others bear NO_SIGNATURE. Elements are in the order of their chain (of a fork, by id), the
-    one that breaks the rule last; `context` is in the order of ids, two `claims` in that of
-    their hashes.
+    Each element starts with an accused entry. Only the last entry of an element has a signature,
+    and the others have `NO_SIGNATURE`. Elements are in chain order, ending with the entry that
+    breaks the rule, except that the two sides of a fork are sorted by id. `context` is sorted by
+    id, and two `claims` are sorted by the hash that they state.
     """
 
     kind: ProofKind
@@ -260,7 +263,7 @@ class Proof(msgspec.Struct, frozen=True):
 
     @property
     def author(self) -> bytes:
-        """Whom it accuses, so far as it is a proof."""
+        """The key of the accused author. It is trustworthy only after `verify_proof`."""
         if self.elements:
             return self.elements[-1][0].author
         if not self.claims:
@@ -269,12 +272,12 @@ class Proof(msgspec.Struct, frozen=True):
 
     @property
     def accused(self) -> tuple[Entry, ...]:
-        """The first entry of each element."""
+        """The accused entries, that is, the first entry of each element."""
         return tuple(element[0] for element in self.elements)
 
 
 class Verified(msgspec.Struct, frozen=True):
-    """Proven: `author` broke `rule` by its entry at `seq`."""
+    """The result of a valid proof: `author` broke `rule` with the entry at `seq`."""
 
     author: bytes
     seq: int
@@ -283,7 +286,11 @@ class Verified(msgspec.Struct, frozen=True):
 
 
 def verify_proof(proof: Proof) -> Verified:
-    """Judge `proof` by nothing but itself; the same bytes give the same answer everywhere."""
+    """Verify a misbehaviour proof using only its own content, so that all nodes agree.
+
+    Raises:
+        RemoteError: the proof is malformed or does not show the alleged breach.
+    """
     for element in proof.elements:
         _check_element(element)
     accused = proof.accused
@@ -338,12 +345,13 @@ def _check_claims(proof: Proof) -> Verified:
 
 
 def survives(proof: Proof, forked_seq: int, kept_id: bytes) -> bool:
-    """Tell whether a valid proof still accuses an author who healed a fork in public.
+    """Return whether a valid proof still applies after the author has resolved a fork.
 
-    From the healed seq on, entries of both branches were signed in good faith, and must not
-    be held against each other: whatever is accused there must be linked to the kept branch
-    by entries of the proof itself. Entries of a trade need no such link, since a heal that
-    abandons one is void. A checkpoint shows no links.
+    The resolution keeps the entry `kept_id` at `forked_seq`. From that seq on, the entries of both
+    branches were signed in good faith and must not be used against each other. Each accused entry
+    there must therefore be linked to the kept branch by entries in the proof itself. Trade proofs
+    always survive, because a resolution that abandons a trade entry is void. A checkpoint proof
+    contains no links, so it survives only if it applies below `forked_seq`.
     """
     if proof.kind is ProofKind.TRADE:
         return True
@@ -359,7 +367,7 @@ def survives(proof: Proof, forked_seq: int, kept_id: bytes) -> bool:
     return True
 
 
-# --- what the entries of a proof must be ------------------------------------------------
+# --- validating the entries of a proof --------------------------------------------------
 
 
 def _check_element(element: Element) -> None:
@@ -379,7 +387,7 @@ def _check_element(element: Element) -> None:
 
 
 def check_context(proof: Proof) -> None:
-    """Hold every body of the context against the hashes that signed entries name."""
+    """Raise RemoteError unless each context entry is reachable by refs from an accused entry."""
     unnamed = {entry.id: entry for entry in proof.context}
     reached = list(proof.accused)
     while reached:
@@ -390,9 +398,10 @@ def check_context(proof: Proof) -> None:
 
 
 def is_trade_fault(proof: Proof) -> bool:
-    """Tell whether the fold of the entries shown finds the fault, on entries that are signed.
+    """Return whether evaluating the trade from the proof's entries finds the alleged breach.
 
-    The accused must have signed each entry of the evidence, or named it in one that it signed.
+    Each entry that the breach cites as evidence must be one of the proof's signed entries, or be
+    referenced by one that the accused signed.
     """
     accused = proof.accused
     author = accused[-1].author
@@ -411,17 +420,18 @@ def is_trade_fault(proof: Proof) -> bool:
     )
 
 
-# Proofs as bytes, in a store, and on a sync stream; the format is `ledger.proof`'s.
+# Serialising proofs for the wire, the store and the sync stream. The module docstring has the
+# format.
 
 _decode_elements = msgspec.msgpack.Decoder(tuple[tuple[bytes, ...], ...]).decode
 CLAIMS_MAX: Final = 2
-"""Sides of a fork."""
+"""Maximum number of checkpoint claims in a proof: one for each side of a fork."""
 PART_MAX: Final = FRAME_MAX - 3
-"""Bytes of a proof in one frame, beside the kind, the part's number and how many there are."""
+"""Maximum bytes of a proof per frame, excluding the frame kind, part number and part count."""
 
 
 def encode_proof(proof: Proof) -> bytes:
-    """Return the wire bytes."""
+    """Serialise a proof to its wire format."""
     rule = 1 + RULES[proof.kind].index(proof.rule)
     out = [bytes((proof.kind, rule, len(proof.elements)))]
     for element in proof.elements:
@@ -438,7 +448,7 @@ def encode_proof(proof: Proof) -> bytes:
 
 
 def decode_proof(data: bytes) -> Proof:
-    """Read one proof, which `data` must be exactly; whether it holds is not asked here."""
+    """Parse exactly one proof from `data` without verifying it. Raises RemoteError if malformed."""
     if len(data) > PROOF_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a proof of {len(data)} bytes")
     if len(data) < 3:
@@ -495,7 +505,7 @@ def _read_element(data: bytes, offset: int) -> tuple[Element, int]:
 
 
 def read_body(data: bytes, offset: int) -> tuple[bytes, int]:
-    """Return (body, offset behind it) of a body with its length before it."""
+    """Read a length-prefixed entry body at `offset`, and return it with the next offset."""
     length, offset = read_uvarint(data, offset, BODY_MAX)
     return read_bytes(data, offset, length)
 
@@ -504,7 +514,7 @@ def read_body(data: bytes, offset: int) -> tuple[bytes, int]:
 
 
 def pack_elements(evidence: Evidence) -> bytes:
-    """Return a row's elements: entries, and behind them, for a checkpoint's kind, the claims."""
+    """Serialise a proof's entries, and any checkpoint claims, for the `evidence` table."""
     elements = [[entry.raw for entry in element] for element in evidence.elements]
     if evidence.proof is EvidenceKind.CHECKPOINT:
         elements.append([encode_claim(claim) for claim in evidence.claims])
@@ -514,10 +524,10 @@ def pack_elements(evidence: Evidence) -> bytes:
 def unpack_evidence(
     author: bytes, seq: int, proof: EvidenceKind, rule: str, packed: bytes
 ) -> Evidence:
-    """Return the evidence of a row; whether it holds is not asked.
+    """Build the evidence from a row of the `evidence` table, without verifying it.
 
     Raises:
-        RemoteError, msgspec.DecodeError: `packed` is not what was written.
+        RemoteError, msgspec.DecodeError: `packed` is corrupt.
     """
     elements = list(_decode_elements(packed))
     claims: tuple[Claim, ...] = ()
@@ -531,7 +541,7 @@ def unpack_evidence(
 
 
 def proof_frames(proof: Proof) -> list[bytes]:
-    """Return the PROOF frames that carry `proof`: part u8 ‖ parts u8 ‖ bytes, in order."""
+    """Split a proof into ordered PROOF frames, each with the body part u8 ‖ parts u8 ‖ bytes."""
     data = encode_proof(proof)
     parts = [data[at : at + PART_MAX] for at in range(0, len(data), PART_MAX)]
     return [
@@ -541,7 +551,7 @@ def proof_frames(proof: Proof) -> list[bytes]:
 
 
 class ProofParts:
-    """Joins the bodies of PROOF frames of one peer; holds at most PROOF_MAX bytes."""
+    """Reassembles proofs from one peer's PROOF frames, buffering at most `PROOF_MAX` bytes."""
 
     def __init__(self) -> None:
         self._held = b""
@@ -549,7 +559,13 @@ class ProofParts:
         self._parts = 0
 
     def take(self, body: bytes) -> Proof | None:
-        """Return the proof that `body` completes, None while parts are missing."""
+        """Add a PROOF frame's body, and return the unverified proof once it is complete.
+
+        Returns None while parts are missing.
+
+        Raises:
+            RemoteError: the part is out of order or has the wrong size, or the proof is malformed.
+        """
         if len(body) < 3:
             raise RemoteError(Code.MALFORMED, "a PROOF without any")
         part, parts = body[0], body[1]
@@ -566,11 +582,11 @@ class ProofParts:
         return decode_proof(data)
 
 
-# Make proofs: of what a store keeps as evidence, and of a fault in a trade.
+# Building proofs from stored evidence and from trade breaches.
 
 
 def prove_evidence(evidence: Evidence) -> Proof | None:
-    """Return the proof that a store keeps as evidence; None where it does not hold."""
+    """Convert stored evidence to a proof and verify it. Return None if it is not valid."""
     proof = proof_in(evidence)
     verified = _verified(proof)
     about = (evidence.author, evidence.seq)
@@ -578,7 +594,7 @@ def prove_evidence(evidence: Evidence) -> Proof | None:
 
 
 def proof_in(evidence: Evidence) -> Proof:
-    """Return the proof that evidence is kept of; `verify_proof` tells whether it holds."""
+    """Convert stored evidence to a proof without verifying it (see `verify_proof`)."""
     match evidence.proof:
         case EvidenceKind.FORK:
             kind = ProofKind.FORK
@@ -596,14 +612,23 @@ def proof_in(evidence: Evidence) -> Proof:
 
 
 def prove_claims(one: Claim, other: Claim) -> Proof:
-    """Return the proof that two claims of one kind, which `verify_proof` is to judge, differ."""
+    """Build a fork proof from two conflicting checkpoint claims of the same type.
+
+    Whether the claims really conflict is left to `verify_proof`.
+    """
     claims = sorted((one, other), key=lambda claim: check_claim(claim).hash)
     rule = ROOTS_RULE if isinstance(one, RootClaim) else FORK_RULE
     return Proof(ProofKind.CHECKPOINT, rule, (), claims=tuple(claims))
 
 
 def evidence_of(proof: Proof) -> Evidence | None:
-    """Return what a store keeps of a proof; None for a trade's, which freezes nobody."""
+    """Verify a proof and convert it to the evidence that the store keeps.
+
+    Returns None for a trade proof, because a trade breach does not freeze its author.
+
+    Raises:
+        RemoteError: the proof is not valid.
+    """
     verified = verify_proof(proof)
     match proof.kind:
         case ProofKind.FORK:
@@ -625,13 +650,13 @@ def evidence_of(proof: Proof) -> Evidence | None:
 def prove_fault(
     fault: TradeFault, propose: Entry, entries: Iterable[Entry], element: Callable[[Entry], Element]
 ) -> Proof | None:
-    """Return the smallest proof of a trade's fault that is found; None where none holds alone.
+    """Build a minimal proof of a trade breach, or return None if no self-contained one is found.
 
     Args:
-        fault: one of the fold's.
-        propose: the trade's.
-        entries: those that the fold was given, offers among them.
-        element: gives an entry with what follows it up to a valid signature.
+        fault: a breach that `fold` found in the trade.
+        propose: the trade's propose entry.
+        entries: the entries that were passed to `fold`, including the offers.
+        element: returns an entry followed by its successors up to the first valid signature.
     """
     known = {entry.id: entry for entry in entries} | {propose.id: propose}
     named = {
@@ -641,7 +666,7 @@ def prove_fault(
         if known[entry_id].author == fault.accused
     }
     signed = [known[entry_id] for entry_id in fault.evidence if entry_id not in named]
-    # Whatever can matter is named by the evidence, or by what that names.
+    # Every entry that can matter is at most two refs away from the evidence.
     wanted = {propose.id, *propose.body.refs, *fault.evidence}
     for _ in range(2):
         wanted.update(ref for at in wanted & known.keys() for ref in known[at].body.refs)
@@ -675,7 +700,7 @@ def _needs_no_more(proof: Proof) -> bool:
 
 
 def stripped(entries: Iterable[Entry]) -> Element:
-    """Return `entries` with no signature but the last one's."""
+    """Return `entries` with every signature except the last replaced by `NO_SIGNATURE`."""
     *inner, last = entries
     return (*_bare(inner), last)
 

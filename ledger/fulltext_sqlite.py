@@ -1,11 +1,11 @@
-"""What open lots say of themselves, word by word, in a file beside the ledger.
+"""Full-text search index (SQLite FTS5) of the open listings, in a file next to the ledger.
 
-The file is disposable: it holds nothing that the ledger does not, is written without waiting for
-the disk, and is made anew where it cannot be read. Whoever keeps it in step with the lots that are
-open looks each id up there before showing it, so that a stale row shows nothing.
+The file is a disposable cache. It contains nothing that is not in the ledger, is written without
+fsync, and is recreated if it cannot be read. The caller keeps it in step with the open listings and
+looks up each id there before showing a result, so stale rows are harmless.
 
-A row's number is `number of its cell << 32 | serial`: where a match lies is told without reading
-more, and those of one cell are one range.
+A row number is `cell number << 32 | serial`. The cell of a match is therefore known without another
+read, and the rows of one cell form a contiguous range.
 """
 
 from __future__ import annotations
@@ -21,46 +21,48 @@ from passby.ledger.schema import SqliteError, faults
 from passby.protocol.text_folding import FOLDING, folded
 
 TEXT_INDEXED_MAX: Final = 2_000
-"""Characters of a lot's description that can be searched for: what matters stands first."""
+"""Maximum number of characters of a description to index. The important words come first."""
 
 TEXT_WORDS_MAX: Final = 16
-"""Words looked at of what is searched for: each costs a look at the whole index."""
+"""Maximum number of query words used. Each word costs a lookup in the whole index."""
 
 TEXT_QUERY_MAX: Final = 256
-"""Characters looked at of what is searched for: a name has 100."""
+"""Maximum number of query characters used. A listing's name has at most 100."""
 
-# Words to look for, as people type them: any order, the last one perhaps not typed to its end.
+# Search queries as users type them: words in any order, with the last one possibly incomplete.
 #
-# A text is compared without case, accents or forms of the same letter. What is neither letter nor
-# digit only parts words. Nothing that can be typed is an error, and nothing is an operator.
+# Matching ignores case, accents and variant forms of a letter. Characters other than letters and
+# digits only separate words. No input is an error, and there are no operators.
 
 _WORD: Final = re.compile(r"[^\W_]+")
 _STEM_MIN: Final = 3
 
 
 def _storable(text: str) -> str:
-    """Return a text folded, without half a pair, and without a NUL that would end it."""
+    """Fold text for comparison, removing lone surrogates and NULs, which would truncate it."""
     return folded(text.replace("\0", " ").encode("utf-8", "ignore").decode())
 
 
 def full_text_query(text: str) -> str | None:
-    """Return the FTS5 expression for what was typed; None where it holds no word.
+    """Convert a user's search text to an FTS5 query, or return None if it contains no word.
 
-    Of more than TEXT_QUERY_MAX characters or TEXT_WORDS_MAX words the rest is not looked at.
+    The last word matches as a prefix. Input beyond `TEXT_QUERY_MAX` characters or `TEXT_WORDS_MAX`
+    words is ignored.
     """
     typed = _storable(text[:TEXT_QUERY_MAX])
     words = [word for word in typed.split() if any(letter.isalnum() for letter in word)]
     if not words:
         return None
-    # Quoted, all that FTS5 would read as its own is text; "dot-4" is two words in a row.
+    # Quoting disables FTS5 syntax. "dot-4" becomes a phrase of two consecutive words.
     quoted = ['"' + word.replace('"', '""') + '"' for word in words[:TEXT_WORDS_MAX]]
     return " ".join(quoted) + "*"
 
 
 def speaks_of(text: str, wanted: str) -> bool:
-    """Tell whether all words of `wanted` are in `text`; "apple" and "apples" are one.
+    """Return whether every word of `wanted` occurs in `text`, ignoring case and accents.
 
-    Words are letters and digits; of three and more, one may be the beginning of the other.
+    A word is a sequence of letters and digits. Words of three or more characters also match if one
+    is a prefix of the other, such as "apple" and "apples".
     """
     said = _WORD.findall(folded(text))
     return all(any(_is_alike(word, one) for one in said) for word in _WORD.findall(folded(wanted)))
@@ -74,15 +76,15 @@ def _is_alike(one: str, other: str) -> bool:
 _SERIAL_BITS: Final = 32
 _SERIAL_MASK: Final = 2**_SERIAL_BITS - 1
 _VERSION: Final = FOLDING
-"""Of the file. Add to it when its tables change."""
+"""Format version of the index file. Increase it when the tables change."""
 _WEIGHTS: Final = "8, 4, 2, 1"
-"""How much a word counts in name, brand, category and description."""
+"""BM25 weights of the name, brand, category and description columns."""
 _TABLES: Final = ("words0", "words1")
-"""By side; what is rare among offers is not made common by requests."""
+"""One FTS5 table each for offers and requests, so that neither skews the other's word counts."""
 
 
 class LotText(NamedTuple):
-    """What is looked for of a lot of one side, at a cell."""
+    """The searchable text and the cell of a listing. `side` is 0 for an offer, 1 for a request."""
 
     id: bytes
     side: int
@@ -94,20 +96,20 @@ class LotText(NamedTuple):
 
 
 class Hits(NamedTuple):
-    """Rows that have all the words: numbers, cells, and how well they fit, more is better."""
+    """Search results as parallel lists of row numbers, cells and scores (higher is better)."""
 
     numbers: list[int]
     cells: list[int]
     scores: list[float]
     is_cut: bool
-    """Whether there are more."""
+    """Whether there were more matches than the limit allowed."""
 
 
 class TextIndex:
-    """The words of open lots. Usable from any thread, by one at a time."""
+    """Full-text index of the open listings. Any thread may use it, but only one at a time."""
 
     def __init__(self, path: Path | None) -> None:
-        """Open or make the file at `path`, anew where it cannot be read; None: in memory."""
+        """Open or create the index at `path` (in memory if None), recreating it if unreadable."""
         self._path = path if path is not None else Path(":memory:")
         try:
             self._open()
@@ -129,7 +131,7 @@ class TextIndex:
             raise
         self._numbers = {cell: number for number, cell in enumerate(self._cells)}
         (last,) = self._db.execute(
-            f"SELECT ifnull(max(number & {_SERIAL_MASK}), 0) FROM lots"  # noqa: S608  # a constant
+            f"SELECT ifnull(max(number & {_SERIAL_MASK}), 0) FROM lots"  # noqa: S608 - a constant
         ).fetchone()
         self._serial = int(last)
 
@@ -155,7 +157,7 @@ class TextIndex:
         self._db.execute("COMMIT")
 
     def clear(self) -> None:
-        """Begin anew with nothing."""
+        """Empty the index by deleting and recreating its file."""
         self.close()
         self._anew()
 
@@ -166,7 +168,7 @@ class TextIndex:
             self._open()
 
     def put(self, lots: Iterable[LotText]) -> None:
-        """Take lots in; of an id that is here nothing changes, as its text cannot."""
+        """Add listings to the index. Ids already indexed are skipped, as their text is immutable."""
         with faults(self._path), self._db:
             fresh = {lot.id: lot for lot in lots}
             held = self._held(list(fresh))
@@ -175,14 +177,15 @@ class TextIndex:
                 if lot.id not in held:
                     self._serial += 1
                     rows.append((self._number(lot.cell) << _SERIAL_BITS | self._serial, lot))
-            # FTS5 gathers rows as long as their numbers grow.
+            # FTS5 buffers inserts only while the row ids are ascending.
             rows.sort(key=lambda row: row[0])
             self._db.executemany(
                 "INSERT INTO lots VALUES (?, ?, ?)", [(lot.id, at, lot.side) for at, lot in rows]
             )
             for side, table in enumerate(_TABLES):
                 self._db.executemany(
-                    f"INSERT INTO {table} (rowid, name, brand, category, text)"  # noqa: S608  # ours
+                    # constant table name
+                    f"INSERT INTO {table} (rowid, name, brand, category, text)"  # noqa: S608
                     " VALUES (?, ?, ?, ?, ?)",
                     [
                         (
@@ -198,9 +201,10 @@ class TextIndex:
                 )
 
     def drop(self, ids: Sequence[bytes], *, wiped: bool = False) -> None:
-        """Let lots go, whether here or not; `wiped`: so that the file holds no word of them.
+        """Remove listings from the index, ignoring ids that are not in it.
 
-        The latter writes the whole file anew, some seconds with a million lots.
+        If `wiped` is true, also purge their words from the file. This rewrites the whole index,
+        which takes a few seconds for a million listings.
         """
         with faults(self._path):
             with self._db:
@@ -208,13 +212,14 @@ class TextIndex:
                 self._db.executemany("DELETE FROM lots WHERE id = ?", [(lot,) for lot, _ in rows])
                 for table in _TABLES:
                     self._db.executemany(
-                        f"DELETE FROM {table} WHERE rowid = ?",  # noqa: S608  # ours
+                        f"DELETE FROM {table} WHERE rowid = ?",  # noqa: S608 - constant table name
                         [(at,) for _, at in rows],
                     )
                 if wiped:
-                    # FTS5 keeps words of rows that went until it merges what it wrote.
+                    # FTS5 retains the words of deleted rows until it merges its segments.
                     for table in _TABLES:
-                        self._db.execute(f"INSERT INTO {table} ({table}) VALUES ('optimize')")  # noqa: S608  # ours
+                        # constant table name
+                        self._db.execute(f"INSERT INTO {table} ({table}) VALUES ('optimize')")  # noqa: S608
             if wiped:
                 self._db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
@@ -234,19 +239,20 @@ class TextIndex:
         return number
 
     def ids(self) -> bytes:
-        """Return the ids of all lots here, one behind the other."""
+        """Return the ids of all indexed listings, concatenated."""
         with faults(self._path):
             return b"".join(row[0] for row in self._db.execute("SELECT id FROM lots"))
 
     def find(self, side: int, typed: str, most: int) -> Hits:
-        """Return lots of `side` that have all words typed, `most` at most, in no order."""
+        """Return up to `most` listings of `side` that match every word of `typed`, unsorted."""
         query = full_text_query(typed)
         if query is None:
             return Hits([], [], [], is_cut=False)
         table = _TABLES[side]
         with faults(self._path):
             rows = self._db.execute(
-                f"SELECT rowid, -bm25({table}, {_WEIGHTS}) FROM {table} WHERE {table} MATCH ?"  # noqa: S608  # ours
+                # constant table name
+                f"SELECT rowid, -bm25({table}, {_WEIGHTS}) FROM {table} WHERE {table} MATCH ?"  # noqa: S608
                 " LIMIT ?",
                 (query, most + 1),
             ).fetchall()
@@ -256,25 +262,26 @@ class TextIndex:
         return Hits([at for at, _ in rows], cells, [score for _, score in rows], is_cut)
 
     def cells(self) -> Sequence[int]:
-        """Return every cell at which a lot is, or was."""
+        """Return every cell that has or once had an indexed listing."""
         return self._cells
 
     def find_at(self, side: int, typed: str, cell: int, most: int) -> list[int]:
-        """Return numbers of the lots at `cell` that have all words typed, `most` at most."""
+        """Return the row numbers of up to `most` listings in `cell` that match all of `typed`."""
         query, number = full_text_query(typed), self._numbers.get(cell)
         if query is None or number is None:
             return []
         first, table = number << _SERIAL_BITS, _TABLES[side]
         with faults(self._path):
             rows = self._db.execute(
-                f"SELECT rowid FROM {table} WHERE {table} MATCH ?"  # noqa: S608  # ours
+                # constant table name
+                f"SELECT rowid FROM {table} WHERE {table} MATCH ?"  # noqa: S608
                 " AND rowid BETWEEN ? AND ? LIMIT ?",
                 (query, first, first | _SERIAL_MASK, most),
             ).fetchall()
         return [at for (at,) in rows]
 
     def ids_of(self, numbers: Sequence[int]) -> dict[int, bytes]:
-        """Return the ids of rows by their numbers, without those that are here no more."""
+        """Map row numbers to listing ids, omitting rows that have been removed."""
         with faults(self._path):
             ask = self._db.execute
             found = (
@@ -284,5 +291,5 @@ class TextIndex:
             return {at: row[0] for at, row in found if row is not None}
 
     def close(self) -> None:
-        """Let go of the file."""
+        """Close the database connection."""
         self._db.close()
