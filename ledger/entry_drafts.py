@@ -88,7 +88,7 @@ def compose(
     salt: Callable[[int], bytes],
 ) -> list[Record]:
     """Sign `drafts` like `compose_batch`, but return only the records."""
-    return [one.record for one in compose_batch(key, view, drafts, at_ms, salt).appended]
+    return [appended.record for appended in compose_batch(key, view, drafts, at_ms, salt).appended]
 
 
 def compose_batch(
@@ -117,7 +117,7 @@ def compose_batch(
     for draft in drafts:
         head = overlay.head(key.public)
         seq = head.seq + 1 if head else 1
-        salted = salt(SALT_BYTES) if draft.payload is not None else None
+        payload_salt = salt(SALT_BYTES) if draft.payload is not None else None
         body = Body(
             author=key.public,
             seq=seq,
@@ -128,8 +128,8 @@ def compose_batch(
             stock=_stock(draft.move, overlay, key.public, seq),
             facts=draft.facts,
             payload_len=len(draft.payload) if draft.payload is not None else 0,
-            payload_hash=payload_hash(salted, draft.payload)
-            if salted is not None and draft.payload is not None
+            payload_hash=payload_hash(payload_salt, draft.payload)
+            if payload_salt is not None and draft.payload is not None
             else None,
         )
         try:
@@ -138,7 +138,7 @@ def compose_batch(
             raise UsageError(
                 _("This cannot be said in one entry: {detail}.", detail=error.detail)
             ) from None
-        record = Record(sign(key, body), salted, draft.payload)
+        record = Record(sign(key, body), payload_salt, draft.payload)
         match ingest(overlay, record.entry):
             case Append() as verdict:
                 append_signed(overlay, record, verdict, batch)
@@ -177,17 +177,17 @@ def _stock(move: Move | None, view: View, author: bytes, seq: int) -> tuple[int,
                     ),
                     "Ask for less, or look for another offer with `passby book`.",
                 )
-            left, held = lot.remaining - amount, lot.reserved + amount
-            return (lot_seq, lot.last_seq, 0, amount, left, held)
+            available, new_reserved = lot.remaining - amount, lot.reserved + amount
+            return (lot_seq, lot.last_seq, 0, amount, available, new_reserved)
         case Resolve(lot_seq, reserve_seq, reserved, handed):
             lot = _lot(view, author, lot_seq)
-            left = lot.remaining + reserved - handed
+            available = lot.remaining + reserved - handed
             return (
                 lot_seq,
                 lot.last_seq,
                 reserve_seq,
                 handed or reserved,
-                left,
+                available,
                 lot.reserved - reserved,
             )
         case Change(lot_seq, remaining):

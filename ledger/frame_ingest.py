@@ -71,12 +71,12 @@ class Frames:
 
     def __init__(self, frames: Sequence[bytes]) -> None:
         self._decoded: list[list[Record]] = []
-        self._refused: FrameFault | None = None
+        self._decode_error: FrameFault | None = None
         for frame in frames:
             try:
                 self._decoded.append(read_records(frame, ENTRIES_PER_FRAME_MAX))
             except RemoteError as error:
-                self._refused = _fault(error)
+                self._decode_error = _frame_fault(error)
                 break
 
     @property
@@ -91,25 +91,25 @@ class Frames:
         signatures in parallel, as in `admit`.
         """
         overlay = Overlay(view)
-        whole, digest = Batch(), Digest(fault=self._refused)
+        combined, digest = Batch(), Digest(fault=self._decode_error)
         for records in self._decoded:
             try:
                 batch = admit(overlay, records, SignatureCheck.RUNS, spread)
             except RemoteError as error:
-                digest.fault = _fault(error)
+                digest.fault = _frame_fault(error)
                 break
             overlay.absorb(batch)
-            _add(whole, batch)
+            _add(combined, batch)
             for record, outcome in zip(records, batch.outcomes, strict=True):
                 _note(digest, record, outcome)
         for author in {record.entry.author: None for record in self.records}:
             head = overlay.head(author)
             if head is not None:
                 digest.heads[author] = head
-        return whole, digest
+        return combined, digest
 
 
-def _fault(error: RemoteError) -> FrameFault:
+def _frame_fault(error: RemoteError) -> FrameFault:
     return FrameFault(error.code, error.detail, error.penalty)
 
 
@@ -153,7 +153,7 @@ def places_in(batch: Batch) -> Places:
     lots = dict.fromkeys(batch.lots)
     requests: list[tuple[bytes, int]] = []
     trades: dict[bytes, None] = {}
-    begun: list[bytes] = []
+    new_authors: list[bytes] = []
     for record in news_in(batch):
         entry = record.entry
         body = entry.body
@@ -168,6 +168,6 @@ def places_in(batch: Batch) -> Places:
         elif body.type == EntryType.OFFER:
             lots[body.author, body.seq] = None
         elif body.type == EntryType.GENESIS:
-            begun.append(body.author)
+            new_authors.append(body.author)
     statements = [statement.raw for statement in batch.statements]
-    return Places(list(lots), requests, list(trades), statements, begun)
+    return Places(list(lots), requests, list(trades), statements, new_authors)

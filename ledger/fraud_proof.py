@@ -79,7 +79,7 @@ def breaks(rule: StockRule, accused: tuple[Entry, ...]) -> bool:
                 other.seq < entry.seq
                 and carries_stock(entry)
                 and entry.body.type != EntryType.OFFER
-                and _clash(rule, other, entry)
+                and _contradicts(rule, other, entry)
             )
         case (reserve, previous, entry):
             return (
@@ -98,8 +98,8 @@ def _is_out_of_range(entry: Entry) -> bool:
     body = entry.body
     lot_seq, previous, reserve_seq, amount, remaining, reserved = body.stock
     if body.type == EntryType.OFFER:
-        opens = (lot_seq, previous, reserve_seq, reserved) == (body.seq, 0, 0, 0)
-        return not opens or amount != remaining or amount < 1
+        is_initial_stock = (lot_seq, previous, reserve_seq, reserved) == (body.seq, 0, 0, 0)
+        return not is_initial_stock or amount != remaining or amount < 1
     if not 1 <= lot_seq <= previous < body.seq:
         return True
     if names_reserve(entry):
@@ -109,7 +109,7 @@ def _is_out_of_range(entry: Entry) -> bool:
     return bool(reserve_seq) or amount < 1
 
 
-def _clash(  # noqa: PLR0912 - one branch per rule
+def _contradicts(  # noqa: PLR0912 - one branch per rule
     rule: StockRule, other: Entry, entry: Entry
 ) -> bool:
     """Return whether `entry`, which is not an offer, breaks `rule` given the earlier `other`."""
@@ -120,8 +120,8 @@ def _clash(  # noqa: PLR0912 - one branch per rule
         case StockRule.CLOSED:
             return _is_of_lot(other, entry) and other.body.type == EntryType.CLOSE
         case StockRule.PREVIOUS:
-            of_lot = _is_of_lot(other, entry)
-            return other.seq > previous if of_lot else other.seq == previous
+            is_same_lot = _is_of_lot(other, entry)
+            return other.seq > previous if is_same_lot else other.seq == previous
         case StockRule.ARITHMETIC:
             if not _is_previous(other, entry):
                 return False
@@ -129,31 +129,31 @@ def _clash(  # noqa: PLR0912 - one branch per rule
                 return _is_reserve_of(other, entry) and not _adds_up(other, other, entry)
             return not _adds_up(other, None, entry)
         case StockRule.NO_RESERVE:
-            named = names_reserve(entry) and other.seq == entry.body.stock[RESERVE_SEQ]
-            return named and not _is_reserve_of(other, entry)
+            is_referenced = names_reserve(entry) and other.seq == entry.body.stock[RESERVE_SEQ]
+            return is_referenced and not _is_reserve_of(other, entry)
         case StockRule.RESOLVED:
-            both = names_reserve(entry) and names_reserve(other)
+            both_resolve = names_reserve(entry) and names_reserve(other)
             return (
-                both
+                both_resolve
                 and _is_of_lot(other, entry)
                 and other.body.stock[RESERVE_SEQ] == entry.body.stock[RESERVE_SEQ]
             )
         case StockRule.AMOUNT:
             if not (names_reserve(entry) and _is_reserve_of(other, entry)):
                 return False
-            amount, whole = entry.body.stock[AMOUNT], other.body.stock[AMOUNT]
+            amount, reserved_amount = entry.body.stock[AMOUNT], other.body.stock[AMOUNT]
             if entry.body.type == EntryType.RELEASE:
-                return amount != whole
-            return not 1 <= amount <= whole
+                return amount != reserved_amount
+            return not 1 <= amount <= reserved_amount
         case StockRule.REFS:
-            return _names_another(other, entry)
+            return _has_wrong_refs(other, entry)
         case StockRule.RANGE:
             return False
         case _:
             assert_never(rule)
 
 
-def _names_another(other: Entry, entry: Entry) -> bool:
+def _has_wrong_refs(other: Entry, entry: Entry) -> bool:
     refs = entry.body.refs
     if names_reserve(entry):
         if not _is_reserve_of(other, entry):
@@ -184,18 +184,23 @@ def _is_reserve_of(other: Entry, entry: Entry) -> bool:
 def _adds_up(previous: Entry, reserve: Entry | None, entry: Entry) -> bool:
     """Return whether the entry's available and reserved totals follow from `previous`."""
     amount, remaining, reserved = entry.body.stock[3:]
-    last, held = previous.body.stock[4:]
+    previous_remaining, previous_reserved = previous.body.stock[4:]
     if reserve is not None:
-        whole = reserve.body.stock[AMOUNT]
-        back = amount if entry.body.type == EntryType.RELEASE else whole - amount
-        return remaining == last + back and reserved == held - whole
+        reserve_amount = reserve.body.stock[AMOUNT]
+        returned = amount if entry.body.type == EntryType.RELEASE else reserve_amount - amount
+        return (
+            remaining == previous_remaining + returned
+            and reserved == previous_reserved - reserve_amount
+        )
     match entry.body.type:
         case EntryType.RESERVE:
-            return remaining == last - amount and reserved == held + amount
+            return (
+                remaining == previous_remaining - amount and reserved == previous_reserved + amount
+            )
         case EntryType.ADJUST:
-            return abs(remaining - last) == amount and reserved == held
+            return abs(remaining - previous_remaining) == amount and reserved == previous_reserved
         case _:
-            return held == 0 and amount == last
+            return previous_reserved == 0 and amount == previous_remaining
 
 
 FORK_RULE: Final = "two entries at one seq"
@@ -294,30 +299,35 @@ def verify_proof(proof: Proof) -> Verified:
     for element in proof.elements:
         _check_element(element)
     accused = proof.accused
-    by_claims, in_trade = proof.kind is ProofKind.CHECKPOINT, proof.kind is ProofKind.TRADE
-    if (proof.context and not in_trade) or bool(proof.claims) != by_claims:
+    is_checkpoint_proof, is_trade_proof = (
+        proof.kind is ProofKind.CHECKPOINT,
+        proof.kind is ProofKind.TRADE,
+    )
+    if (proof.context and not is_trade_proof) or bool(proof.claims) != is_checkpoint_proof:
         raise RemoteError(Code.MALFORMED, "a proof with too little or too much")
-    if by_claims:
+    if is_checkpoint_proof:
         return _check_claims(proof)
     if not accused:
         raise RemoteError(Code.MALFORMED, "a proof without entries")
     last = accused[-1]
-    if in_trade:
+    if is_trade_proof:
         check_context(proof)
-        holds = is_trade_fault(proof)
+        is_valid = is_trade_fault(proof)
     else:
-        holds = all(entry.author == last.author for entry in accused) and _holds(proof, accused)
-    if not holds:
+        is_valid = all(entry.author == last.author for entry in accused) and _shows_breach(
+            proof, accused
+        )
+    if not is_valid:
         raise RemoteError(Code.BAD_FIELD, f"no proof of {proof.rule}")
     return Verified(last.author, last.seq, proof.kind, proof.rule)
 
 
-def _holds(proof: Proof, accused: tuple[Entry, ...]) -> bool:
+def _shows_breach(proof: Proof, accused: tuple[Entry, ...]) -> bool:
     match proof.kind, accused:
-        case ProofKind.FORK, (one, other):
-            return one.seq == other.seq and one.id < other.id
-        case ProofKind.TIME, (before, after):
-            return after.body.prev == before.id and after.at_ms < before.at_ms
+        case ProofKind.FORK, (first, second):
+            return first.seq == second.seq and first.id < second.id
+        case ProofKind.TIME, (earlier, later):
+            return later.body.prev == earlier.id and later.at_ms < earlier.at_ms
         case ProofKind.STOCK, _:
             return breaks(StockRule(proof.rule), accused)
         case _:
@@ -325,20 +335,22 @@ def _holds(proof: Proof, accused: tuple[Entry, ...]) -> bool:
 
 
 def _check_claims(proof: Proof) -> Verified:
-    said = [
+    statements = [
         Claimed(entry.author, entry.seq, is_root=False, hash=entry.id) for entry in proof.accused
     ]
-    said += map(check_claim, proof.claims)
-    match said:
-        case (one, other):
-            about = (one.author, one.place, one.is_root)
-            agree = one.hash >= other.hash if len(proof.claims) == 2 else one.hash == other.hash
+    statements += map(check_claim, proof.claims)
+    match statements:
+        case (first, second):
+            position = (first.author, first.place, first.is_root)
+            agree = (
+                first.hash >= second.hash if len(proof.claims) == 2 else first.hash == second.hash
+            )
             if (
-                about == (other.author, other.place, other.is_root)
-                and one.is_root == (proof.rule == ROOTS_RULE)
+                position == (second.author, second.place, second.is_root)
+                and first.is_root == (proof.rule == ROOTS_RULE)
                 and not agree
             ):
-                return Verified(one.author, one.place, proof.kind, proof.rule)
+                return Verified(first.author, first.place, proof.kind, proof.rule)
         case _:
             pass
     raise RemoteError(Code.BAD_FIELD, f"no proof of {proof.rule}")
@@ -357,12 +369,12 @@ def survives(proof: Proof, forked_seq: int, kept_id: bytes) -> bool:
         return True
     if proof.kind is ProofKind.CHECKPOINT:
         return check_claim(proof.claims[0]).place < forked_seq
-    shown = {entry.id: entry for element in proof.elements for entry in element}
+    entries_by_id = {entry.id: entry for element in proof.elements for entry in element}
     for entry in proof.accused:
-        at: Entry | None = entry
-        while at is not None and at.seq > forked_seq:
-            at = shown.get(at.body.prev or b"")
-        if at is None or (at.seq == forked_seq and at.id != kept_id):
+        ancestor: Entry | None = entry
+        while ancestor is not None and ancestor.seq > forked_seq:
+            ancestor = entries_by_id.get(ancestor.body.prev or b"")
+        if ancestor is None or (ancestor.seq == forked_seq and ancestor.id != kept_id):
             return False
     return True
 
@@ -376,8 +388,10 @@ def _check_element(element: Element) -> None:
     first, last = element[0], element[-1]
     check_shape(first.body)
     if any(
-        after.body.prev != before.id or after.author != before.author or after.seq != before.seq + 1
-        for before, after in pairwise(element)
+        later.body.prev != earlier.id
+        or later.author != earlier.author
+        or later.seq != earlier.seq + 1
+        for earlier, later in pairwise(element)
     ):
         raise RemoteError(Code.BAD_LINK, "an element whose entries are not linked")
     if not is_point(first.author):
@@ -388,12 +402,12 @@ def _check_element(element: Element) -> None:
 
 def check_context(proof: Proof) -> None:
     """Raise RemoteError unless each context entry is reachable by refs from an accused entry."""
-    unnamed = {entry.id: entry for entry in proof.context}
-    reached = list(proof.accused)
-    while reached:
-        refs = reached.pop().body.refs
-        reached.extend(unnamed.pop(ref) for ref in refs if ref in unnamed)
-    if unnamed:
+    unreferenced = {entry.id: entry for entry in proof.context}
+    to_visit = list(proof.accused)
+    while to_visit:
+        refs = to_visit.pop().body.refs
+        to_visit.extend(unreferenced.pop(ref) for ref in refs if ref in unreferenced)
+    if unreferenced:
         raise RemoteError(Code.BAD_LINK, "a proof with an entry that nothing names")
 
 
@@ -410,12 +424,14 @@ def is_trade_fault(proof: Proof) -> bool:
     if propose is None or propose.body.type != EntryType.PROPOSE:
         return False
     check_shape(propose.body)
-    vouched = {entry.id for entry in accused}
+    authenticated_ids = {entry.id for entry in accused}
     for entry in accused:
         if entry.author == author:
-            vouched.update(entry.body.refs)
+            authenticated_ids.update(entry.body.refs)
     return any(
-        fault.accused == author and fault.rule == proof.rule and vouched.issuperset(fault.evidence)
+        fault.accused == author
+        and fault.rule == proof.rule
+        and authenticated_ids.issuperset(fault.evidence)
         for fault in fold(propose, known.values(), 0).faults
     )
 
@@ -458,20 +474,22 @@ def decode_proof(data: bytes) -> Proof:
         kind = ProofKind(number)
     except ValueError:
         raise RemoteError(Code.MALFORMED, f"a proof of kind {number}") from None
-    by_claims = kind is ProofKind.CHECKPOINT
-    fits = count < CLAIMS_MAX if by_claims else 1 <= count <= PROOF_ELEMENTS_MAX
-    if not 1 <= rule <= len(RULES[kind]) or not fits:
+    is_checkpoint_proof = kind is ProofKind.CHECKPOINT
+    is_count_valid = count < CLAIMS_MAX if is_checkpoint_proof else 1 <= count <= PROOF_ELEMENTS_MAX
+    if not 1 <= rule <= len(RULES[kind]) or not is_count_valid:
         raise RemoteError(Code.MALFORMED, "a proof with a rule or a number of elements amiss")
     elements: list[Element] = []
     offset = 3
     for _ in range(count):
         element, offset = _read_element(data, offset)
         elements.append(element)
-    if offset == len(data) or data[offset] > (CLAIMS_MAX if by_claims else PROOF_CONTEXT_MAX):
+    if offset == len(data) or data[offset] > (
+        CLAIMS_MAX if is_checkpoint_proof else PROOF_CONTEXT_MAX
+    ):
         raise RemoteError(Code.MALFORMED, "a proof is cut off, or its context too large")
     bodies, offset = data[offset], offset + 1
     claims: list[Claim] = []
-    while by_claims and bodies:
+    while is_checkpoint_proof and bodies:
         claim, offset = read_claim(data, offset)
         claims.append(claim)
         bodies -= 1
@@ -481,7 +499,7 @@ def decode_proof(data: bytes) -> Proof:
         context.append(parse_entry(NO_SIGNATURE + body))
     if offset != len(data):
         raise RemoteError(Code.MALFORMED, "bytes behind a proof")
-    if any(before.id >= after.id for before, after in pairwise(context)):
+    if any(earlier.id >= later.id for earlier, later in pairwise(context)):
         raise RemoteError(Code.NOT_CANONICAL, "a context out of order")
     return Proof(kind, RULES[kind][rule - 1], tuple(elements), tuple(context), tuple(claims))
 
@@ -543,7 +561,7 @@ def unpack_evidence(
 def proof_frames(proof: Proof) -> list[bytes]:
     """Split a proof into ordered PROOF frames, each with the body part u8 ‖ parts u8 ‖ bytes."""
     data = encode_proof(proof)
-    parts = [data[at : at + PART_MAX] for at in range(0, len(data), PART_MAX)]
+    parts = [data[start : start + PART_MAX] for start in range(0, len(data), PART_MAX)]
     return [
         frame(FrameKind.PROOF, bytes((number, len(parts))) + part)
         for number, part in enumerate(parts, 1)
@@ -554,8 +572,8 @@ class ProofParts:
     """Reassembles proofs from one peer's PROOF frames, buffering at most `PROOF_MAX` bytes."""
 
     def __init__(self) -> None:
-        self._held = b""
-        self._taken = 0
+        self._buffer = b""
+        self._parts_received = 0
         self._parts = 0
 
     def take(self, body: bytes) -> Proof | None:
@@ -569,16 +587,20 @@ class ProofParts:
         if len(body) < 3:
             raise RemoteError(Code.MALFORMED, "a PROOF without any")
         part, parts = body[0], body[1]
-        if part != self._taken + 1 or (self._taken and parts != self._parts) or part > parts:
+        if (
+            part != self._parts_received + 1
+            or (self._parts_received and parts != self._parts)
+            or part > parts
+        ):
             raise RemoteError(Code.OUT_OF_ORDER, "a part of a proof out of order")
         full = len(body) - 2 == PART_MAX
-        if len(self._held) + len(body) - 2 > PROOF_MAX or (part < parts and not full):
+        if len(self._buffer) + len(body) - 2 > PROOF_MAX or (part < parts and not full):
             raise RemoteError(Code.TOO_LARGE, "a part of a proof of the wrong size")
-        self._held += body[2:]
-        self._taken, self._parts = part, parts
+        self._buffer += body[2:]
+        self._parts_received, self._parts = part, parts
         if part < parts:
             return None
-        data, self._held, self._taken = self._held, b"", 0
+        data, self._buffer, self._parts_received = self._buffer, b"", 0
         return decode_proof(data)
 
 
@@ -588,9 +610,9 @@ class ProofParts:
 def prove_evidence(evidence: Evidence) -> Proof | None:
     """Convert stored evidence to a proof and verify it. Return None if it is not valid."""
     proof = proof_in(evidence)
-    verified = _verified(proof)
-    about = (evidence.author, evidence.seq)
-    return proof if verified and (verified.author, verified.seq) == about else None
+    verified = _verify_or_none(proof)
+    expected = (evidence.author, evidence.seq)
+    return proof if verified and (verified.author, verified.seq) == expected else None
 
 
 def proof_in(evidence: Evidence) -> Proof:
@@ -659,39 +681,41 @@ def prove_fault(
         element: returns an entry followed by its successors up to the first valid signature.
     """
     known = {entry.id: entry for entry in entries} | {propose.id: propose}
-    named = {
+    referenced_ids = {
         ref
         for entry_id in fault.evidence
         for ref in known[entry_id].body.refs
         if known[entry_id].author == fault.accused
     }
-    signed = [known[entry_id] for entry_id in fault.evidence if entry_id not in named]
+    signed = [known[entry_id] for entry_id in fault.evidence if entry_id not in referenced_ids]
     # Every entry that can matter is at most two refs away from the evidence.
-    wanted = {propose.id, *propose.body.refs, *fault.evidence}
+    context_ids = {propose.id, *propose.body.refs, *fault.evidence}
     for _ in range(2):
-        wanted.update(ref for at in wanted & known.keys() for ref in known[at].body.refs)
-    wanted -= {entry.id for entry in signed}
-    context = [known[at] for at in sorted(wanted & known.keys())]
+        context_ids.update(
+            ref for context_id in context_ids & known.keys() for ref in known[context_id].body.refs
+        )
+    context_ids -= {entry.id for entry in signed}
+    context = [known[context_id] for context_id in sorted(context_ids & known.keys())]
     elements = tuple(stripped(element(entry)) for entry in signed)
-    proof = Proof(ProofKind.TRADE, fault.rule, elements, _bare(context))
-    if _verified(proof) is None:
+    proof = Proof(ProofKind.TRADE, fault.rule, elements, _without_signatures(context))
+    if _verify_or_none(proof) is None:
         return None
     for entry in proof.context:
         rest = tuple(other for other in proof.context if other.id != entry.id)
         smaller = Proof(proof.kind, proof.rule, proof.elements, rest)
-        if _needs_no_more(smaller):
+        if _is_sufficient(smaller):
             proof = smaller
     return proof if len(proof.context) <= PROOF_CONTEXT_MAX else None
 
 
-def _verified(proof: Proof) -> Verified | None:
+def _verify_or_none(proof: Proof) -> Verified | None:
     try:
         return verify_proof(proof)
     except RemoteError:
         return None
 
 
-def _needs_no_more(proof: Proof) -> bool:
+def _is_sufficient(proof: Proof) -> bool:
     try:
         check_context(proof)
         return is_trade_fault(proof)
@@ -702,10 +726,10 @@ def _needs_no_more(proof: Proof) -> bool:
 def stripped(entries: Iterable[Entry]) -> Element:
     """Return `entries` with every signature except the last replaced by `NO_SIGNATURE`."""
     *inner, last = entries
-    return (*_bare(inner), last)
+    return (*_without_signatures(inner), last)
 
 
-def _bare(entries: Iterable[Entry]) -> Element:
+def _without_signatures(entries: Iterable[Entry]) -> Element:
     return tuple(
         Entry(NO_SIGNATURE + entry.raw[SIGNATURE_BYTES:], entry.id, entry.body) for entry in entries
     )

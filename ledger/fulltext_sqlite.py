@@ -38,7 +38,7 @@ _WORD: Final = re.compile(r"[^\W_]+")
 _STEM_MIN: Final = 3
 
 
-def _storable(text: str) -> str:
+def _normalise(text: str) -> str:
     """Fold text for comparison, removing lone surrogates and NULs, which would truncate it."""
     return folded(text.replace("\0", " ").encode("utf-8", "ignore").decode())
 
@@ -49,8 +49,8 @@ def full_text_query(text: str) -> str | None:
     The last word matches as a prefix. Input beyond `TEXT_QUERY_MAX` characters or `TEXT_WORDS_MAX`
     words is ignored.
     """
-    typed = _storable(text[:TEXT_QUERY_MAX])
-    words = [word for word in typed.split() if any(letter.isalnum() for letter in word)]
+    normalised = _normalise(text[:TEXT_QUERY_MAX])
+    words = [word for word in normalised.split() if any(letter.isalnum() for letter in word)]
     if not words:
         return None
     # Quoting disables FTS5 syntax. "dot-4" becomes a phrase of two consecutive words.
@@ -64,13 +64,16 @@ def speaks_of(text: str, wanted: str) -> bool:
     A word is a sequence of letters and digits. Words of three or more characters also match if one
     is a prefix of the other, such as "apple" and "apples".
     """
-    said = _WORD.findall(folded(text))
-    return all(any(_is_alike(word, one) for one in said) for word in _WORD.findall(folded(wanted)))
+    text_words = _WORD.findall(folded(text))
+    return all(
+        any(_words_match(word, candidate) for candidate in text_words)
+        for word in _WORD.findall(folded(wanted))
+    )
 
 
-def _is_alike(one: str, other: str) -> bool:
-    short, long = sorted((one, other), key=len)
-    return one == other or (len(short) >= _STEM_MIN and long.startswith(short))
+def _words_match(first: str, second: str) -> bool:
+    short, long = sorted((first, second), key=len)
+    return first == second or (len(short) >= _STEM_MIN and long.startswith(short))
 
 
 _SERIAL_BITS: Final = 32
@@ -114,7 +117,7 @@ class TextIndex:
         try:
             self._open()
         except SqliteError:
-            self._anew()
+            self._recreate()
 
     def _open(self) -> None:
         self._db = schema.open_disposable(self._path)
@@ -129,7 +132,7 @@ class TextIndex:
         except BaseException:
             self._db.close()
             raise
-        self._numbers = {cell: number for number, cell in enumerate(self._cells)}
+        self._cell_numbers = {cell: number for number, cell in enumerate(self._cells)}
         (last,) = self._db.execute(
             f"SELECT ifnull(max(number & {_SERIAL_MASK}), 0) FROM lots"  # noqa: S608 - a constant
         ).fetchone()
@@ -159,28 +162,29 @@ class TextIndex:
     def clear(self) -> None:
         """Empty the index by deleting and recreating its file."""
         self.close()
-        self._anew()
+        self._recreate()
 
-    def _anew(self) -> None:
+    def _recreate(self) -> None:
         with faults(self._path):
-            for end in ("", "-wal", "-shm"):
-                self._path.with_name(self._path.name + end).unlink(missing_ok=True)
+            for suffix in ("", "-wal", "-shm"):
+                self._path.with_name(self._path.name + suffix).unlink(missing_ok=True)
             self._open()
 
     def put(self, lots: Iterable[LotText]) -> None:
         """Add listings to the index. Ids already indexed are skipped, as their text is immutable."""
         with faults(self._path), self._db:
-            fresh = {lot.id: lot for lot in lots}
-            held = self._held(list(fresh))
+            lots_by_id = {lot.id: lot for lot in lots}
+            indexed = self._row_numbers(list(lots_by_id))
             rows: list[tuple[int, LotText]] = []
-            for lot in fresh.values():
-                if lot.id not in held:
+            for lot in lots_by_id.values():
+                if lot.id not in indexed:
                     self._serial += 1
                     rows.append((self._number(lot.cell) << _SERIAL_BITS | self._serial, lot))
             # FTS5 buffers inserts only while the row ids are ascending.
             rows.sort(key=lambda row: row[0])
             self._db.executemany(
-                "INSERT INTO lots VALUES (?, ?, ?)", [(lot.id, at, lot.side) for at, lot in rows]
+                "INSERT INTO lots VALUES (?, ?, ?)",
+                [(lot.id, row_number, lot.side) for row_number, lot in rows],
             )
             for side, table in enumerate(_TABLES):
                 self._db.executemany(
@@ -189,13 +193,13 @@ class TextIndex:
                     " VALUES (?, ?, ?, ?, ?)",
                     [
                         (
-                            at,
-                            _storable(lot.name),
-                            _storable(lot.brand),
-                            _storable(lot.category),
-                            _storable(lot.text[:TEXT_INDEXED_MAX]),
+                            row_number,
+                            _normalise(lot.name),
+                            _normalise(lot.brand),
+                            _normalise(lot.category),
+                            _normalise(lot.text[:TEXT_INDEXED_MAX]),
                         )
-                        for at, lot in rows
+                        for row_number, lot in rows
                         if lot.side == side
                     ],
                 )
@@ -208,12 +212,12 @@ class TextIndex:
         """
         with faults(self._path):
             with self._db:
-                rows = sorted(self._held(ids).items(), key=lambda row: row[1])
+                rows = sorted(self._row_numbers(ids).items(), key=lambda row: row[1])
                 self._db.executemany("DELETE FROM lots WHERE id = ?", [(lot,) for lot, _ in rows])
                 for table in _TABLES:
                     self._db.executemany(
                         f"DELETE FROM {table} WHERE rowid = ?",  # noqa: S608 - constant table name
-                        [(at,) for _, at in rows],
+                        [(row_number,) for _, row_number in rows],
                     )
                 if wiped:
                     # FTS5 retains the words of deleted rows until it merges its segments.
@@ -223,17 +227,17 @@ class TextIndex:
             if wiped:
                 self._db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
 
-    def _held(self, ids: Sequence[bytes]) -> dict[bytes, int]:
-        find = self._db.execute
-        found = (
-            (lot, find("SELECT number FROM lots WHERE id = ?", (lot,)).fetchone()) for lot in ids
+    def _row_numbers(self, ids: Sequence[bytes]) -> dict[bytes, int]:
+        execute = self._db.execute
+        lookups = (
+            (lot, execute("SELECT number FROM lots WHERE id = ?", (lot,)).fetchone()) for lot in ids
         )
-        return {lot: row[0] for lot, row in found if row is not None}
+        return {lot: row[0] for lot, row in lookups if row is not None}
 
     def _number(self, cell: int) -> int:
-        number = self._numbers.get(cell)
+        number = self._cell_numbers.get(cell)
         if number is None:
-            number = self._numbers[cell] = len(self._cells)
+            number = self._cell_numbers[cell] = len(self._cells)
             self._cells.append(cell)
             self._db.execute("INSERT INTO cells VALUES (?, ?)", (number, cell))
         return number
@@ -258,8 +262,10 @@ class TextIndex:
             ).fetchall()
         is_cut = len(rows) > most
         rows = rows[:most]
-        cells = [self._cells[at >> _SERIAL_BITS] for at, _ in rows]
-        return Hits([at for at, _ in rows], cells, [score for _, score in rows], is_cut)
+        cells = [self._cells[row_number >> _SERIAL_BITS] for row_number, _ in rows]
+        return Hits(
+            [row_number for row_number, _ in rows], cells, [score for _, score in rows], is_cut
+        )
 
     def cells(self) -> Sequence[int]:
         """Return every cell that has or once had an indexed listing."""
@@ -267,7 +273,7 @@ class TextIndex:
 
     def find_at(self, side: int, typed: str, cell: int, most: int) -> list[int]:
         """Return the row numbers of up to `most` listings in `cell` that match all of `typed`."""
-        query, number = full_text_query(typed), self._numbers.get(cell)
+        query, number = full_text_query(typed), self._cell_numbers.get(cell)
         if query is None or number is None:
             return []
         first, table = number << _SERIAL_BITS, _TABLES[side]
@@ -278,17 +284,20 @@ class TextIndex:
                 " AND rowid BETWEEN ? AND ? LIMIT ?",
                 (query, first, first | _SERIAL_MASK, most),
             ).fetchall()
-        return [at for (at,) in rows]
+        return [row_number for (row_number,) in rows]
 
     def ids_of(self, numbers: Sequence[int]) -> dict[int, bytes]:
         """Map row numbers to listing ids, omitting rows that have been removed."""
         with faults(self._path):
-            ask = self._db.execute
-            found = (
-                (at, ask("SELECT id FROM lots WHERE number = ?", (at,)).fetchone())
-                for at in numbers
+            execute = self._db.execute
+            lookups = (
+                (
+                    row_number,
+                    execute("SELECT id FROM lots WHERE number = ?", (row_number,)).fetchone(),
+                )
+                for row_number in numbers
             )
-            return {at: row[0] for at, row in found if row is not None}
+            return {row_number: row[0] for row_number, row in lookups if row is not None}
 
     def close(self) -> None:
         """Close the database connection."""
