@@ -1,22 +1,21 @@
-"""From records to verdicts, and from verdicts to one batch that a store commits whole.
+"""Validate incoming records and collect the resulting changes in one atomic batch.
 
-`ingest` judges one entry against what is held. It asks in this order; the first that applies is
-the verdict:
+`ingest` checks one entry against the stored state. The first matching row gives the verdict:
 
-    another entry, or this one, is held at its seq     Fork, or Duplicate
-    its author is proven false, or its chain sealed    Frozen
+    an entry is already stored at its seq              Fork, or Duplicate
+    its author is frozen, or its device is revoked     Frozen
     it does not link to the head                       Missing
     it is dated before the head                        Breach
-    its stock does not follow from its lot so far      Breach
+    its stock does not follow from the offer's         Breach
     none of these                                      Append
 
-`admit` takes the records that a peer sent, checks shape, keys and signatures, and judges each
-against what is held and the records before it. It returns a `Batch`: nothing is written until a
-store commits that, in one transaction.
+`admit` takes the records that a peer sent, checks their format, keys and signatures, and validates
+each against the stored state and the preceding records. It returns a `Batch`. Nothing is written
+until a store commits the batch in one transaction.
 
-An entry is authentic if it, or one that follows it, carries a valid signature, since each names
-the one before by its hash. So of a run, the entries of one author that come linked and in a row,
-only the last signature is checked, and every run that is stored ends in one that was.
+Each entry contains the hash of its predecessor, so an entry is authentic if it or any later entry
+has a valid signature. A run is a sequence of consecutive, linked entries by one author. Only the
+last signature of a run is verified, and every stored run ends in a verified signature.
 """
 
 from __future__ import annotations
@@ -58,22 +57,24 @@ from passby.protocol.stock_accounting import (
 )
 
 SIGNATURES_SPREAD_MIN: Final = 16
-"""Signatures from which several cores check them sooner than one: a thread wakes within the time
-that one or two checks take."""
+"""Minimum number of signatures for which parallel verification is faster than serial.
 
-# What a store keeps of a lie: the accused entries, each with what vouches for it.
+Waking a thread takes about as long as verifying one or two signatures.
+"""
+
+# Evidence of misbehaviour: the accused entries, each with the entries that authenticate it.
 #
-# Relays can swap the signatures inside a run for garbage, which nobody has checked; such an entry
-# proves something only with the run that leads to a signature that holds.
+# A relaying peer can replace the unchecked signatures inside a run with garbage. Such an entry is
+# evidence only together with its successors up to a valid signature.
 
 
 def evidence_of_lie(held: View, accused: Element, verdict: Fork | Breach) -> Evidence:
-    """Return what shows the lie that a verdict found.
+    """Build the evidence for a fork or breach that `ingest` detected.
 
     Args:
-        held: the chain up to the lie.
-        accused: the lie, and what follows it up to a valid signature.
-        verdict: the one on the lie.
+        held: the chain's state before the offending entry.
+        accused: the offending entry and its successors up to a valid signature.
+        verdict: the verdict on the offending entry.
     """
     author, seq = accused[0].author, accused[0].seq
     match verdict:
@@ -85,13 +86,16 @@ def evidence_of_lie(held: View, accused: Element, verdict: Fork | Breach) -> Evi
             kind = EvidenceKind.TIME if isinstance(rule, ChainRule) else EvidenceKind.STOCK
         case _:
             assert_never(verdict)
-    # A seq that is no entry's, or a pruned one's, has nothing to show.
+    # A seq whose entry does not exist or was pruned yields an empty element.
     shown = tuple(element for element in elements if element)
     return Evidence(author, seq, kind, str(rule), (*shown, accused))
 
 
 def first_valid(run: Iterable[Record | None]) -> Element:
-    """Return the entries of `run` up to the first whose own signature is valid."""
+    """Return the entries of `run` up to and including the first with a valid signature.
+
+    If a None or the end of `run` comes first, return the entries up to that point.
+    """
     element: list[Entry] = []
     for record in run:
         if record is None:
@@ -103,17 +107,17 @@ def first_valid(run: Iterable[Record | None]) -> Element:
 
 
 def is_signed(record: Record) -> bool:
-    """Tell whether a record's own signature is its author's."""
+    """Return whether the record's entry has a valid signature from its author."""
     return verify(record.entry.author, record.entry.raw)
 
 
 def _up_to(held: View, seq: int, accused: Element) -> Element:
-    """Return the entry at `seq` of the chain that `accused` goes on, with what vouches for it."""
+    """Return the stored entry at `seq` with the successors needed to authenticate it."""
     element = _held_element(held, accused[0].author, seq)
     last = element[-1] if element else None
     if last is None or last.id != accused[0].body.prev or verify(last.author, last.raw):
         return element
-    # Up to the lie itself there is no valid signature: the one behind it vouches for all.
+    # No stored successor has a valid signature, so rely on the one that covers `accused`.
     return (*element, *accused)
 
 
@@ -122,27 +126,32 @@ def _held_element(held: View, author: bytes, seq: int) -> Element:
 
 
 Spread = Callable[[Callable[[Entry], bool], Sequence[Entry]], Iterable[bool]]
-"""Like `map`; it may do several at once."""
-# By name: a member of an enum is looked up for longer than a link is judged.
+"""A function like `map` that may verify the signatures of several entries in parallel."""
+# Module-level aliases for speed: looking up an enum member takes longer than checking a link.
 _OFFER: Final = EntryType.OFFER
 _STATEMENT: Final = EntryType.STATEMENT
 
 
 class SignatureCheck(Enum):
-    """Which signatures `admit` checks."""
+    """Selects which signatures `admit` verifies."""
 
     EACH = auto()
-    """Every one: records that came unasked, or by themselves. A bad one is rejected alone."""
+    """Verify every signature, for unsolicited or single records. Only bad records are rejected."""
     OWN = auto()
-    """None: records that this node has just signed."""
+    """Verify no signatures, for records that this node has just signed."""
     DONE = auto()
-    """None: gossip, whose judge has checked key and signature of each of these very records."""
+    """Verify no signatures, for gossip whose validator has already checked each key and signature.
+    """
     RUNS = auto()
-    """The last of every linked run: a sync frame. A bad one refuses the frame."""
+    """Verify the last signature of each run, for sync frames. A bad one rejects the whole frame."""
 
 
 def ingest(view: View, entry: Entry) -> Verdict:
-    """Judge an entry that has passed `check_form`; its signature is the caller's business."""
+    """Validate one entry against the ledger state in `view` and return the verdict.
+
+    Nothing is modified. The entry must have passed `check_form`, and the caller is responsible for
+    verifying its signature.
+    """
     body = entry.body
     author, seq = body.author, body.seq
     head = view.head(author)
@@ -150,7 +159,7 @@ def ingest(view: View, entry: Entry) -> Verdict:
     if seq < next_seq:
         return _judge_repeated(view, entry)
     frozen_from, standing = view.frozen_from(author), view.standing(author)
-    # Hardly any chain is stopped, and this is asked of every entry.
+    # Fast path: this runs for every entry, and almost no chain is frozen or revoked.
     if frozen_from is not None or standing is not FREE:
         stopped = _stopped(view, entry, head, frozen_from, standing)
         if stopped is not None:
@@ -174,9 +183,9 @@ def ingest(view: View, entry: Entry) -> Verdict:
 
 
 def _judge_repeated(view: View, entry: Entry) -> Duplicate | Fork:
-    """Judge an entry whose seq the chain has passed already."""
+    """Return the verdict on an entry whose seq is at or below the chain's head."""
     held = view.record_at(entry.author, entry.seq)
-    # Pruned history is held no longer and cannot be told from this entry.
+    # A pruned entry cannot be compared, so its replacement counts as a duplicate.
     if held is None or held.entry.id == entry.id or _was_given_up(view, entry):
         return Duplicate()
     return Fork(entry.author, entry.seq, held.entry.id, entry.id)
@@ -185,10 +194,10 @@ def _judge_repeated(view: View, entry: Entry) -> Duplicate | Fork:
 def _stopped(
     view: View, entry: Entry, head: Head | None, frozen_from: int | None, standing: ChainStanding
 ) -> Frozen | None:
-    """Return from where on nothing of a chain is appended, or None where this entry still may be.
+    """Return Frozen if a freeze, revocation or fork resolution bars the entry, otherwise None.
 
-    Others must not lose by it: what ends a trade goes on behind a lie, and what binds the author
-    to somebody else goes on above a seal.
+    Two exceptions protect trading partners: a frozen author may still finish open trades, and a
+    revoked entry is accepted if another person relies on it.
     """
     author, seq = entry.author, entry.seq
     if frozen_from is not None and seq >= frozen_from:
@@ -204,15 +213,15 @@ def _stopped(
     ):
         return Frozen(author, seal.seq + 1)
     if heal is not None and seq == heal.seq and entry.id != heal.id:
-        # It begins the branch that the heal gave up, and neither branch is held here.
+        # The entry starts the abandoned branch, and neither branch is stored yet.
         return Frozen(author, seq)
     return None
 
 
 def _was_given_up(view: View, entry: Entry) -> bool:
-    """Tell whether an entry at a place already taken is of the branch that a heal abandoned."""
+    """Return whether an entry at an occupied seq is on a branch abandoned by a fork resolution."""
     heal = view.standing(entry.author).heal
-    # What binds others voids the heal, so it is a fork like any other.
+    # A trade entry on the abandoned branch voids the resolution, so it is an ordinary fork.
     if heal is None or entry.seq < heal.seq or entry.body.type in TRADE_TYPES:
         return False
     if entry.seq == heal.seq:
@@ -224,21 +233,22 @@ def _was_given_up(view: View, entry: Entry) -> bool:
 def admit(
     view: View, records: Sequence[Record], check: SignatureCheck, spread: Spread | None = None
 ) -> Batch:
-    """Judge `records`, in order, each against what is held and those before it.
+    """Validate records in order and return the batch of changes to commit.
 
-    The codec has read each record: fields are in their bounds and payloads fit their hashes; a
-    record without a payload is taken as it is.
+    Each record is checked against `view` and the records before it. The records must come from the
+    codec, which ensures that fields are within bounds and that payloads match their hashes. A
+    record without its payload is accepted.
 
     Args:
-        view: what is held.
-        records: of any authors.
-        check: which signatures to check.
-        spread: checks many signatures, before the first record is judged; without it, or where
-            they are few, each is checked in its record's turn. What comes out is the same.
+        view: the current ledger state. It is not modified.
+        records: the records to validate, by any authors.
+        check: which signatures to verify.
+        spread: verifies signatures in parallel before the first record is validated. If it is None
+            or there are few signatures, each is verified when its record is reached. The result is
+            the same.
 
     Raises:
-        RemoteError: under RUNS, for any record that no honest peer sends. Nothing in the view
-            has changed then.
+        RemoteError: with `SignatureCheck.RUNS`, a record is one that no honest peer would send.
     """
     batch = Batch()
     overlay = Overlay(view)
@@ -269,7 +279,7 @@ def admit(
 
 
 def runs(records: Sequence[Record]) -> Iterable[Sequence[Record]]:
-    """Cut `records` where author, seq or link break, and after RUN_MAX in a row."""
+    """Split `records` into runs of up to `RUN_MAX` consecutive, linked entries by one author."""
     start = 0
     for at in range(1, len(records)):
         entry, before = records[at].entry, records[at - 1].entry
@@ -287,10 +297,10 @@ def runs(records: Sequence[Record]) -> Iterable[Sequence[Record]]:
 
 
 def accuse(view: View, evidence: Evidence) -> Batch:
-    """Return what there is to store of a proof that has been verified: the evidence, or nothing.
+    """Return a batch that stores verified evidence, or an empty batch if it is not needed.
 
-    Nothing of an author of whom nothing is held; of one that is proven false from as early on
-    already; or of a fork that its root healed, as far as the proof shows nothing beside it.
+    The evidence is not needed if the author's chain is not stored, if the author is already frozen
+    from the same or an earlier seq, or if it shows only a fork that the author has resolved.
     """
     author = evidence.author
     frozen = view.frozen_from(author)
@@ -303,14 +313,14 @@ def accuse(view: View, evidence: Evidence) -> Batch:
 
 
 def _outlives(view: View, heal: ForkResolution, evidence: Evidence) -> bool:
-    """Tell whether evidence shows more than that two branches were begun of which one was kept."""
+    """Return whether the evidence shows more than the fork that `heal` resolved."""
     if survives(proof_in(evidence), heal.seq, heal.id):
         return True
     for element in evidence.elements:
         entry = element[0]
         held = view.record_at(entry.author, entry.seq)
         if held and held.entry.id != entry.id and not _was_given_up(view, entry):
-            # It binds somebody, which voids the heal, or goes on from the branch that was kept.
+            # The entry is a trade entry, which voids the resolution, or it forks the kept branch.
             return True
     return False
 
@@ -318,13 +328,16 @@ def _outlives(view: View, heal: ForkResolution, evidence: Evidence) -> bool:
 def _check_ahead(
     view: View, entries: Sequence[Entry], spread: Spread | None
 ) -> Mapping[bytes, bool]:
-    """Return by `Entry.raw` whether signatures hold, of what is beyond its author's head."""
+    """Verify the signatures of new entries in parallel, and return the results by `Entry.raw`.
+
+    Returns an empty mapping if `spread` is None or there are too few new entries.
+    """
     if spread is None or len(entries) < SIGNATURES_SPREAD_MIN:
         return {}
     news: list[Entry] = []
     for entry in entries:
         head = view.head(entry.body.author)
-        # What is held already is a copy in most cases, and costs no check.
+        # An entry at or below the head is usually a duplicate, which needs no verification.
         if head is None or entry.body.seq > head.seq:
             news.append(entry)
     if len(news) < SIGNATURES_SPREAD_MIN:
@@ -339,13 +352,16 @@ def _holds_signature(entry: Entry) -> bool:
 def _admit_one(
     overlay: Overlay, record: Record, batch: Batch, known: Mapping[bytes, bool] | None
 ) -> Outcome:
-    """Judge one record; `known` is what `_check_ahead` found, None if it needs no check."""
+    """Validate one record and apply its verdict to `overlay` and `batch`.
+
+    `known` has the results of `_check_ahead`, or is None to skip signature verification.
+    """
     entry = record.entry
     try:
         check_form(entry.body)
         verdict = ingest(overlay, entry)
-        # A copy of what is held costs no signature check, and whose chain goes on has a key
-        # that was checked when it began.
+        # A duplicate needs no signature check. The key of an existing chain was validated with its
+        # first entry.
         if known is not None and not isinstance(verdict, Duplicate):
             if not isinstance(verdict, Append) or entry.seq == 1:
                 _check_key(overlay, entry)
@@ -360,7 +376,7 @@ def _admit_one(
 def _admit_run(
     overlay: Overlay, run: Sequence[Record], batch: Batch, known: Mapping[bytes, bool]
 ) -> None:
-    """Judge linked records of one author; the last signature stands for all."""
+    """Validate a run of linked records by one author, verifying only the last signature."""
     first, last = run[0].entry, run[-1].entry
     for record in run:
         check_form(record.entry.body)
@@ -380,7 +396,7 @@ def _admit_run(
             outcomes.append(_carry_out(overlay, run, at, verdict, batch))
     if not appended:
         return
-    # A run that was cut short still ends, in the store, in a signature that was checked.
+    # Even if only part of the run is stored, that part must end in a verified signature.
     if appended[-1] is not run[-1] and not is_signed(appended[-1]):
         raise _UnvouchedError
     final = len(appended) - 1
@@ -388,15 +404,16 @@ def _admit_run(
 
 
 class _UnvouchedError(Exception):
-    """A run was cut short behind a record whose own signature is garbage."""
+    """A run was accepted only in part, and that part ends in an invalid signature."""
 
 
 def _admit_vouched(overlay: Overlay, run: Sequence[Record], batch: Batch) -> None:
-    """Judge a run like `_admit_run`, and keep of it what ends in a valid signature.
+    """Validate a run like `_admit_run`, but store only the part that ends in a valid signature.
 
-    A relay can swap the signatures inside a run. Where the run then proves its author false, the
-    proof must not be lost with them: its elements are led to the signature at the run's end,
-    while of the entries before the lie those are stored that a signature of their own vouches for.
+    A relaying peer can garble the signatures inside a run. If such a run proves misbehaviour, the
+    proof must not be lost, so its elements extend to the signature at the end of the run. The
+    entries before the offending one are stored up to the last that has a valid signature of its
+    own.
     """
     trial, judged = Overlay(overlay), Batch()
     try:
@@ -404,7 +421,7 @@ def _admit_vouched(overlay: Overlay, run: Sequence[Record], batch: Batch) -> Non
     except _UnvouchedError:
         appends = [at for at, outcome in enumerate(judged.outcomes) if isinstance(outcome, Append)]
         first, cut = appends[0], appends[-1] + 1
-        # All before `cut` links on; what a signature vouches for ends before `good`.
+        # `run[:cut]` links to the chain, but only `run[:good]` ends in a valid signature.
         good = next((at for at in range(cut, first, -1) if is_signed(run[at - 1])), first)
         refused, evidence = judged.outcomes[cut:], judged.evidence
         trial, judged = Overlay(overlay), Batch()
@@ -426,7 +443,7 @@ def _admit_vouched(overlay: Overlay, run: Sequence[Record], batch: Batch) -> Non
 def _carry_out(
     overlay: Overlay, run: Sequence[Record], at: int, verdict: Verdict, batch: Batch
 ) -> Verdict:
-    """Let the verdict on `run[at]` have its effect, but for appending it to the batch."""
+    """Apply the verdict on `run[at]`, except for adding the record to `batch.appended`."""
     record = run[at]
     match verdict:
         case Append():
@@ -437,7 +454,7 @@ def _carry_out(
                 held is not None
                 and held.payload is None
                 and record.payload is not None
-                # An entry of a branch that was given up is no second copy of this one.
+                # An entry of an abandoned branch counts as a duplicate, but is a different entry.
                 and held.entry.id == record.entry.id
             ):
                 batch.payloads.append(record)
@@ -446,7 +463,7 @@ def _carry_out(
         case Fork() | Breach():
             seq = record.entry.seq
             frozen = overlay.frozen_from(record.entry.author)
-            # One proof for each author is enough, but an earlier one frees fewer entries.
+            # One proof per author is enough, but prefer a proof that freezes from an earlier seq.
             if frozen is None or seq < frozen:
                 evidence = evidence_of_lie(overlay, first_valid(run[at:]), verdict)
                 batch.evidence.append(evidence)
@@ -465,7 +482,7 @@ def _append(overlay: Overlay, record: Record, verdict: Append, batch: Batch) -> 
 
 
 def append_signed(overlay: Overlay, record: Record, verdict: Append, batch: Batch) -> None:
-    """Put a record that this node has just signed and judged into the batch."""
+    """Add a record that this node has just signed and validated to the overlay and the batch."""
     _append(overlay, record, verdict, batch)
     batch.appended.append(Appended(record, checked=True))
     batch.outcomes.append(verdict)

@@ -1,10 +1,11 @@
-"""One thing, one holder: what an offer claims to be, and which of two such claims stands.
+"""Detect offers that claim to be the same item, and decide which claim is stronger.
 
-A code can be copied and a file passed around, but a hand-over cannot: so the way that a thing came
-decides. No claim is proven false by this. It only tells a buyer that both cannot be right.
+A printed code or an exported file can be copied, but a handover cannot, so an item's provenance
+decides. The result does not prove either claim false. It only warns a buyer that both cannot be
+true.
 
-Keys cost nothing, so anybody can stage a hand-over or be a maker. Therefore whether a claim stands
-depends on what it shows itself: what others make up does not take that away.
+Keys are free, so anyone can stage a handover or pose as a maker. Whether a claim stands therefore
+depends on its own evidence, and fabricated rival claims do not take that away.
 """
 
 from __future__ import annotations
@@ -18,17 +19,20 @@ from passby.protocol.product_description import MINT_BYTES, Product, read_short_
 
 
 class Claim(NamedTuple):
-    """What a checked history says of which thing it is, and of how that came.
+    """The identity and provenance of an item, according to its verified history.
 
     Attributes:
-        thing, head, root: ids of the thing, of its last event, and of its first.
-        first_owner: with whom its title begins.
-        left: the heads at which former owners have handed it on.
-        product: what it is said to be.
-        numbered: mint and serial number, as its maker has signed them; None if none has.
-        copy_of: see `copy_of`.
-        is_from_maker: hand-overs lead back to the maker who has signed its serial number, and it
-            left there with that number.
+        thing: the item id.
+        head: the id of the latest event.
+        root: the id of the first event.
+        first_owner: the author key of the first owner.
+        left: the ids of the events after which previous owners handed the item on.
+        product: the item's description, if it has one.
+        numbered: (maker key and mint id prefix, serial number) if the maker signed the serial
+            number, otherwise None.
+        copy_of: the id of the original item if the history was imported from a file. See `copy_of`.
+        is_from_maker: whether the handovers lead back to the maker who signed the serial number,
+            and the item left the maker with that number.
     """
 
     thing: bytes
@@ -43,9 +47,9 @@ class Claim(NamedTuple):
 
 
 def left_its_maker(steps: Sequence[LifeStep], first_owner: bytes | None) -> bool:
-    """Tell whether a thing's title begins with its maker, who gave it the number that it has now.
+    """Return whether the first owner is the item's maker and gave it its current serial number.
 
-    Who has bought one jar can describe it anew, with the code of another.
+    Without this check, the buyer of one jar could describe it again with the code of another.
     """
     given = now = None
     has_left = False
@@ -58,12 +62,15 @@ def left_its_maker(steps: Sequence[LifeStep], first_owner: bytes | None) -> bool
 
 
 def copy_of(steps: Sequence[LifeStep]) -> bytes | None:
-    """Return the thing whose life was read from a file, zeros if it has no id; else None."""
+    """Return the id of the item that this history was imported from, or None if not imported.
+
+    The id is all zeros if the item in the imported file had none.
+    """
     return next(iter(steps[0].event.refs), None)
 
 
 def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
-    """Return what a history claims."""
+    """Extract the item's identity and provenance from a history that has passed `check`."""
     life, numbered = checked.life, None
     if checked.serial_is_true and (product := life.product):
         mint = product.minted.mint if product.minted else read_short_code(product.code or b"")[0]
@@ -84,9 +91,9 @@ def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
 
 
 def are_rivals(one: Claim, other: Claim) -> bool:
-    """Tell whether two claims of different people are to the same thing."""
+    """Return whether two claims by different people are claims to the same item."""
     if (one.root, one.first_owner) == (other.root, other.first_owner):
-        return one.thing == other.thing  # else they are two parts of it
+        return one.thing == other.thing  # different ids are separate portions of one item
     if one.root == other.root or one.copy_of == other.thing or other.copy_of == one.thing:
         return True
     if one.numbered and other.numbered:
@@ -109,12 +116,12 @@ def _have_one_number(one: Product, other: Product) -> bool:
 
 
 def stands_against(one: Claim, rival: Claim) -> bool:
-    """Tell whether a claim shows how the thing came, so that its rival does not mark it."""
+    """Return whether a claim's provenance is strong enough that `rival` does not flag it."""
     if (one.root, one.first_owner) == (rival.root, rival.first_owner):
-        return rival.left < one.left  # who had it before, whatever they have written since
+        return rival.left < one.left  # the later owner wins, whatever the earlier one wrote since
     if rival.copy_of == one.thing or one.copy_of == rival.thing:
         return rival.copy_of == one.thing
     if one.numbered:
-        # Only the way from the maker counts, unless that has given out the number twice.
+        # Only provenance from the maker counts, unless the maker issued the number twice.
         return one.is_from_maker and not (rival.is_from_maker and rival.numbered == one.numbered)
     return bool(one.left) and (one.copy_of is None or rival.copy_of is not None)

@@ -1,9 +1,13 @@
-"""The lives of own things on disk, in a file beside the ledger. Usable by one thread at a time.
+"""Storage of the histories ("lives") of the user's items, in a database next to the ledger.
 
-lives   what each amounts to, the owner's notes, and by what a second import finds it
-steps   their events, in order
-erased  the hand-overs that had brought what the person has erased
-shown   the entries that bear out how a thing came to this home
+Only one thread may use a store at a time. The tables are:
+
+    lives     each item's current state, the owner's notes, and the key by which a re-import finds
+    it
+    steps     each item's events, in order
+    erased    the handovers that delivered items which the user has since erased
+    shown     the ledger entries that prove how the user acquired an item
+    openings  the device certificates needed to verify those entries
 """
 
 from __future__ import annotations
@@ -39,7 +43,10 @@ _TABLES: Final = (
 _ERASED: Final = (
     "CREATE TABLE IF NOT EXISTS erased (came_by BLOB PRIMARY KEY) STRICT, WITHOUT ROWID"
 )
-"""The hand-overs whose things the person has erased: trades are looked at again at every start."""
+"""Creates the table of handovers whose items the user has erased.
+
+Trades are re-examined at every start, which would otherwise bring those items back.
+"""
 _FORGETTING: Final = (
     "DELETE FROM steps WHERE life = ?",
     "DELETE FROM shown WHERE life = ?",
@@ -49,18 +56,18 @@ _FORGETTING: Final = (
 
 
 class KeptLife(msgspec.Struct, frozen=True):
-    """A life that is kept: its number here, what it amounts to, and the owner's notes."""
+    """A stored item: its row number, its current state (`life`) and the owner's notes."""
 
     number: int
     life: Life
     notes: bytes
     source: str
     published: bytes
-    """The own entry that has named its head last; empty for none."""
+    """Id of the user's latest entry that published the item's head, or empty if there is none."""
 
 
 class WholeLife(NamedTuple):
-    """The events of a life, and what bears out how the thing came; see `LifeChange`."""
+    """An item's events and the evidence of how the user acquired it. See `LifeChange`."""
 
     steps: Sequence[LifeStep]
     shown: Sequence[Entry]
@@ -68,15 +75,16 @@ class WholeLife(NamedTuple):
 
 
 class LifeChange(msgspec.Struct, frozen=True, kw_only=True):
-    """What is written of one life; all changes of a call are written together or not at all.
+    """A change to one item's history. `LifeStore.write` applies a list of changes atomically.
 
     Attributes:
-        number: of the life; 0 begins one.
-        life: what it amounts to now.
-        steps: new events, behind those that are there.
-        notes, source, published: as kept; None leaves them.
-        shown, openings: for a new life, the entries that bear out how it came, and the openings of
-            `ledger.thing_history`.
+        number: the item's row number, or 0 to create a new item.
+        life: the item's state after the change.
+        steps: the events to append.
+        notes, source, published: new values for the fields of `KeptLife`. None leaves a field
+        unchanged.
+        shown, openings: for a new item, the entries that prove its provenance and the certificate
+        openings for them (see `ledger.item_provenance`).
     """
 
     number: int = 0
@@ -95,7 +103,7 @@ _decode: Final = msgspec.msgpack.Decoder(Life).decode
 
 @contextmanager
 def _reading(path: Path) -> Iterator[None]:
-    """Say that the file is damaged where what stands in it is not what was written."""
+    """Convert decoding errors and SQLite errors into errors that report a damaged file."""
     with faults(path):
         try:
             yield
@@ -104,11 +112,11 @@ def _reading(path: Path) -> Iterator[None]:
 
 
 class LifeStore:
-    """Lives in a database of their own.
+    """SQLite database of the user's item histories.
 
     Args:
-        path: the file; None keeps them in memory.
-        is_read: nothing is written, and the file is there. Others may write it meanwhile.
+        path: the database file, or None for an in-memory database.
+        is_read: open an existing file read-only. Another connection may write to it meanwhile.
     """
 
     def __init__(self, path: Path | None, *, is_read: bool = False) -> None:
@@ -122,7 +130,7 @@ class LifeStore:
         self._db.close()
 
     def every(self) -> Iterator[KeptLife]:
-        """Yield all lives, the oldest first."""
+        """Yield all stored items, oldest first."""
         with _reading(self._path):
             for number, life, *kept in self._db.execute(
                 "SELECT number, life, notes, source, published FROM lives ORDER BY number"
@@ -130,40 +138,43 @@ class LifeStore:
                 yield KeptLife(number, _decode(life), *kept)
 
     def steps(self, number: int) -> list[LifeStep]:
-        """Return the events of a life, in order."""
+        """Return the events of the item with this row number, in order."""
         with _reading(self._path):
             rows = self._db.execute(
                 "SELECT step FROM steps WHERE life = ? ORDER BY place", [number]
             )
             data = b"".join(step for (step,) in rows)
-            # A neighbour's bound is not one for what stands here: who gets a thing adds to it.
+            # The limit for peers' histories does not apply, as each new owner appends events.
             return read_steps(data, len(data))
 
     def length(self, number: int) -> int:
-        """Return how many events a life has."""
+        """Return the number of events in an item's history."""
         with faults(self._path):
             found = self._db.execute("SELECT count(*) FROM steps WHERE life = ?", [number])
             return int(found.fetchone()[0])
 
     def erased(self) -> set[bytes]:
-        """Return the hand-overs that have brought what was erased since."""
+        """Return the ids of the handovers that delivered items which the user has since erased."""
         with faults(self._path):
             if not self._db.execute("SELECT 1 FROM sqlite_schema WHERE name = 'erased'").fetchone():
                 return set()
             return {came_by for (came_by,) in self._db.execute("SELECT came_by FROM erased")}
 
     def with_event(self, event: bytes) -> list[int]:
-        """Return the lives in which an event stands, the oldest first: those that part after it."""
+        """Return the row numbers of the items whose history contains an event, oldest first.
+
+        There are several if the item was split after that event.
+        """
         with _reading(self._path):
             rows = self._db.execute("SELECT life FROM steps WHERE id = ? ORDER BY life", [event])
             return [number for (number,) in rows]
 
     def readable(self) -> Iterator[tuple[KeptLife, WholeLife]]:
-        """Yield what can still be read of a damaged file, life by life, the oldest first."""
+        """Yield each item that can still be read from a damaged file, oldest first."""
         numbers: list[int] = []
         with suppress(DamagedError), _reading(self._path):
             for (number,) in self._db.execute("SELECT number FROM lives ORDER BY number"):
-                numbers.append(number)  # those before the damage count
+                numbers.append(number)  # keeps the rows read before an error
         for number in numbers:
             with suppress(DamagedError):
                 whole = self.whole(number)
@@ -175,7 +186,7 @@ class LifeStore:
                 yield KeptLife(number, life, *kept), whole
 
     def structure(self) -> str:
-        """Return what SQLite finds wrong with the file; "ok" if nothing."""
+        """Run SQLite's quick check and return the first problem, or "ok" if there is none."""
         with faults(self._path):
             return str(self._db.execute("PRAGMA quick_check(1)").fetchone()[0])
 
@@ -189,7 +200,7 @@ class LifeStore:
             return WholeLife(self.steps(number), entries, [opening for (opening,) in rows])
 
     def write(self, changes: Iterable[LifeChange]) -> list[int]:
-        """Write changes; return the numbers of their lives. They are on disk when this returns."""
+        """Apply changes atomically and return their items' row numbers. Durable on return."""
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
@@ -234,7 +245,7 @@ class LifeStore:
         return int(number)
 
     def take_back(self, number: int, life: Life) -> None:
-        """Erase the last event of a life, which amounts to `life` without it."""
+        """Delete an item's last event and set its state to `life`, the state without that event."""
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
@@ -252,11 +263,11 @@ class LifeStore:
                 raise
 
     def forget(self, numbers: Iterable[int], came_by: Iterable[bytes] = ()) -> None:
-        """Erase lives, with their events and notes.
+        """Erase items with their events and notes.
 
         Args:
-            numbers: theirs.
-            came_by: the hand-overs that had brought them, which are remembered.
+            numbers: the row numbers of the items.
+            came_by: the ids of the handovers that delivered them, to be returned by `erased`.
         """
         rows = [(number,) for number in numbers]
         with faults(self._path):
@@ -274,17 +285,17 @@ class LifeStore:
                 raise
 
 
-# The lives of own things as bytes, for a backup. What they amount to is made again from them.
+# The backup format of item histories. Each item's state is recomputed from its events on restore.
 #
 #     copy = (uvarint n ‖ life[n]) × 0 ...
 #     life = msgpack [steps b, notes b, source text, published b, records b, openings b]
 #
-# Records and openings are as in `ledger.thing_history`. Lists of entries and of openings, with up
-# to 512 members each, are read as well.
+# Records and openings are encoded as in `ledger.item_provenance`. The reader also accepts lists of
+# entries and of openings, with up to 512 members each.
 
 
 def copy_lives(lives: Iterable[tuple[KeptLife, WholeLife]]) -> bytes:
-    """Return lives as they stand in a backup."""
+    """Serialise item histories for a backup."""
     return b"".join(_copied(kept, whole) for kept, whole in lives)
 
 
@@ -303,7 +314,7 @@ def _copied(kept: KeptLife, whole: WholeLife) -> bytes:
 
 
 def read_copied(data: bytes) -> Iterator[LifeChange]:
-    """Yield the lives of a copy, each to be written anew."""
+    """Parse item histories from a backup, yielding for each a change that creates the item."""
     at = 0
     while at < len(data):
         length, at = read_uvarint(data, at, len(data))

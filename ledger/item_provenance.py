@@ -1,12 +1,15 @@
-"""The history of a thing as it travels: to who looks at its offer, and with it to who gets it.
+"""Item provenance: serial numbers, ownership tracing and the exchange format of item histories.
+
+A history is sent to anyone who views the item's offer, and passes to the buyer with the item.
 
     history = "passby thing 1" 0A ‖ uvarint n ‖ steps[n] ‖ uvarint m ‖ openings[m] ‖ record × 1 ...
     opening = uvarint k ‖ (salt b16 ‖ certificate)[k]
 
-The steps are those of `protocol.life`. An opening shows whose device one is that has signed a
-genesis among the records: where another device of the person goes on. Of the records, without
-payloads, the first is the entry in which the last owner names the thing, the others show how it
-came from owner to owner. `check` holds all of it together, whoever gives it.
+The steps are the events defined in `protocol.item_events`. The records have no payloads. The first
+record is the current owner's item entry (type THING), and the others prove each change of owner. An
+opening reveals the owner of a device whose genesis is among the records, which is needed when
+another device of the same person continues the history. `check` verifies a whole history without
+trusting its sender.
 """
 
 from __future__ import annotations
@@ -37,22 +40,21 @@ from passby.protocol.payloads import Genesis, decode_payload
 from passby.protocol.product_description import Product, read_short_code
 from passby.protocol.trade_parties import uint_fact
 
-# Many things made at once: one entry for all of their serial numbers, and a proof for each.
+# Serial numbers: one entry commits to a whole batch, and each item has an inclusion proof.
 #
 #    leaf n = SHA-256(00 ‖ msgpack [gtin text | nil, batch text | nil, serial text])
 #    root   = the RFC 6962 tree over the leaves, which an entry of type MINT publishes with its size
 #
-# Whoever holds the entry checks one serial by itself, without the list: that stays with the
-# maker.
+# Anyone who has the entry can verify a single serial number. The full list stays with the maker.
 
 
 def serial_leaf(gtin: str | None, batch: str | None, serial: str) -> bytes:
-    """Return the leaf of one serial number."""
+    """Return the Merkle leaf hash of a serial number."""
     return sha256(b"\x00" + encode([gtin, batch, serial])).digest()
 
 
 class SerialTree:
-    """The tree over serial numbers, kept whole: 100,000 take 6 MB."""
+    """An in-memory Merkle tree of a batch of serial numbers. 100,000 leaves take 6 MB."""
 
     def __init__(self, leaves: Sequence[bytes]) -> None:
         if not leaves:
@@ -62,16 +64,16 @@ class SerialTree:
             above = [
                 node_hash(left, right) for left, right in zip(below[::2], below[1::2], strict=False)
             ]
-            # One without a neighbour goes up as it is (RFC 6962, section 2.1).
+            # An unpaired node moves up unchanged (RFC 6962, section 2.1).
             self._levels.append(above + below[len(above) * 2 :])
 
     @property
     def root(self) -> bytes:
-        """What the maker publishes."""
+        """The Merkle root, which the maker publishes in a mint entry."""
         return self._levels[-1][0]
 
     def path(self, index: int) -> tuple[bytes, ...]:
-        """Return the hashes that lead from a leaf to the root (RFC 9162, section 2.1.3)."""
+        """Return the inclusion proof for the leaf at `index` (RFC 9162, section 2.1.3)."""
         found = []
         for level in self._levels[:-1]:
             beside = index ^ 1
@@ -82,11 +84,11 @@ class SerialTree:
 
 
 def is_minted(product: Product, mint: Entry) -> bool:
-    """Tell whether a maker has given out the serial number of a product, by the mint it names."""
+    """Return whether the product's inclusion proof shows that `mint` issued its serial number."""
     minted = product.minted
     if minted is None or product.serial is None or mint.body.type != EntryType.MINT:
         return False
-    # Else anybody could give out a name as that of the maker of what they have minted themselves.
+    # Otherwise anyone could mint serial numbers and attribute them to another maker.
     if product.maker not in (None, mint.author):
         return False
     root, count = mint.body.facts
@@ -96,27 +98,27 @@ def is_minted(product: Product, mint: Entry) -> bool:
     return is_included(leaf, minted.index, count, minted.path, root)
 
 
-# Whose a thing is: followed back from owner to owner by entries that anybody can check.
+# Ownership is traced back from owner to owner through entries that anyone can verify.
 #
-#     THING     its owner says: this thing, this head of its life, so much of it; and names how it
-#               came: nothing (it was there), a mint of the owner's (it was made), or the hand-over
-#     OFFER     names the THING that it is about
-#     HANDOVER  of that offer, with the secret that only its receiver could tell
-#     THING     of the receiver, who names that hand-over; and so on
+#     THING     the owner states the item id, the head of its history and the quantity, and refers
+#     to the origin: none (already owned), the owner's mint (made), or a handover
+#     OFFER     refers to the THING entry of the offered item
+#     HANDOVER  of that offer, with the secret that only the receiver could reveal
+#     THING     by the receiver, referring to that handover, and so on
 #
-# So title moves with the trade, without a step of its own. What an owner cannot have done
-# honestly is a lie that the few entries named prove.
+# Ownership therefore transfers with the trade and needs no extra step. A false ownership claim can
+# be proven from a few of these entries.
 
 _HANDOVERS_MAX = 8
-"""Hand-overs by which a thing came to its taker: every lot of a propose can be a carrier."""
+"""Maximum number of handovers followed within one trade. Each of its offers can be a carrier."""
 
 
 class Ownership(NamedTuple):
-    """One owner's time with a thing, or with the larger one that it was part of.
+    """One period of ownership of an item, or of the larger item that it was split from.
 
     Attributes:
-        thing: the entry in which the owner names it.
-        came_by: the hand-over that brought it; None where it was made or already there.
+        thing: the owner's item entry.
+        came_by: the handover that delivered the item, or None if the owner made or already had it.
     """
 
     thing: Entry
@@ -124,12 +126,13 @@ class Ownership(NamedTuple):
 
 
 class TitleLie(NamedTuple):
-    """What an owner cannot have said honestly.
+    """A false ownership claim and the entries that prove it.
 
     Attributes:
-        accused: whose entries say it; two where only one of them can be right.
-        rule: what is wrong.
-        evidence: ids of the entries that prove it.
+        accused: the authors of the claim. There are several if the evidence does not single one
+            out.
+        rule: a description of the violation.
+        evidence: the ids of the entries that prove it.
     """
 
     accused: tuple[bytes, ...]
@@ -138,12 +141,12 @@ class TitleLie(NamedTuple):
 
 
 class Shown:
-    """Entries at hand, found by id and by place. All signatures are checked by who gives them.
+    """A set of evidence entries, indexed by id and by (author, seq).
 
     Args:
-        entries: in any order.
-        person_of: tells whose device an author is: what one device of a person was handed, another
-            may hand on.
+        entries: the entries, in any order. The caller must have verified their signatures.
+        person_of: returns the owner of a device key. An item received by one device may be handed
+            on by another device of the same person.
     """
 
     def __init__(
@@ -157,37 +160,37 @@ class Shown:
         return author == other or self.person_of(author) == self.person_of(other)
 
     def get(self, entry: bytes, kind: EntryType) -> Entry | None:
-        """Return an entry of a type; None if it is not shown, or of another."""
+        """Return the entry with this id, or None if it is absent or not of type `kind`."""
         found = self.by_id.get(entry)
         return found if found is not None and found.body.type == kind else None
 
     def offer_of(self, handover: Entry) -> Entry | None:
-        """Return the offer whose goods a giver handed over; None for a return, or if not shown."""
+        """Return the offer that a handover delivers from, or None if absent or for a return."""
         stock = handover.body.stock
         found = self._by_place.get((handover.author, stock[0])) if stock else None
         return found if found is not None and found.body.type == EntryType.OFFER else None
 
     def thing_in(self, offer: Entry) -> Entry | None:
-        """Return the entry about a thing that an offer names."""
+        """Return the item entry that an offer refers to, or None if it has none or it is absent."""
         return self.get(offer.body.refs[0], EntryType.THING) if offer.body.refs else None
 
 
 def thing_id(thing: Entry) -> bytes:
-    """Return which thing an entry is about."""
+    """Return the item id stated in an item entry."""
     found = thing.body.facts[0]
     assert isinstance(found, bytes)
     return found
 
 
 def thing_head(thing: Entry) -> bytes:
-    """Return the head of its life that an entry publishes."""
+    """Return the id of the item's latest event, as published in an item entry."""
     found = thing.body.facts[1]
     assert isinstance(found, bytes)
     return found
 
 
 def thing_amount(thing: Entry) -> int:
-    """Return how much of it there was."""
+    """Return the quantity stated in an item entry."""
     found = thing.body.facts[2]
     return found if isinstance(found, int) else 0
 
@@ -198,13 +201,17 @@ def trace(
     person_of: Callable[[bytes], bytes] = bytes,
     heads: Container[bytes] = (),
 ) -> list[Ownership]:
-    """Return who had a thing, back to its beginning, the last owner first.
+    """Trace an item's ownership back to its first owner. The current owner comes first.
 
     Args:
-        thing: an entry of type THING.
-        entries: what is shown with it, each signature checked.
-        person_of: tells whose device an author is.
-        heads: ids of the events of its life, which tell it from others that came with it.
+        thing: the current owner's item entry (type THING).
+        entries: the supporting entries, with their signatures already verified.
+        person_of: returns the owner of a device key.
+        heads: the ids of the item's events, to distinguish it from other items in the same
+            delivery.
+
+    Raises:
+        RemoteError: evidence is missing or inconsistent, or there are over `OWNERS_MAX` owners.
     """
     shown = Shown(entries, person_of)
     found: list[Ownership] = []
@@ -219,7 +226,7 @@ def trace(
 
 
 def _origin(thing: Entry, shown: Shown) -> Entry | None:
-    """Return the hand-over by which a thing came; None where its owner made or registered it."""
+    """Return the handover that delivered an item, or None if the owner made or registered it."""
     if not thing.body.refs:
         return None
     origin = shown.by_id.get(thing.body.refs[0])
@@ -235,7 +242,7 @@ def _origin(thing: Entry, shown: Shown) -> Entry | None:
 
 
 def _given(thing: Entry, came_by: Entry, shown: Shown, heads: Container[bytes]) -> Entry:
-    """Return the entry in which the giver of a thing had named it."""
+    """Verify the handover `came_by` and return the previous owner's item entry."""
     if thing_amount(thing) > uint_fact(came_by, 1):
         raise RemoteError(Code.BAD_FIELD, "more of a thing than was handed over")
     found: list[Entry] = []
@@ -250,24 +257,24 @@ def _given(thing: Entry, came_by: Entry, shown: Shown, heads: Container[bytes]) 
                 raise RemoteError(Code.BAD_FIELD, "an offer of somebody else's thing")
             found.append(before)
         elif len(ways) < _HANDOVERS_MAX:
-            # A carrier, or a return: it names the hand-overs that had brought the goods.
+            # A carrier's handover, or a return, refers to the handovers that brought the goods.
             brought = (shown.get(ref, EntryType.HANDOVER) for ref in handover.body.refs[3:])
             ways += [(entry, handover.author) for entry in brought if entry is not None]
     if not found:
         raise RemoteError(Code.GONE, "a hand-over of a thing that is not shown", penalty=0)
-    # A carrier can bring several things at once.
+    # A carrier can deliver several items at once.
     return next((one for one in found if thing_head(one) in heads), found[0])
 
 
 def _received(handover: Entry, holder: bytes, shown: Shown) -> bool:
-    """Tell whether `holder` has told the giver the secret for the goods."""
+    """Return whether the handover's secret shows that `holder` received the goods."""
     promised = shown.by_id.get(handover.body.refs[2])
     secret = handover.body.facts[0]
     assert isinstance(secret, bytes)
     if promised is None or not shown.is_same(promised.author, holder):
         return False
     wanted = secret_hash(handover.body.refs[0], handover.author, promised.author, secret)
-    # What is named as the promise can be anything, also what names nothing.
+    # The third ref can point to any entry, even one without refs, hence the slice.
     return promised.body.refs[:1] == handover.body.refs[:1] and wanted in promised.body.facts[1:]
 
 
@@ -276,12 +283,12 @@ def evidence_for(
     entry: Callable[[bytes], Entry | None],
     at: Callable[[bytes, int], Entry | None],
 ) -> list[Entry]:
-    """Return the entries by which `trace` follows a thing back through one trade.
+    """Collect the entries that `trace` needs to follow an item back through one trade.
 
     Args:
-        ids: of the hand-over that brought it.
-        entry: gives an entry that is held, by its id.
-        at: gives one by its author and seq.
+        ids: the ids to start from, namely that of the handover that delivered the item.
+        entry: looks up a stored entry by id.
+        at: looks up a stored entry by author and seq.
     """
     found: dict[bytes, Entry] = {}
     wanted = list(ids)
@@ -299,19 +306,19 @@ def evidence_for(
     return list(found.values())
 
 
-# --- lies ----------------------------------------------------------------------------------
+# --- false ownership claims ----------------------------------------------------------------
 
 
 def title_lies(
     entries: Iterable[Entry], person_of: Callable[[bytes], bytes] = bytes
 ) -> list[TitleLie]:
-    """Return what entries prove about those who say that things are theirs.
+    """Return the false ownership claims that a set of entries proves.
 
-    More entries never take a lie away. What is not shown can only hide one.
+    Adding entries never disproves a result. Missing entries can only hide one.
 
     Args:
-        entries: of any authors, in any order, each signature checked.
-        person_of: tells whose device an author is.
+        entries: entries by any authors, in any order, with their signatures already verified.
+        person_of: returns the owner of a device key.
     """
     shown = Shown(entries, person_of)
     found: list[TitleLie] = []
@@ -327,7 +334,7 @@ def title_lies(
 
 
 def _false_origin(thing: Entry, shown: Shown) -> Iterator[TitleLie]:
-    """Yield what is wrong with how an owner says that a thing came."""
+    """Yield a violation if the origin that an item entry cites does not support it."""
     origin = shown.by_id.get(thing.body.refs[0]) if thing.body.refs else None
     if origin is None:
         return
@@ -346,7 +353,7 @@ def _false_origin(thing: Entry, shown: Shown) -> Iterator[TitleLie]:
 
 
 def _handed_on_twice(shown: Shown) -> Iterator[TitleLie]:
-    """Yield who has handed on more of a thing than there was since it came to them."""
+    """Yield a violation for each owner who handed over more of an item than they owned."""
     given: dict[tuple[bytes, bytes, tuple[bytes, ...]], list[tuple[Entry, Entry, Entry]]] = {}
     for handover in shown.by_id.values():
         if handover.body.type != EntryType.HANDOVER:
@@ -361,7 +368,7 @@ def _handed_on_twice(shown: Shown) -> Iterator[TitleLie]:
         had = max(thing_amount(thing) for thing, _, _ in gone)
         by_offer: Counter[bytes] = Counter()
         for number, (_, offer, handover) in enumerate(gone, 1):
-            # More than an offer began with was put back into it, as after a return.
+            # Cap at the offer's initial amount, since returned goods may have been put back.
             by_offer[offer.id] = min(
                 by_offer[offer.id] + uint_fact(handover, 1), offer.body.stock[3]
             )
@@ -373,7 +380,7 @@ def _handed_on_twice(shown: Shown) -> Iterator[TitleLie]:
 
 
 def _copied(shown: Shown) -> Iterator[TitleLie]:
-    """Yield who say of one thing that it began with them: one of them has copied it."""
+    """Yield a violation if two people each claim to be the first owner of the same item."""
     begun: dict[bytes, Entry] = {}
     for entry in sorted(shown.by_id.values(), key=lambda entry: (entry.at_ms, entry.id)):
         if entry.body.type != EntryType.THING or _came(entry, shown):
@@ -385,7 +392,7 @@ def _copied(shown: Shown) -> Iterator[TitleLie]:
 
 
 def _came(thing: Entry, shown: Shown) -> bool:
-    """Tell whether an owner names a hand-over, be it one that is not shown."""
+    """Return whether an item entry cites an origin that is not known to be a mint entry."""
     return bool(thing.body.refs) and shown.get(thing.body.refs[0], EntryType.MINT) is None
 
 
@@ -396,23 +403,23 @@ _OPENINGS_MAX: Final = 2 * OWNERS_MAX * (2 + _OPENING_MAX)
 
 
 class ThingHistory(NamedTuple):
-    """A life and the entries that bear it out; see `check`."""
+    """An item's events with the ledger entries that prove its ownership. `check` verifies it."""
 
     steps: Sequence[LifeStep]
     thing: Entry
     entries: Sequence[Entry]
-    """Those behind `thing`."""
+    """The supporting entries, which follow `thing` in the wire format."""
     openings: Sequence[bytes] = ()
-    """Salt and certificate of devices whose genesis is among the entries."""
+    """Salt and certificate of each device whose genesis is among the entries."""
 
 
 class CheckedHistory(NamedTuple):
-    """What a history says, once it was checked.
+    """The result of verifying an item history.
 
     Attributes:
-        life: what its steps amount to.
-        owners: the last first; each has signed.
-        serial_is_true: whether its maker has given out its serial number; None if nobody says so.
+        life: the item's state after all events.
+        owners: the periods of ownership, current owner first. Each is backed by a signed entry.
+        serial_is_true: whether the maker issued the serial number, or None if there is no evidence.
     """
 
     life: Life
@@ -421,7 +428,7 @@ class CheckedHistory(NamedTuple):
 
 
 def encode_history(history: ThingHistory) -> bytes:
-    """Return a history's bytes."""
+    """Serialise an item history to its wire format."""
     steps = encode_steps(history.steps)
     openings = join_openings(history.openings)
     records = (encode_record(Record(entry)) for entry in (history.thing, *history.entries))
@@ -430,7 +437,7 @@ def encode_history(history: ThingHistory) -> bytes:
 
 
 def read_history(data: bytes) -> ThingHistory:
-    """Return the history in `data`, unchecked."""
+    """Parse an item history without verifying it. Raises RemoteError if it is malformed."""
     if len(data) > THING_HISTORY_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a history of {len(data)} bytes")
     if not data.startswith(_BEGIN):
@@ -447,12 +454,12 @@ def read_history(data: bytes) -> ThingHistory:
 
 
 def join_openings(openings: Iterable[bytes]) -> bytes:
-    """Return openings one behind the other, each behind its length."""
+    """Concatenate certificate openings, each prefixed with its length."""
     return b"".join(encode_uvarint(len(one)) + one for one in openings)
 
 
 def split_openings(shown: bytes) -> list[bytes]:
-    """Return what `join_openings` has joined."""
+    """Split the output of `join_openings` back into a list of openings."""
     openings, at = [], 0
     while at < len(shown):
         length, at = read_uvarint(shown, at, _OPENING_MAX)
@@ -462,7 +469,11 @@ def split_openings(shown: bytes) -> list[bytes]:
 
 
 def check(history: ThingHistory) -> CheckedHistory:
-    """Return what a history says, if every part of it bears out the others."""
+    """Verify an item history's signatures, events and ownership trace against each other.
+
+    Raises:
+        RemoteError: a signature is invalid, or the parts are incomplete or inconsistent.
+    """
     check_signed((history.thing, *history.entries))
     persons = _persons(history)
     events = {step.id for step in history.steps}
@@ -477,9 +488,9 @@ def check(history: ThingHistory) -> CheckedHistory:
     life = None
     mixed = [at for at, step in enumerate(history.steps) if step.event.kind is Happened.MERGED]
     for at, step in enumerate(history.steps):
-        # With what was mixed a title begins anew: who had a part of it before is not shown.
+        # A merge restarts the ownership trace, so earlier owners are not in the evidence.
         if step.event.kind is Happened.RECEIVED and at > max(mixed, default=-1):
-            # It goes on behind what the giver has published, by the hand-over that brought it.
+            # The event must cite its handover and follow the head that the giver published.
             came_by = step.event.refs[0] if step.event.refs else b""
             if life is None or heads.pop(came_by, None) != life.head:
                 raise RemoteError(Code.BAD_LINK, "a thing that came by no hand-over")
@@ -493,7 +504,7 @@ def check(history: ThingHistory) -> CheckedHistory:
 
 
 def _persons(history: ThingHistory) -> dict[bytes, bytes]:
-    """Return whose devices those are that have shown it, by their keys."""
+    """Map each device key to its root key, for the devices that have a valid opening."""
     committed = {
         entry.body.facts[0]: entry.author
         for entry in history.entries
@@ -509,7 +520,7 @@ def _persons(history: ThingHistory) -> dict[bytes, bytes]:
 
 
 def opening_of(genesis: Record | None) -> bytes | None:
-    """Return what shows whose device has signed a genesis; None if it does not tell."""
+    """Return the salt and certificate in a genesis payload, or None if it omits them."""
     if genesis is None or genesis.payload is None:
         return None
     try:
@@ -521,7 +532,7 @@ def opening_of(genesis: Record | None) -> bytes | None:
 
 
 def check_signed(entries: Iterable[Entry]) -> None:
-    """Let entries pass that their authors have signed."""
+    """Raise RemoteError unless every entry is well-formed and signed by its author."""
     for entry in entries:
         check_form(entry.body)
         if not is_point(entry.author) or not verify(entry.author, entry.raw):
@@ -529,7 +540,10 @@ def check_signed(entries: Iterable[Entry]) -> None:
 
 
 def serial_is_true(product: Product | None, entries: Iterable[Entry]) -> bool | None:
-    """Tell whether the maker has given out the serial number; None if nobody says so."""
+    """Return whether the maker issued the product's serial number, or None without evidence.
+
+    The evidence is an inclusion proof whose mint entry is in `entries`, or a signed short code.
+    """
     if product is None:
         return None
     if product.minted is not None:

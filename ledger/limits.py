@@ -1,6 +1,7 @@
-"""Bounds of the ledger that several modules share; each with its reason.
+"""Local limits shared by several ledger modules, each with its reason.
 
-What peers must agree on stands in `protocol.limits`. Sizes are bytes where no unit is named.
+Limits that peers must agree on are in `protocol.limits`. Sizes are in bytes unless stated
+otherwise.
 """
 
 from __future__ import annotations
@@ -10,24 +11,32 @@ from typing import Final
 from passby.protocol.limits import FRAME_MAX
 
 OUTGOING_MAX: Final = FRAME_MAX
-"""Above this the session builds no further frame: what waits is authors, not bytes."""
+"""Bytes of unsent data at which a sync session stops building frames.
+
+Beyond this limit, pending work is queued as authors rather than as bytes.
+"""
 VOUCHED_ENTRIES: Final = 2**20
-"""Entries taken of one who is vouched for at first hand: years of a shop's, a gigabyte or so."""
+"""Entry quota of a directly vouched author. Enough for years of a shop, about a gigabyte."""
 UNVOUCHED_ENTRIES: Final = 64
-"""Entries taken of an author nobody here vouches for: some offers, a trade or two."""
+"""Initial entry quota of an unvouched author. Enough for some offers and a trade or two."""
 VOUCHES_MAX: Final = 1024
-"""Vouches of one author that count; their shares are slight by then."""
+"""Maximum number of vouches per author that count. Each share is tiny by that point."""
 VOUCHES_READ_MAX: Final = 4 * VOUCHES_MAX
-"""Vouches of one author that are read, taken back ones among them: whoever gives and takes back
-a million would have every neighbour read them all, each second."""
+"""Maximum number of vouch entries read per author, including retractions.
+
+Otherwise an author who vouches and retracts a million times would make every peer read all of those
+entries every second.
+"""
 STATEMENTS_MAX: Final = 65_536
-"""Root statements kept about whomever; with more, those go that came with forgotten chains."""
+"""Number of stored root statements above which those from deleted chains are dropped too."""
 SPOKEN_CELLS_MAX: Final = 64
-"""Topic cells remembered of an author, those it spoke in last: a carrier between towns has a
-dozen, and each costs a row."""
+"""Maximum number of topic cells remembered per author, keeping the most recently active.
+
+A carrier who travels between towns is active in about a dozen, and each cell costs a row.
+"""
 FLAGS_READ_MAX: Final = 256
-"""Flags of one offer that are read, by whomever: more change nobody's mind."""
+"""Maximum number of flags read per offer, from all authors. More would change no decision."""
 POLICY_MAX: Final = 64 * 1024
-"""A policy file: a hundred witnesses with their comments."""
+"""Maximum size of a witness policy file in bytes. Enough for 100 witnesses with comments."""
 SAME_NAME_SHOWN: Final = 8
-"""Of authors or ids that look alike, so many are named: their makers may grind out any number."""
+"""Maximum number of look-alike authors or ids to list. An attacker can generate any number."""
