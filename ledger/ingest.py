@@ -79,16 +79,20 @@ def evidence_of_lie(held: View, accused: Element, verdict: Fork | Breach) -> Evi
     author, seq = accused[0].author, accused[0].seq
     match verdict:
         case Fork():
-            elements = [_held_element(held, author, seq)]
+            elements = [_stored_element(held, author, seq)]
             kind, rule = EvidenceKind.FORK, FORK_RULE
         case Breach(rule=rule, accused=seqs):
-            elements = [_up_to(held, one, accused) for one in seqs if one != seq]
+            elements = [
+                _authenticated_element(held, accused_seq, accused)
+                for accused_seq in seqs
+                if accused_seq != seq
+            ]
             kind = EvidenceKind.TIME if isinstance(rule, ChainRule) else EvidenceKind.STOCK
         case _:
             assert_never(verdict)
     # A seq whose entry does not exist or was pruned yields an empty element.
-    shown = tuple(element for element in elements if element)
-    return Evidence(author, seq, kind, str(rule), (*shown, accused))
+    stored_elements = tuple(element for element in elements if element)
+    return Evidence(author, seq, kind, str(rule), (*stored_elements, accused))
 
 
 def first_valid(run: Iterable[Record | None]) -> Element:
@@ -111,9 +115,9 @@ def is_signed(record: Record) -> bool:
     return verify(record.entry.author, record.entry.raw)
 
 
-def _up_to(held: View, seq: int, accused: Element) -> Element:
+def _authenticated_element(view: View, seq: int, accused: Element) -> Element:
     """Return the stored entry at `seq` with the successors needed to authenticate it."""
-    element = _held_element(held, accused[0].author, seq)
+    element = _stored_element(view, accused[0].author, seq)
     last = element[-1] if element else None
     if last is None or last.id != accused[0].body.prev or verify(last.author, last.raw):
         return element
@@ -121,8 +125,8 @@ def _up_to(held: View, seq: int, accused: Element) -> Element:
     return (*element, *accused)
 
 
-def _held_element(held: View, author: bytes, seq: int) -> Element:
-    return first_valid(held.record_at(author, at) for at in range(seq, seq + RUN_MAX))
+def _stored_element(view: View, author: bytes, seq: int) -> Element:
+    return first_valid(view.record_at(author, next_seq) for next_seq in range(seq, seq + RUN_MAX))
 
 
 Spread = Callable[[Callable[[Entry], bool], Sequence[Entry]], Iterable[bool]]
@@ -157,13 +161,13 @@ def ingest(view: View, entry: Entry) -> Verdict:
     head = view.head(author)
     next_seq = head.seq + 1 if head is not None else 1
     if seq < next_seq:
-        return _judge_repeated(view, entry)
+        return _duplicate_or_fork(view, entry)
     frozen_from, standing = view.frozen_from(author), view.standing(author)
     # Fast path: this runs for every entry, and almost no chain is frozen or revoked.
     if frozen_from is not None or standing is not FREE:
-        stopped = _stopped(view, entry, head, frozen_from, standing)
-        if stopped is not None:
-            return stopped
+        frozen = _check_frozen(view, entry, head, frozen_from, standing)
+        if frozen is not None:
+            return frozen
     if seq > next_seq:
         return Missing(author, next_seq, seq - 1)
     if head is not None:
@@ -175,23 +179,23 @@ def ingest(view: View, entry: Entry) -> Verdict:
     if body.stock and body.type in STOCK_TYPES:
         lot = view.lot_at(author, body.stock[0]) if body.type != _OFFER else None
         reserve = view.reserve_at(author, body.stock[2]) if names_reserve(entry) else None
-        judged = apply(lot, reserve, entry)
-        if isinstance(judged, StockBreach):
-            return Breach(author, judged.rule, judged.accused)
-        step = judged
+        result = apply(lot, reserve, entry)
+        if isinstance(result, StockBreach):
+            return Breach(author, result.rule, result.accused)
+        step = result
     return Append(Head(seq, entry.id, body.at_ms), step)
 
 
-def _judge_repeated(view: View, entry: Entry) -> Duplicate | Fork:
+def _duplicate_or_fork(view: View, entry: Entry) -> Duplicate | Fork:
     """Return the verdict on an entry whose seq is at or below the chain's head."""
-    held = view.record_at(entry.author, entry.seq)
+    stored = view.record_at(entry.author, entry.seq)
     # A pruned entry cannot be compared, so its replacement counts as a duplicate.
-    if held is None or held.entry.id == entry.id or _was_given_up(view, entry):
+    if stored is None or stored.entry.id == entry.id or _is_on_abandoned_branch(view, entry):
         return Duplicate()
-    return Fork(entry.author, entry.seq, held.entry.id, entry.id)
+    return Fork(entry.author, entry.seq, stored.entry.id, entry.id)
 
 
-def _stopped(
+def _check_frozen(
     view: View, entry: Entry, head: Head | None, frozen_from: int | None, standing: ChainStanding
 ) -> Frozen | None:
     """Return Frozen if a freeze, revocation or fork resolution bars the entry, otherwise None.
@@ -218,7 +222,7 @@ def _stopped(
     return None
 
 
-def _was_given_up(view: View, entry: Entry) -> bool:
+def _is_on_abandoned_branch(view: View, entry: Entry) -> bool:
     """Return whether an entry at an occupied seq is on a branch abandoned by a fork resolution."""
     heal = view.standing(entry.author).heal
     # A trade entry on the abandoned branch voids the resolution, so it is an ordinary fork.
@@ -226,8 +230,8 @@ def _was_given_up(view: View, entry: Entry) -> bool:
         return False
     if entry.seq == heal.seq:
         return entry.id != heal.id
-    before = view.record_at(entry.author, entry.seq - 1)
-    return before is None or entry.body.prev != before.entry.id
+    predecessor = view.record_at(entry.author, entry.seq - 1)
+    return predecessor is None or entry.body.prev != predecessor.entry.id
 
 
 def admit(
@@ -255,23 +259,27 @@ def admit(
     overlay.oblige(records)
     match check:
         case SignatureCheck.EACH:
-            known = _check_ahead(overlay, [record.entry for record in records], spread)
+            signature_results = _preverify_signatures(
+                overlay, [record.entry for record in records], spread
+            )
             for record in records:
-                batch.outcomes.append(_admit_one(overlay, record, batch, known))
+                batch.outcomes.append(_admit_one(overlay, record, batch, signature_results))
         case SignatureCheck.OWN | SignatureCheck.DONE:
             for record in records:
                 batch.outcomes.append(_admit_one(overlay, record, batch, None))
         case SignatureCheck.RUNS:
-            known = _check_ahead(overlay, [run[-1].entry for run in runs(records)], spread)
+            signature_results = _preverify_signatures(
+                overlay, [run[-1].entry for run in runs(records)], spread
+            )
             try:
                 for run in runs(records):
-                    _admit_run(overlay, run, batch, known)
-            except _UnvouchedError:
+                    _admit_run(overlay, run, batch, signature_results)
+            except _UnauthenticatedPrefixError:
                 batch = Batch()
                 overlay = Overlay(view)
                 overlay.oblige(records)
                 for run in runs(records):
-                    _admit_vouched(overlay, run, batch)
+                    _admit_authenticated_prefix(overlay, run, batch)
         case _:
             assert_never(check)
     overlay.into(batch)
@@ -281,17 +289,17 @@ def admit(
 def runs(records: Sequence[Record]) -> Iterable[Sequence[Record]]:
     """Split `records` into runs of up to `RUN_MAX` consecutive, linked entries by one author."""
     start = 0
-    for at in range(1, len(records)):
-        entry, before = records[at].entry, records[at - 1].entry
+    for index in range(1, len(records)):
+        entry, previous = records[index].entry, records[index - 1].entry
         body = entry.body
         if (
-            body.prev != before.id
-            or body.author != before.body.author
-            or body.seq != before.body.seq + 1
-            or at - start == RUN_MAX
+            body.prev != previous.id
+            or body.author != previous.body.author
+            or body.seq != previous.body.seq + 1
+            or index - start == RUN_MAX
         ):
-            yield records[start:at]
-            start = at
+            yield records[start:index]
+            start = index
     if start < len(records):
         yield records[start:]
 
@@ -303,29 +311,29 @@ def accuse(view: View, evidence: Evidence) -> Batch:
     from the same or an earlier seq, or if it shows only a fork that the author has resolved.
     """
     author = evidence.author
-    frozen = view.frozen_from(author)
-    if view.head(author) is None or (frozen is not None and frozen <= evidence.seq):
+    frozen_from = view.frozen_from(author)
+    if view.head(author) is None or (frozen_from is not None and frozen_from <= evidence.seq):
         return Batch()
     heal = view.standing(author).heal
-    if heal is not None and not _outlives(view, heal, evidence):
+    if heal is not None and not _survives_resolution(view, heal, evidence):
         return Batch()
     return Batch(evidence=[evidence])
 
 
-def _outlives(view: View, heal: ForkResolution, evidence: Evidence) -> bool:
+def _survives_resolution(view: View, heal: ForkResolution, evidence: Evidence) -> bool:
     """Return whether the evidence shows more than the fork that `heal` resolved."""
     if survives(proof_in(evidence), heal.seq, heal.id):
         return True
     for element in evidence.elements:
         entry = element[0]
-        held = view.record_at(entry.author, entry.seq)
-        if held and held.entry.id != entry.id and not _was_given_up(view, entry):
+        stored = view.record_at(entry.author, entry.seq)
+        if stored and stored.entry.id != entry.id and not _is_on_abandoned_branch(view, entry):
             # The entry is a trade entry, which voids the resolution, or it forks the kept branch.
             return True
     return False
 
 
-def _check_ahead(
+def _preverify_signatures(
     view: View, entries: Sequence[Entry], spread: Spread | None
 ) -> Mapping[bytes, bool]:
     """Verify the signatures of new entries in parallel, and return the results by `Entry.raw`.
@@ -334,18 +342,24 @@ def _check_ahead(
     """
     if spread is None or len(entries) < SIGNATURES_SPREAD_MIN:
         return {}
-    news: list[Entry] = []
+    new_entries: list[Entry] = []
     for entry in entries:
         head = view.head(entry.body.author)
         # An entry at or below the head is usually a duplicate, which needs no verification.
         if head is None or entry.body.seq > head.seq:
-            news.append(entry)
-    if len(news) < SIGNATURES_SPREAD_MIN:
+            new_entries.append(entry)
+    if len(new_entries) < SIGNATURES_SPREAD_MIN:
         return {}
-    return dict(zip([entry.raw for entry in news], spread(_holds_signature, news), strict=True))
+    return dict(
+        zip(
+            [entry.raw for entry in new_entries],
+            spread(_has_valid_signature, new_entries),
+            strict=True,
+        )
+    )
 
 
-def _holds_signature(entry: Entry) -> bool:
+def _has_valid_signature(entry: Entry) -> bool:
     return verify(entry.body.author, entry.raw)
 
 
@@ -354,7 +368,7 @@ def _admit_one(
 ) -> Outcome:
     """Validate one record and apply its verdict to `overlay` and `batch`.
 
-    `known` has the results of `_check_ahead`, or is None to skip signature verification.
+    `known` has the results of `_preverify_signatures`, or is None to skip signature verification.
     """
     entry = record.entry
     try:
@@ -370,7 +384,7 @@ def _admit_one(
         return Rejected(error)
     if isinstance(verdict, Append):
         batch.appended.append(Appended(record, checked=True))
-    return _carry_out(overlay, (record,), 0, verdict, batch)
+    return _apply_verdict(overlay, (record,), 0, verdict, batch)
 
 
 def _admit_run(
@@ -386,28 +400,30 @@ def _admit_run(
         _check_signature(last, known)
     appended: list[Record] = []
     outcomes = batch.outcomes
-    for at, record in enumerate(run):
+    for index, record in enumerate(run):
         verdict = ingest(overlay, record.entry)
         if type(verdict) is Append:
             appended.append(record)
             _append(overlay, record, verdict, batch)
             outcomes.append(verdict)
         else:
-            outcomes.append(_carry_out(overlay, run, at, verdict, batch))
+            outcomes.append(_apply_verdict(overlay, run, index, verdict, batch))
     if not appended:
         return
     # Even if only part of the run is stored, that part must end in a verified signature.
     if appended[-1] is not run[-1] and not is_signed(appended[-1]):
-        raise _UnvouchedError
+        raise _UnauthenticatedPrefixError
     final = len(appended) - 1
-    batch.appended.extend([Appended(record, at == final) for at, record in enumerate(appended)])
+    batch.appended.extend(
+        [Appended(record, index == final) for index, record in enumerate(appended)]
+    )
 
 
-class _UnvouchedError(Exception):
+class _UnauthenticatedPrefixError(Exception):
     """A run was accepted only in part, and that part ends in an invalid signature."""
 
 
-def _admit_vouched(overlay: Overlay, run: Sequence[Record], batch: Batch) -> None:
+def _admit_authenticated_prefix(overlay: Overlay, run: Sequence[Record], batch: Batch) -> None:
     """Validate a run like `_admit_run`, but store only the part that ends in a valid signature.
 
     A relaying peer can garble the signatures inside a run. If such a run proves misbehaviour, the
@@ -415,32 +431,36 @@ def _admit_vouched(overlay: Overlay, run: Sequence[Record], batch: Batch) -> Non
     entries before the offending one are stored up to the last that has a valid signature of its
     own.
     """
-    trial, judged = Overlay(overlay), Batch()
+    trial, trial_batch = Overlay(overlay), Batch()
     try:
-        _admit_run(trial, run, judged, {})
-    except _UnvouchedError:
-        appends = [at for at, outcome in enumerate(judged.outcomes) if isinstance(outcome, Append)]
-        first, cut = appends[0], appends[-1] + 1
+        _admit_run(trial, run, trial_batch, {})
+    except _UnauthenticatedPrefixError:
+        append_indexes = [
+            index
+            for index, outcome in enumerate(trial_batch.outcomes)
+            if isinstance(outcome, Append)
+        ]
+        first, cut = append_indexes[0], append_indexes[-1] + 1
         # `run[:cut]` links to the chain, but only `run[:good]` ends in a valid signature.
-        good = next((at for at in range(cut, first, -1) if is_signed(run[at - 1])), first)
-        refused, evidence = judged.outcomes[cut:], judged.evidence
-        trial, judged = Overlay(overlay), Batch()
+        good = next((index for index in range(cut, first, -1) if is_signed(run[index - 1])), first)
+        refused, evidence = trial_batch.outcomes[cut:], trial_batch.evidence
+        trial, trial_batch = Overlay(overlay), Batch()
         if good:
-            _admit_run(trial, run[:good], judged, {})
+            _admit_run(trial, run[:good], trial_batch, {})
         from_seq = evidence[0].seq if evidence else run[cut].entry.seq
-        gone = Frozen(run[0].entry.author, from_seq)
-        judged.outcomes += [*([gone] * (cut - good)), *refused]
-        judged.evidence += evidence
-    trial.into(judged)
-    overlay.absorb(judged)
-    batch.outcomes += judged.outcomes
-    batch.appended += judged.appended
-    batch.evidence += judged.evidence
-    batch.payloads += judged.payloads
-    batch.statements += judged.statements
+        frozen = Frozen(run[0].entry.author, from_seq)
+        trial_batch.outcomes += [*([frozen] * (cut - good)), *refused]
+        trial_batch.evidence += evidence
+    trial.into(trial_batch)
+    overlay.absorb(trial_batch)
+    batch.outcomes += trial_batch.outcomes
+    batch.appended += trial_batch.appended
+    batch.evidence += trial_batch.evidence
+    batch.payloads += trial_batch.payloads
+    batch.statements += trial_batch.statements
 
 
-def _carry_out(
+def _apply_verdict(
     overlay: Overlay, run: Sequence[Record], at: int, verdict: Verdict, batch: Batch
 ) -> Verdict:
     """Apply the verdict on `run[at]`, except for adding the record to `batch.appended`."""
@@ -449,22 +469,22 @@ def _carry_out(
         case Append():
             _append(overlay, record, verdict, batch)
         case Duplicate():
-            held = overlay.record_at(record.entry.author, record.entry.seq)
+            stored = overlay.record_at(record.entry.author, record.entry.seq)
             if (
-                held is not None
-                and held.payload is None
+                stored is not None
+                and stored.payload is None
                 and record.payload is not None
                 # An entry of an abandoned branch counts as a duplicate, but is a different entry.
-                and held.entry.id == record.entry.id
+                and stored.entry.id == record.entry.id
             ):
                 batch.payloads.append(record)
-                _note_statement(record, batch)
+                _collect_statement(record, batch)
                 return Duplicate(completed=True)
         case Fork() | Breach():
             seq = record.entry.seq
-            frozen = overlay.frozen_from(record.entry.author)
+            frozen_from = overlay.frozen_from(record.entry.author)
             # One proof per author is enough, but prefer a proof that freezes from an earlier seq.
-            if frozen is None or seq < frozen:
+            if frozen_from is None or seq < frozen_from:
                 evidence = evidence_of_lie(overlay, first_valid(run[at:]), verdict)
                 batch.evidence.append(evidence)
                 overlay.freeze(evidence)
@@ -478,7 +498,7 @@ def _carry_out(
 def _append(overlay: Overlay, record: Record, verdict: Append, batch: Batch) -> None:
     overlay.append(record, verdict)
     if record.entry.body.type == _STATEMENT:
-        _note_statement(record, batch)
+        _collect_statement(record, batch)
 
 
 def append_signed(overlay: Overlay, record: Record, verdict: Append, batch: Batch) -> None:
@@ -488,15 +508,15 @@ def append_signed(overlay: Overlay, record: Record, verdict: Append, batch: Batc
     batch.outcomes.append(verdict)
 
 
-def _note_statement(record: Record, batch: Batch) -> None:
+def _collect_statement(record: Record, batch: Batch) -> None:
     statement = statement_in(record)
     if statement is not None:
         batch.statements.append(statement)
 
 
 def _holds(view: View, entry: Entry) -> bool:
-    held = view.record_at(entry.author, entry.seq)
-    return held is not None and held.entry.id == entry.id
+    stored = view.record_at(entry.author, entry.seq)
+    return stored is not None and stored.entry.id == entry.id
 
 
 def _check_key(view: View, entry: Entry) -> None:
@@ -505,6 +525,6 @@ def _check_key(view: View, entry: Entry) -> None:
 
 
 def _check_signature(entry: Entry, known: Mapping[bytes, bool]) -> None:
-    holds = known.get(entry.raw) if known else None
-    if not (_holds_signature(entry) if holds is None else holds):
+    is_valid = known.get(entry.raw) if known else None
+    if not (_has_valid_signature(entry) if is_valid is None else is_valid):
         raise RemoteError(Code.BAD_SIGNATURE, "an entry not signed by its author")

@@ -51,14 +51,25 @@ def left_its_maker(steps: Sequence[LifeStep], first_owner: bytes | None) -> bool
 
     Without this check, the buyer of one jar could describe it again with the code of another.
     """
-    given = now = None
-    has_left = False
+    original_identity = current_identity = None
+    has_changed_owner = False
     for step in steps:
-        has_left = has_left or step.event.kind is Happened.RECEIVED
-        if step.event.kind in DESCRIBING and isinstance(said := step.said, Product):
-            now = said.maker, said.gtin, said.batch, said.serial, said.minted, said.code
-            given = given if has_left else now
-    return now is not None and now == given and now[0] == first_owner
+        has_changed_owner = has_changed_owner or step.event.kind is Happened.RECEIVED
+        if step.event.kind in DESCRIBING and isinstance(description := step.said, Product):
+            current_identity = (
+                description.maker,
+                description.gtin,
+                description.batch,
+                description.serial,
+                description.minted,
+                description.code,
+            )
+            original_identity = original_identity if has_changed_owner else current_identity
+    return (
+        current_identity is not None
+        and current_identity == original_identity
+        and current_identity[0] == first_owner
+    )
 
 
 def copy_of(steps: Sequence[LifeStep]) -> bytes | None:
@@ -76,13 +87,15 @@ def claim_of(history: ThingHistory, checked: CheckedHistory) -> Claim:
         mint = product.minted.mint if product.minted else read_short_code(product.code or b"")[0]
         numbered = (product.maker or b"") + mint[:MINT_BYTES], product.serial
     first_owner = checked.owners[-1].thing.author
-    came = (step.event for step in history.steps if step.event.kind is Happened.RECEIVED)
+    received_events = (step.event for step in history.steps if step.event.kind is Happened.RECEIVED)
     return Claim(
         thing=life.thing,
         head=life.head,
         root=history.steps[0].id,
         first_owner=first_owner,
-        left=frozenset(event.prev or b"" for event in came) if checked.owners[1:] else frozenset(),
+        left=frozenset(event.prev or b"" for event in received_events)
+        if checked.owners[1:]
+        else frozenset(),
         product=life.product,
         numbered=numbered,
         copy_of=copy_of(history.steps),
@@ -98,21 +111,21 @@ def are_rivals(one: Claim, other: Claim) -> bool:
         return True
     if one.numbered and other.numbered:
         return one.numbered == other.numbered
-    return bool(one.product and other.product and _have_one_number(one.product, other.product))
+    return bool(one.product and other.product and _have_same_serial(one.product, other.product))
 
 
-def _have_one_number(one: Product, other: Product) -> bool:
-    if one.serial is None or one.serial.casefold() != (other.serial or "").casefold():
+def _have_same_serial(first: Product, second: Product) -> bool:
+    if first.serial is None or first.serial.casefold() != (second.serial or "").casefold():
         return False
-    if one.batch and other.batch and one.batch != other.batch:
+    if first.batch and second.batch and first.batch != second.batch:
         return False
-    if one.gtin and other.gtin:
-        return one.gtin.zfill(14) == other.gtin.zfill(14)
+    if first.gtin and second.gtin:
+        return first.gtin.zfill(14) == second.gtin.zfill(14)
     name, brand, model = (
-        (getattr(one, field) or "").casefold() == (getattr(other, field) or "").casefold()
+        (getattr(first, field) or "").casefold() == (getattr(second, field) or "").casefold()
         for field in ("name", "brand", "model")
     )
-    return brand and (name or (model and one.model is not None))
+    return brand and (name or (model and first.model is not None))
 
 
 def stands_against(one: Claim, rival: Claim) -> bool:

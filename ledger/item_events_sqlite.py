@@ -40,14 +40,14 @@ _TABLES: Final = (
     "CREATE TABLE openings (life INTEGER NOT NULL REFERENCES lives, opening BLOB NOT NULL) STRICT",
     "CREATE INDEX openings_life ON openings (life)",
 )
-_ERASED: Final = (
+_CREATE_ERASED: Final = (
     "CREATE TABLE IF NOT EXISTS erased (came_by BLOB PRIMARY KEY) STRICT, WITHOUT ROWID"
 )
 """Creates the table of handovers whose items the user has erased.
 
 Trades are re-examined at every start, which would otherwise bring those items back.
 """
-_FORGETTING: Final = (
+_DELETE_ITEM: Final = (
     "DELETE FROM steps WHERE life = ?",
     "DELETE FROM shown WHERE life = ?",
     "DELETE FROM openings WHERE life = ?",
@@ -102,7 +102,7 @@ _decode: Final = msgspec.msgpack.Decoder(Life).decode
 
 
 @contextmanager
-def _reading(path: Path) -> Iterator[None]:
+def _decoding_errors(path: Path) -> Iterator[None]:
     """Convert decoding errors and SQLite errors into errors that report a damaged file."""
     with faults(path):
         try:
@@ -131,15 +131,15 @@ class LifeStore:
 
     def every(self) -> Iterator[KeptLife]:
         """Yield all stored items, oldest first."""
-        with _reading(self._path):
-            for number, life, *kept in self._db.execute(
+        with _decoding_errors(self._path):
+            for number, life, *columns in self._db.execute(
                 "SELECT number, life, notes, source, published FROM lives ORDER BY number"
             ):
-                yield KeptLife(number, _decode(life), *kept)
+                yield KeptLife(number, _decode(life), *columns)
 
     def steps(self, number: int) -> list[LifeStep]:
         """Return the events of the item with this row number, in order."""
-        with _reading(self._path):
+        with _decoding_errors(self._path):
             rows = self._db.execute(
                 "SELECT step FROM steps WHERE life = ? ORDER BY place", [number]
             )
@@ -150,8 +150,8 @@ class LifeStore:
     def length(self, number: int) -> int:
         """Return the number of events in an item's history."""
         with faults(self._path):
-            found = self._db.execute("SELECT count(*) FROM steps WHERE life = ?", [number])
-            return int(found.fetchone()[0])
+            cursor = self._db.execute("SELECT count(*) FROM steps WHERE life = ?", [number])
+            return int(cursor.fetchone()[0])
 
     def erased(self) -> set[bytes]:
         """Return the ids of the handovers that delivered items which the user has since erased."""
@@ -165,25 +165,25 @@ class LifeStore:
 
         There are several if the item was split after that event.
         """
-        with _reading(self._path):
+        with _decoding_errors(self._path):
             rows = self._db.execute("SELECT life FROM steps WHERE id = ? ORDER BY life", [event])
             return [number for (number,) in rows]
 
     def readable(self) -> Iterator[tuple[KeptLife, WholeLife]]:
         """Yield each item that can still be read from a damaged file, oldest first."""
         numbers: list[int] = []
-        with suppress(DamagedError), _reading(self._path):
+        with suppress(DamagedError), _decoding_errors(self._path):
             for (number,) in self._db.execute("SELECT number FROM lives ORDER BY number"):
                 numbers.append(number)  # keeps the rows read before an error
         for number in numbers:
             with suppress(DamagedError):
-                whole = self.whole(number)
-                with _reading(self._path):
-                    life = live(whole.steps)
-                    (kept,) = self._db.execute(
+                history = self.whole(number)
+                with _decoding_errors(self._path):
+                    life = live(history.steps)
+                    (columns,) = self._db.execute(
                         "SELECT notes, source, published FROM lives WHERE number = ?", [number]
                     )
-                yield KeptLife(number, life, *kept), whole
+                yield KeptLife(number, life, *columns), history
 
     def structure(self) -> str:
         """Run SQLite's quick check and return the first problem, or "ok" if there is none."""
@@ -191,11 +191,11 @@ class LifeStore:
             return str(self._db.execute("PRAGMA quick_check(1)").fetchone()[0])
 
     def whole(self, number: int) -> WholeLife:
-        with _reading(self._path):
-            shown = self._db.execute(
+        with _decoding_errors(self._path):
+            entry_rows = self._db.execute(
                 "SELECT entry FROM shown WHERE life = ? ORDER BY place", [number]
             )
-            entries = [parse_entry(entry) for (entry,) in shown]
+            entries = [parse_entry(entry) for (entry,) in entry_rows]
             rows = self._db.execute("SELECT opening FROM openings WHERE life = ?", [number])
             return WholeLife(self.steps(number), entries, [opening for (opening,) in rows])
 
@@ -225,22 +225,22 @@ class LifeStore:
                 " RETURNING number",
                 (life, change.notes or b"", change.source or "", change.published or b""),
             ).fetchone()[0]
-        (place,) = self._db.execute(
+        (last_place,) = self._db.execute(
             "SELECT ifnull(max(place), 0) FROM steps WHERE life = ?", (number,)
         ).fetchone()
         self._db.executemany(
             "INSERT INTO steps VALUES (?, ?, ?, ?)",
             [
-                (number, at, step.id, encode_steps((step,)))
-                for at, step in enumerate(change.steps, place + 1)
+                (number, position, step.id, encode_steps((step,)))
+                for position, step in enumerate(change.steps, last_place + 1)
             ],
         )
         self._db.executemany(
             "INSERT INTO shown VALUES (?, ?, ?)",
-            [(number, at, entry.raw) for at, entry in enumerate(change.shown)],
+            [(number, position, entry.raw) for position, entry in enumerate(change.shown)],
         )
         self._db.executemany(
-            "INSERT INTO openings VALUES (?, ?)", [(number, one) for one in change.openings]
+            "INSERT INTO openings VALUES (?, ?)", [(number, opening) for opening in change.openings]
         )
         return int(number)
 
@@ -273,11 +273,12 @@ class LifeStore:
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
-                for statement in _FORGETTING:
+                for statement in _DELETE_ITEM:
                     self._db.executemany(statement, rows)
-                self._db.execute(_ERASED)
+                self._db.execute(_CREATE_ERASED)
                 self._db.executemany(
-                    "INSERT OR IGNORE INTO erased VALUES (?)", [(one,) for one in came_by]
+                    "INSERT OR IGNORE INTO erased VALUES (?)",
+                    [(handover_id,) for handover_id in came_by],
                 )
                 self._db.execute("COMMIT")
             except BaseException:
@@ -296,57 +297,59 @@ class LifeStore:
 
 def copy_lives(lives: Iterable[tuple[KeptLife, WholeLife]]) -> bytes:
     """Serialise item histories for a backup."""
-    return b"".join(_copied(kept, whole) for kept, whole in lives)
+    return b"".join(_encode_for_backup(item, history) for item, history in lives)
 
 
-def _copied(kept: KeptLife, whole: WholeLife) -> bytes:
-    life = encode(
+def _encode_for_backup(item: KeptLife, history: WholeLife) -> bytes:
+    encoded = encode(
         [
-            encode_steps(whole.steps),
-            kept.notes,
-            kept.source,
-            kept.published,
-            b"".join(encode_record(Record(entry)) for entry in whole.shown),
-            join_openings(whole.openings),
+            encode_steps(history.steps),
+            item.notes,
+            item.source,
+            item.published,
+            b"".join(encode_record(Record(entry)) for entry in history.shown),
+            join_openings(history.openings),
         ]
     )
-    return encode_uvarint(len(life)) + life
+    return encode_uvarint(len(encoded)) + encoded
 
 
 def read_copied(data: bytes) -> Iterator[LifeChange]:
     """Parse item histories from a backup, yielding for each a change that creates the item."""
-    at = 0
-    while at < len(data):
-        length, at = read_uvarint(data, at, len(data))
-        raw, at = read_bytes(data, at, length)
+    offset = 0
+    while offset < len(data):
+        length, offset = read_uvarint(data, offset, len(data))
+        raw, offset = read_bytes(data, offset, length)
         match decode(raw, len(raw)):
             case [
-                bytes(life),
+                bytes(encoded_steps),
                 bytes(notes),
                 str(source),
                 bytes(published),
-                (bytes() | list()) as shown,
-                (bytes() | list()) as told,
+                (bytes() | list()) as records,
+                (bytes() | list()) as openings,
             ]:
-                steps = read_steps(life, len(life))
+                steps = read_steps(encoded_steps, len(encoded_steps))
                 yield LifeChange(
                     life=live(steps),
                     steps=steps,
                     notes=notes,
                     source=source,
                     published=published,
-                    shown=_entries(shown),
-                    openings=split_openings(told) if isinstance(told, bytes) else _bytes(told),
+                    shown=_parse_entries(records),
+                    openings=split_openings(openings)
+                    if isinstance(openings, bytes)
+                    else _only_bytes(openings),
                 )
             case _:
                 raise RemoteError(Code.MALFORMED, "no copy of a life")
 
 
-def _entries(shown: bytes | list[Any]) -> list[Entry]:
-    if isinstance(shown, bytes):
-        return [record.entry for record in read_records(shown, len(shown))]
-    return [parse_entry(entry) for entry in _bytes(shown)]
+def _parse_entries(records: bytes | list[Any]) -> list[Entry]:
+    if isinstance(records, bytes):
+        return [record.entry for record in read_records(records, len(records))]
+    return [parse_entry(entry) for entry in _only_bytes(records)]
 
 
-def _bytes(values: Iterable[object]) -> list[bytes]:
+def _only_bytes(values: Iterable[object]) -> list[bytes]:
     return [value for value in values if isinstance(value, bytes)]

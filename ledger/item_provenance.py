@@ -74,13 +74,13 @@ class SerialTree:
 
     def path(self, index: int) -> tuple[bytes, ...]:
         """Return the inclusion proof for the leaf at `index` (RFC 9162, section 2.1.3)."""
-        found = []
+        siblings = []
         for level in self._levels[:-1]:
-            beside = index ^ 1
-            if beside < len(level):
-                found.append(level[beside])
+            sibling_index = index ^ 1
+            if sibling_index < len(level):
+                siblings.append(level[sibling_index])
             index >>= 1
-        return tuple(found)
+        return tuple(siblings)
 
 
 def is_minted(product: Product, mint: Entry) -> bool:
@@ -154,21 +154,23 @@ class Shown:
     ) -> None:
         self.person_of = person_of
         self.by_id: Mapping[bytes, Entry] = {entry.id: entry for entry in entries}
-        self._by_place = {(entry.author, entry.seq): entry for entry in self.by_id.values()}
+        self._by_author_seq = {(entry.author, entry.seq): entry for entry in self.by_id.values()}
 
     def is_same(self, author: bytes, other: bytes) -> bool:
         return author == other or self.person_of(author) == self.person_of(other)
 
     def get(self, entry: bytes, kind: EntryType) -> Entry | None:
         """Return the entry with this id, or None if it is absent or not of type `kind`."""
-        found = self.by_id.get(entry)
-        return found if found is not None and found.body.type == kind else None
+        candidate = self.by_id.get(entry)
+        return candidate if candidate is not None and candidate.body.type == kind else None
 
     def offer_of(self, handover: Entry) -> Entry | None:
         """Return the offer that a handover delivers from, or None if absent or for a return."""
         stock = handover.body.stock
-        found = self._by_place.get((handover.author, stock[0])) if stock else None
-        return found if found is not None and found.body.type == EntryType.OFFER else None
+        candidate = self._by_author_seq.get((handover.author, stock[0])) if stock else None
+        return (
+            candidate if candidate is not None and candidate.body.type == EntryType.OFFER else None
+        )
 
     def thing_in(self, offer: Entry) -> Entry | None:
         """Return the item entry that an offer refers to, or None if it has none or it is absent."""
@@ -177,22 +179,22 @@ class Shown:
 
 def thing_id(thing: Entry) -> bytes:
     """Return the item id stated in an item entry."""
-    found = thing.body.facts[0]
-    assert isinstance(found, bytes)
-    return found
+    item_id = thing.body.facts[0]
+    assert isinstance(item_id, bytes)
+    return item_id
 
 
 def thing_head(thing: Entry) -> bytes:
     """Return the id of the item's latest event, as published in an item entry."""
-    found = thing.body.facts[1]
-    assert isinstance(found, bytes)
-    return found
+    head_id = thing.body.facts[1]
+    assert isinstance(head_id, bytes)
+    return head_id
 
 
 def thing_amount(thing: Entry) -> int:
     """Return the quantity stated in an item entry."""
-    found = thing.body.facts[2]
-    return found if isinstance(found, int) else 0
+    amount = thing.body.facts[2]
+    return amount if isinstance(amount, int) else 0
 
 
 def trace(
@@ -213,27 +215,29 @@ def trace(
     Raises:
         RemoteError: evidence is missing or inconsistent, or there are over `OWNERS_MAX` owners.
     """
-    shown = Shown(entries, person_of)
-    found: list[Ownership] = []
-    now: Entry | None = thing
-    while now is not None:
-        if len(found) == OWNERS_MAX:
+    evidence = Shown(entries, person_of)
+    owners: list[Ownership] = []
+    item_entry: Entry | None = thing
+    while item_entry is not None:
+        if len(owners) == OWNERS_MAX:
             raise RemoteError(Code.TOO_LARGE, f"a thing with more than {OWNERS_MAX} owners")
-        came_by = _origin(now, shown)
-        found.append(Ownership(now, came_by))
-        now = None if came_by is None else _given(now, came_by, shown, heads)
-    return found
+        came_by = _origin(item_entry, evidence)
+        owners.append(Ownership(item_entry, came_by))
+        item_entry = (
+            None if came_by is None else _previous_item_entry(item_entry, came_by, evidence, heads)
+        )
+    return owners
 
 
-def _origin(thing: Entry, shown: Shown) -> Entry | None:
+def _origin(thing: Entry, evidence: Shown) -> Entry | None:
     """Return the handover that delivered an item, or None if the owner made or registered it."""
     if not thing.body.refs:
         return None
-    origin = shown.by_id.get(thing.body.refs[0])
+    origin = evidence.by_id.get(thing.body.refs[0])
     if origin is None:
         raise RemoteError(Code.GONE, "a title whose origin is not shown", penalty=0)
     if origin.body.type == EntryType.MINT:
-        if not shown.is_same(origin.author, thing.author):
+        if not evidence.is_same(origin.author, thing.author):
             raise RemoteError(Code.BAD_FIELD, "a thing made by somebody else")
         return None
     if origin.body.type != EntryType.HANDOVER:
@@ -241,41 +245,54 @@ def _origin(thing: Entry, shown: Shown) -> Entry | None:
     return origin
 
 
-def _given(thing: Entry, came_by: Entry, shown: Shown, heads: Container[bytes]) -> Entry:
+def _previous_item_entry(
+    thing: Entry, came_by: Entry, evidence: Shown, heads: Container[bytes]
+) -> Entry:
     """Verify the handover `came_by` and return the previous owner's item entry."""
     if thing_amount(thing) > uint_fact(came_by, 1):
         raise RemoteError(Code.BAD_FIELD, "more of a thing than was handed over")
-    found: list[Entry] = []
-    ways = [(came_by, thing.author)]
-    for handover, holder in ways:
-        if not _received(handover, holder, shown):
+    candidates: list[Entry] = []
+    to_visit = [(came_by, thing.author)]
+    for handover, holder in to_visit:
+        if not _was_received_by(handover, holder, evidence):
             raise RemoteError(Code.BAD_FIELD, "a hand-over to somebody else")
-        offer = shown.offer_of(handover)
-        before = None if offer is None else shown.thing_in(offer)
-        if before is not None and offer is not None:
-            if not shown.is_same(before.author, offer.author):
+        offer = evidence.offer_of(handover)
+        previous_item = None if offer is None else evidence.thing_in(offer)
+        if previous_item is not None and offer is not None:
+            if not evidence.is_same(previous_item.author, offer.author):
                 raise RemoteError(Code.BAD_FIELD, "an offer of somebody else's thing")
-            found.append(before)
-        elif len(ways) < _HANDOVERS_MAX:
+            candidates.append(previous_item)
+        elif len(to_visit) < _HANDOVERS_MAX:
             # A carrier's handover, or a return, refers to the handovers that brought the goods.
-            brought = (shown.get(ref, EntryType.HANDOVER) for ref in handover.body.refs[3:])
-            ways += [(entry, handover.author) for entry in brought if entry is not None]
-    if not found:
+            earlier_handovers = (
+                evidence.get(ref, EntryType.HANDOVER) for ref in handover.body.refs[3:]
+            )
+            to_visit += [
+                (entry, handover.author) for entry in earlier_handovers if entry is not None
+            ]
+    if not candidates:
         raise RemoteError(Code.GONE, "a hand-over of a thing that is not shown", penalty=0)
     # A carrier can deliver several items at once.
-    return next((one for one in found if thing_head(one) in heads), found[0])
+    return next(
+        (candidate for candidate in candidates if thing_head(candidate) in heads), candidates[0]
+    )
 
 
-def _received(handover: Entry, holder: bytes, shown: Shown) -> bool:
+def _was_received_by(handover: Entry, holder: bytes, evidence: Shown) -> bool:
     """Return whether the handover's secret shows that `holder` received the goods."""
-    promised = shown.by_id.get(handover.body.refs[2])
+    commitment_entry = evidence.by_id.get(handover.body.refs[2])
     secret = handover.body.facts[0]
     assert isinstance(secret, bytes)
-    if promised is None or not shown.is_same(promised.author, holder):
+    if commitment_entry is None or not evidence.is_same(commitment_entry.author, holder):
         return False
-    wanted = secret_hash(handover.body.refs[0], handover.author, promised.author, secret)
+    expected_hash = secret_hash(
+        handover.body.refs[0], handover.author, commitment_entry.author, secret
+    )
     # The third ref can point to any entry, even one without refs, hence the slice.
-    return promised.body.refs[:1] == handover.body.refs[:1] and wanted in promised.body.facts[1:]
+    return (
+        commitment_entry.body.refs[:1] == handover.body.refs[:1]
+        and expected_hash in commitment_entry.body.facts[1:]
+    )
 
 
 def evidence_for(
@@ -290,20 +307,20 @@ def evidence_for(
         entry: looks up a stored entry by id.
         at: looks up a stored entry by author and seq.
     """
-    found: dict[bytes, Entry] = {}
-    wanted = list(ids)
-    while wanted and len(found) <= 4 * _HANDOVERS_MAX:
-        now = entry(wanted.pop())
-        if now is None or now.id in found:
+    collected: dict[bytes, Entry] = {}
+    pending_ids = list(ids)
+    while pending_ids and len(collected) <= 4 * _HANDOVERS_MAX:
+        current = entry(pending_ids.pop())
+        if current is None or current.id in collected:
             continue
-        found[now.id] = now
-        if now.body.type == EntryType.HANDOVER:
-            wanted += now.body.refs[2:]
-            offer = at(now.author, now.body.stock[0]) if now.body.stock else None
+        collected[current.id] = current
+        if current.body.type == EntryType.HANDOVER:
+            pending_ids += current.body.refs[2:]
+            offer = at(current.author, current.body.stock[0]) if current.body.stock else None
             if offer is not None:
-                found[offer.id] = offer
-                wanted += offer.body.refs
-    return list(found.values())
+                collected[offer.id] = offer
+                pending_ids += offer.body.refs
+    return list(collected.values())
 
 
 # --- false ownership claims ----------------------------------------------------------------
@@ -320,17 +337,19 @@ def title_lies(
         entries: entries by any authors, in any order, with their signatures already verified.
         person_of: returns the owner of a device key.
     """
-    shown = Shown(entries, person_of)
-    found: list[TitleLie] = []
-    for entry in shown.by_id.values():
+    evidence = Shown(entries, person_of)
+    violations: list[TitleLie] = []
+    for entry in evidence.by_id.values():
         if entry.body.type == EntryType.OFFER:
-            thing = shown.thing_in(entry)
-            if thing is not None and not shown.is_same(thing.author, entry.author):
-                lie = TitleLie((entry.author,), "offers what is another's", (thing.id, entry.id))
-                found.append(lie)
+            thing = evidence.thing_in(entry)
+            if thing is not None and not evidence.is_same(thing.author, entry.author):
+                violation = TitleLie(
+                    (entry.author,), "offers what is another's", (thing.id, entry.id)
+                )
+                violations.append(violation)
         elif entry.body.type == EntryType.THING:
-            found += _false_origin(entry, shown)
-    return [*found, *_handed_on_twice(shown), *_copied(shown)]
+            violations += _false_origin(entry, evidence)
+    return [*violations, *_oversold_items(evidence), *_duplicated_items(evidence)]
 
 
 def _false_origin(thing: Entry, shown: Shown) -> Iterator[TitleLie]:
@@ -344,17 +363,19 @@ def _false_origin(thing: Entry, shown: Shown) -> Iterator[TitleLie]:
             yield TitleLie(accused, "says it was made by another", (origin.id, thing.id))
     elif origin.body.type != EntryType.HANDOVER:
         yield TitleLie(accused, "names no hand-over", (origin.id, thing.id))
-    elif (promised := shown.by_id.get(origin.body.refs[2])) is not None:
-        evidence = (promised.id, origin.id, thing.id)
-        if not _received(origin, thing.author, shown):
+    elif (commitment_entry := shown.by_id.get(origin.body.refs[2])) is not None:
+        evidence = (commitment_entry.id, origin.id, thing.id)
+        if not _was_received_by(origin, thing.author, shown):
             yield TitleLie(accused, "was handed nothing", evidence)
         elif thing_amount(thing) > uint_fact(origin, 1):
             yield TitleLie(accused, "has more than was handed over", evidence)
 
 
-def _handed_on_twice(shown: Shown) -> Iterator[TitleLie]:
+def _oversold_items(shown: Shown) -> Iterator[TitleLie]:
     """Yield a violation for each owner who handed over more of an item than they owned."""
-    given: dict[tuple[bytes, bytes, tuple[bytes, ...]], list[tuple[Entry, Entry, Entry]]] = {}
+    transfers_by_item: dict[
+        tuple[bytes, bytes, tuple[bytes, ...]], list[tuple[Entry, Entry, Entry]]
+    ] = {}
     for handover in shown.by_id.values():
         if handover.body.type != EntryType.HANDOVER:
             continue
@@ -362,41 +383,45 @@ def _handed_on_twice(shown: Shown) -> Iterator[TitleLie]:
         thing = None if offer is None else shown.thing_in(offer)
         if offer is not None and thing is not None and shown.is_same(thing.author, offer.author):
             key = shown.person_of(thing.author), thing_id(thing), thing.body.refs
-            given.setdefault(key, []).append((thing, offer, handover))
-    for gone in given.values():
-        gone.sort(key=lambda one: one[2].seq)
-        had = max(thing_amount(thing) for thing, _, _ in gone)
+            transfers_by_item.setdefault(key, []).append((thing, offer, handover))
+    for transfers in transfers_by_item.values():
+        transfers.sort(key=lambda transfer: transfer[2].seq)
+        owned_amount = max(thing_amount(thing) for thing, _, _ in transfers)
         by_offer: Counter[bytes] = Counter()
-        for number, (_, offer, handover) in enumerate(gone, 1):
+        for number, (_, offer, handover) in enumerate(transfers, 1):
             # Cap at the offer's initial amount, since returned goods may have been put back.
             by_offer[offer.id] = min(
                 by_offer[offer.id] + uint_fact(handover, 1), offer.body.stock[3]
             )
-            if by_offer.total() > had:
-                evidence = dict.fromkeys(entry.id for one in gone[:number] for entry in one)
-                accused = tuple(dict.fromkeys(handover.author for _, _, handover in gone[:number]))
+            if by_offer.total() > owned_amount:
+                evidence = dict.fromkeys(
+                    entry.id for transfer in transfers[:number] for entry in transfer
+                )
+                accused = tuple(
+                    dict.fromkeys(handover.author for _, _, handover in transfers[:number])
+                )
                 yield TitleLie(accused, "handed on more than there was", tuple(evidence))
                 break
 
 
-def _copied(shown: Shown) -> Iterator[TitleLie]:
+def _duplicated_items(evidence: Shown) -> Iterator[TitleLie]:
     """Yield a violation if two people each claim to be the first owner of the same item."""
-    begun: dict[bytes, Entry] = {}
-    for entry in sorted(shown.by_id.values(), key=lambda entry: (entry.at_ms, entry.id)):
-        if entry.body.type != EntryType.THING or _came(entry, shown):
+    first_claims: dict[bytes, Entry] = {}
+    for entry in sorted(evidence.by_id.values(), key=lambda entry: (entry.at_ms, entry.id)):
+        if entry.body.type != EntryType.THING or _cites_handover(entry, evidence):
             continue
-        first = begun.setdefault(thing_id(entry), entry)
-        if not shown.is_same(first.author, entry.author):
+        first = first_claims.setdefault(thing_id(entry), entry)
+        if not evidence.is_same(first.author, entry.author):
             accused = first.author, entry.author
             yield TitleLie(accused, "one of them has copied it", (first.id, entry.id))
 
 
-def _came(thing: Entry, shown: Shown) -> bool:
+def _cites_handover(thing: Entry, evidence: Shown) -> bool:
     """Return whether an item entry cites an origin that is not known to be a mint entry."""
-    return bool(thing.body.refs) and shown.get(thing.body.refs[0], EntryType.MINT) is None
+    return bool(thing.body.refs) and evidence.get(thing.body.refs[0], EntryType.MINT) is None
 
 
-_BEGIN: Final = b"passby thing 1\n"
+_MAGIC: Final = b"passby thing 1\n"
 _ENTRIES_MAX: Final = 32 * OWNERS_MAX
 _OPENING_MAX: Final = SALT_BYTES + SIGNATURE_BYTES + STATEMENT_MAX
 _OPENINGS_MAX: Final = 2 * OWNERS_MAX * (2 + _OPENING_MAX)
@@ -432,7 +457,7 @@ def encode_history(history: ThingHistory) -> bytes:
     steps = encode_steps(history.steps)
     openings = join_openings(history.openings)
     records = (encode_record(Record(entry)) for entry in (history.thing, *history.entries))
-    head = (_BEGIN, encode_uvarint(len(steps)), steps, encode_uvarint(len(openings)), openings)
+    head = (_MAGIC, encode_uvarint(len(steps)), steps, encode_uvarint(len(openings)), openings)
     return b"".join((*head, *records))
 
 
@@ -440,30 +465,30 @@ def read_history(data: bytes) -> ThingHistory:
     """Parse an item history without verifying it. Raises RemoteError if it is malformed."""
     if len(data) > THING_HISTORY_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a history of {len(data)} bytes")
-    if not data.startswith(_BEGIN):
+    if not data.startswith(_MAGIC):
         raise RemoteError(Code.MALFORMED, "no history of a thing")
-    length, at = read_uvarint(data, len(_BEGIN), THING_HISTORY_MAX)
-    steps, at = read_bytes(data, at, length)
-    length, at = read_uvarint(data, at, _OPENINGS_MAX)
-    shown, at = read_bytes(data, at, length)
-    records = read_records(data[at:], _ENTRIES_MAX)
+    length, offset = read_uvarint(data, len(_MAGIC), THING_HISTORY_MAX)
+    steps, offset = read_bytes(data, offset, length)
+    length, offset = read_uvarint(data, offset, _OPENINGS_MAX)
+    packed_openings, offset = read_bytes(data, offset, length)
+    records = read_records(data[offset:], _ENTRIES_MAX)
     if not records or records[0].entry.body.type != EntryType.THING:
         raise RemoteError(Code.MALFORMED, "a history that nobody has signed")
     entries = [record.entry for record in records]
-    return ThingHistory(read_steps(steps), entries[0], entries[1:], split_openings(shown))
+    return ThingHistory(read_steps(steps), entries[0], entries[1:], split_openings(packed_openings))
 
 
 def join_openings(openings: Iterable[bytes]) -> bytes:
     """Concatenate certificate openings, each prefixed with its length."""
-    return b"".join(encode_uvarint(len(one)) + one for one in openings)
+    return b"".join(encode_uvarint(len(opening)) + opening for opening in openings)
 
 
 def split_openings(shown: bytes) -> list[bytes]:
     """Split the output of `join_openings` back into a list of openings."""
-    openings, at = [], 0
-    while at < len(shown):
-        length, at = read_uvarint(shown, at, _OPENING_MAX)
-        opening, at = read_bytes(shown, at, length)
+    openings, offset = [], 0
+    while offset < len(shown):
+        length, offset = read_uvarint(shown, offset, _OPENING_MAX)
+        opening, offset = read_bytes(shown, offset, length)
         openings.append(opening)
     return openings
 
@@ -475,21 +500,23 @@ def check(history: ThingHistory) -> CheckedHistory:
         RemoteError: a signature is invalid, or the parts are incomplete or inconsistent.
     """
     check_signed((history.thing, *history.entries))
-    persons = _persons(history)
+    persons = _device_owners(history)
     events = {step.id for step in history.steps}
     owners = trace(
         history.thing, history.entries, lambda author: persons.get(author, author), events
     )
     heads = {
-        one.came_by.id: thing_head(before.thing)
-        for one, before in pairwise(owners)
-        if one.came_by is not None
+        owner.came_by.id: thing_head(previous_owner.thing)
+        for owner, previous_owner in pairwise(owners)
+        if owner.came_by is not None
     }
     life = None
-    mixed = [at for at, step in enumerate(history.steps) if step.event.kind is Happened.MERGED]
-    for at, step in enumerate(history.steps):
+    merge_indexes = [
+        index for index, step in enumerate(history.steps) if step.event.kind is Happened.MERGED
+    ]
+    for index, step in enumerate(history.steps):
         # A merge restarts the ownership trace, so earlier owners are not in the evidence.
-        if step.event.kind is Happened.RECEIVED and at > max(mixed, default=-1):
+        if step.event.kind is Happened.RECEIVED and index > max(merge_indexes, default=-1):
             # The event must cite its handover and follow the head that the giver published.
             came_by = step.event.refs[0] if step.event.refs else b""
             if life is None or heads.pop(came_by, None) != life.head:
@@ -497,26 +524,26 @@ def check(history: ThingHistory) -> CheckedHistory:
         life = live((step,), life)
     if life is None or heads:
         raise RemoteError(Code.BAD_LINK, "owners of whom the life says nothing")
-    said = thing_id(history.thing), thing_head(history.thing), thing_amount(history.thing)
-    if said != (life.thing, life.head, life.amount):
+    published = thing_id(history.thing), thing_head(history.thing), thing_amount(history.thing)
+    if published != (life.thing, life.head, life.amount):
         raise RemoteError(Code.BAD_LINK, "another life than its owner has published")
     return CheckedHistory(life, owners, serial_is_true(life.product, history.entries))
 
 
-def _persons(history: ThingHistory) -> dict[bytes, bytes]:
+def _device_owners(history: ThingHistory) -> dict[bytes, bytes]:
     """Map each device key to its root key, for the devices that have a valid opening."""
     committed = {
         entry.body.facts[0]: entry.author
         for entry in history.entries
         if entry.body.type == EntryType.GENESIS
     }
-    found: dict[bytes, bytes] = {}
+    root_by_device: dict[bytes, bytes] = {}
     for opening in history.openings:
         salt, raw = opening[:SALT_BYTES], opening[SALT_BYTES:]
         certificate = Certificate.parse(raw)
         if committed.get(certificate_commitment(salt, raw)) == certificate.device:
-            found[certificate.device] = certificate.root
-    return found
+            root_by_device[certificate.device] = certificate.root
+    return root_by_device
 
 
 def opening_of(genesis: Record | None) -> bytes | None:
@@ -524,11 +551,15 @@ def opening_of(genesis: Record | None) -> bytes | None:
     if genesis is None or genesis.payload is None:
         return None
     try:
-        said = decode_payload(genesis.payload, Genesis)
+        payload = decode_payload(genesis.payload, Genesis)
     except RemoteError:
         return None
-    shown = said.certificate, said.certificate_salt
-    return None if shown[0] is None or shown[1] is None else shown[1] + shown[0]
+    certificate_and_salt = payload.certificate, payload.certificate_salt
+    return (
+        None
+        if certificate_and_salt[0] is None or certificate_and_salt[1] is None
+        else certificate_and_salt[1] + certificate_and_salt[0]
+    )
 
 
 def check_signed(entries: Iterable[Entry]) -> None:
@@ -547,7 +578,7 @@ def serial_is_true(product: Product | None, entries: Iterable[Entry]) -> bool | 
     if product is None:
         return None
     if product.minted is not None:
-        mint = next((one for one in entries if one.id == product.minted.mint), None)
+        mint = next((entry for entry in entries if entry.id == product.minted.mint), None)
         return None if mint is None else is_minted(product, mint)
     if product.code is None:
         return None
@@ -555,7 +586,7 @@ def serial_is_true(product: Product | None, entries: Iterable[Entry]) -> bool | 
         _, signed = read_short_code(product.code)
     except RemoteError:
         return False
-    return all(getattr(signed, name) == getattr(product, name) for name in _NUMBERS)
+    return all(getattr(signed, name) == getattr(product, name) for name in _SERIAL_FIELDS)
 
 
-_NUMBERS: Final = ("maker", "gtin", "batch", "serial")
+_SERIAL_FIELDS: Final = ("maker", "gtin", "batch", "serial")
