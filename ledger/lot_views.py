@@ -1,7 +1,7 @@
-"""Open lots and requests as typed records, for the book and for people to read.
+"""Decode open offers and requests into typed records, and recount an offer's stock.
 
-A payload is bytes from a peer that nobody has read yet when its entry is stored. What cannot
-be read is passed over and counted, so that one bad offer hides nothing but itself.
+Payloads come from peers and are not parsed when their entry is stored. Unreadable payloads are
+skipped and counted, so that one bad offer does not hide the others.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, app
 
 
 class OpenLot(msgspec.Struct, frozen=True, gc=False):
-    """An offer that can be proposed for: `remaining` is in `offer.unit`."""
+    """An open offer that buyers can propose on. `remaining` is in units of `offer.unit`."""
 
     id: bytes
     author: bytes
@@ -40,7 +40,7 @@ class OpenLot(msgspec.Struct, frozen=True, gc=False):
 
 
 class OpenRequest(msgspec.Struct, frozen=True, gc=False):
-    """A request that has not run out."""
+    """A request that has not expired, with its decoded payload."""
 
     id: bytes
     author: bytes
@@ -53,14 +53,18 @@ class OpenRequest(msgspec.Struct, frozen=True, gc=False):
 
 @dataclass(slots=True)
 class Skipped:
-    """What a fold passed over: payloads not held (or erased), and ones that cannot be read."""
+    """Counts of listings skipped because their payload is absent (or erased) or unreadable."""
 
     absent: int = 0
     unreadable: int = 0
 
 
 def open_lot(record: Record, stock: LotStock) -> OpenLot | None:
-    """Return the lot that an offer's record opened; None while its payload is not held."""
+    """Decode an offer's record into an `OpenLot`, or return None if its payload is absent.
+
+    Raises:
+        RemoteError: the record is not a well-formed offer.
+    """
     if record.payload is None:
         return None
     entry = record.entry
@@ -79,7 +83,11 @@ def open_lot(record: Record, stock: LotStock) -> OpenLot | None:
 
 
 def open_request(record: Record) -> OpenRequest | None:
-    """Return the request in a request's record; None while its payload is not held."""
+    """Decode a request's record into an `OpenRequest`, or return None if its payload is absent.
+
+    Raises:
+        RemoteError: the record is not a well-formed request.
+    """
     if record.payload is None:
         return None
     entry = record.entry
@@ -96,7 +104,7 @@ def open_request(record: Record) -> OpenRequest | None:
 
 
 def open_lots(held: Iterable[HeldLot], skipped: Skipped) -> Iterator[OpenLot]:
-    """Yield what `SqliteReader.open_lots` gave as typed records."""
+    """Decode the results of `SqliteReader.open_lots`, counting failures in `skipped`."""
     for found in held:
         try:
             lot = open_lot(found.record, found.stock)
@@ -110,7 +118,7 @@ def open_lots(held: Iterable[HeldLot], skipped: Skipped) -> Iterator[OpenLot]:
 
 
 def open_requests(held: Iterable[Record], skipped: Skipped) -> Iterator[OpenRequest]:
-    """Yield what `SqliteReader.open_requests` gave as typed records."""
+    """Decode the results of `SqliteReader.open_requests`, counting failures in `skipped`."""
     for record in held:
         try:
             request = open_request(record)
@@ -124,7 +132,10 @@ def open_requests(held: Iterable[Record], skipped: Skipped) -> Iterator[OpenRequ
 
 
 def said_in(record: Record | None) -> Offer | Request | None:
-    """Return what an offer's or request's record says, as far as it is held and can be read."""
+    """Return the decoded payload of an offer or request, or None if absent or unreadable.
+
+    Also returns None for other entry types.
+    """
     if record is None or record.payload is None:
         return None
     try:
@@ -140,7 +151,7 @@ def said_in(record: Record | None) -> Offer | Request | None:
 
 
 def cell_until(record: Record) -> tuple[int, int]:
-    """Return (topic cell, last day in ms) of an offer's or request's record."""
+    """Return (topic cell, expiry in Unix milliseconds) of an offer's or request's record."""
     facts = record.entry.body.facts
     if len(facts) == 2 and isinstance(facts[0], int) and isinstance(facts[1], int):
         return facts[0], facts[1]
@@ -148,13 +159,14 @@ def cell_until(record: Record) -> tuple[int, int]:
 
 
 def updates_of(reader: SqliteReader, kind: EntryType, author: bytes, most: int) -> Iterator[Record]:
-    """Yield an author's genesis, then each entry of `kind` that takes the place of the one before.
+    """Yield an author's genesis, then each successive update of one entry type, oldest first.
 
     Args:
         reader: the ledger.
-        kind: one of NOTED_TYPES of which each entry names the one before, like MAILBOX.
-        author: whose.
-        most: how many such entries count.
+        kind: one of the `NOTED_TYPES` in which each entry refers to the one it replaces, such as
+            MAILBOX.
+        author: the author of the chain.
+        most: the maximum number of updates to follow.
     """
     found = [genesis] if (genesis := reader.record_at(author, 1)) is not None else []
     for _ in range(most + 1):
@@ -164,28 +176,29 @@ def updates_of(reader: SqliteReader, kind: EntryType, author: bytes, most: int) 
         found = reader.noted(kind, found[0].entry.id, author)
 
 
-# What is left of one lot, counted again from its author's signed entries.
+# Recount the available stock of one offer from its author's signed entries.
 #
-# Nothing is believed because it was stored: not the sums, not that an entry was checked when it
-# came. Every entry from the offer on is read, so that none of the lot's can have been left out, and
-# must name the one before it. Those of the lot must be signed, themselves or by what links to them.
+# Neither the stored totals nor the stored "signature checked" flags are trusted. Every entry from
+# the offer onwards is read and must link to its predecessor, so none of the offer's entries can be
+# left out. Each of the offer's entries must be authenticated by its own signature or that of a
+# later entry.
 
 
 class CountFault(StrEnum):
-    """Why nothing can be said of what is left."""
+    """The reason why an offer's stock could not be recounted."""
 
     DAMAGED = "damaged"
-    """An entry on this disk is not the one that was signed."""
+    """A stored entry differs from the entry that was signed."""
     MISSING = "missing"
-    """Entries are not there that should be."""
+    """Entries that should be stored are missing."""
     PRUNED = "pruned"
-    """Entries of the lot were let go of on purpose: what they came to is all there is."""
+    """Some of the offer's entries were pruned, so only the stored totals remain."""
     FALSE = "false"
-    """The author has signed sums that do not follow from each other."""
+    """The author signed stock totals that break the stock rules."""
 
 
 class CountKind(StrEnum):
-    """What a line of the count says of its amount."""
+    """The kind of stock change in one line of a recount."""
 
     LISTED = "listed"
     ADDED = "added"
@@ -195,7 +208,7 @@ class CountKind(StrEnum):
 
 
 class CountedLine(msgspec.Struct, frozen=True):
-    """So much was put up, came or went, at that time by the author's clock."""
+    """One stock change in a recount: its kind, its quantity and the author's timestamp."""
 
     kind: CountKind
     amount: int
@@ -203,13 +216,14 @@ class CountedLine(msgspec.Struct, frozen=True):
 
 
 class LotCounted(msgspec.Struct, frozen=True):
-    """What a count came to.
+    """The result of recounting an offer's stock.
 
     Attributes:
-        lines: by time; what was set aside and let go of again is left out.
-        left: what they come to.
-        signatures: how many entries of the lot were checked by their own signature.
-        fault: why the rest means nothing, if it does not.
+        lines: the stock changes in time order. Reservations appear only while they are open.
+        left: the quantity still available.
+        signatures: the number of the offer's entries whose own signature was verified.
+        fault: the reason why the recount failed, or None. If set, `lines` and `left` are
+            meaningless.
     """
 
     lines: tuple[CountedLine, ...]
@@ -222,32 +236,32 @@ _CHANGES: Final = frozenset({EntryType.ADJUST, EntryType.CLOSE})
 
 
 class LotCount:
-    """Counts one lot while its chain is read, a piece at a time.
+    """Recounts one offer's stock incrementally. Call `read` until it returns False, then `end`.
 
     Args:
-        offer: the entry that has opened the lot.
-        head_seq: the last entry of the chain.
+        offer: the offer entry.
+        head_seq: the seq of the chain's last entry.
     """
 
     def __init__(self, offer: Entry, head_seq: int) -> None:
         self.next_seq = offer.seq
-        """The place from which the chain is read next."""
+        """The seq of the next entry to read."""
         self._author = offer.author
         self._offer_id = offer.id
         self._lot_seq = offer.seq
         self._head_seq = head_seq
         self._lot: LotStock | None = None
         self._reserves: dict[int, tuple[Reserve, int]] = {}
-        """Open reserves of the lot by seq, each with its time."""
+        """The offer's open reservations by seq, each with its timestamp."""
         self._lines: list[CountedLine] = []
         self._signatures = 0
         self._unsigned = False
-        """Whether an entry of the lot waits for a signature of one that links to it."""
+        """Whether one of the offer's entries still needs a later signature to authenticate it."""
         self._last: Entry | None = None
         self._fault: CountFault | None = None
 
     def read(self, reader: SqliteReader) -> bool:
-        """Count the next entries; return whether there are more."""
+        """Read and count the next run of entries. Return whether to call `read` again."""
         if self._fault or self.next_seq > self._head_seq:
             return False
         found = reader.stored(
@@ -269,11 +283,11 @@ class LotCount:
         return False
 
     def take(self, found: Sequence[Stored]) -> None:
-        """Count entries that lie in a row from `next_seq` on."""
+        """Count consecutive stored entries, which must start at `next_seq`."""
         for seq, raw, *_ in found:
             try:
                 entry = parse_entry(raw)
-            # A flipped bit can give a column another type than its table has.
+            # A flipped bit can make a column return a value of the wrong type.
             except (RemoteError, TypeError):
                 self._fault = CountFault.DAMAGED
                 return
@@ -291,7 +305,7 @@ class LotCount:
                 return
 
     def end(self) -> LotCounted:
-        """Return what all that was read comes to."""
+        """Finish the recount and return its result."""
         self._settle()
         if self._fault is None and (self._lot is None or self.next_seq <= self._head_seq):
             self._fault = CountFault.MISSING
@@ -305,7 +319,7 @@ class LotCount:
         return LotCounted(tuple(lines), self._lot.remaining if self._lot else 0, self._signatures)
 
     def _settle(self) -> None:
-        """Nothing more links to what was read: it must be signed by now."""
+        """Record damage if an entry is still unauthenticated and no later entry can link to it."""
         if self._unsigned:
             self._fault = self._fault or CountFault.DAMAGED
 
@@ -319,7 +333,7 @@ class LotCount:
         reserve, _ = self._reserves.get(body.stock[2], (None, 0))
         step = apply(before, reserve, entry)
         if isinstance(step, StockBreach):
-            # Only who has signed the wrong sum is to blame for it.
+            # Blame the author only if the wrong totals have a valid signature.
             self._fault = CountFault.DAMAGED if self._unsigned else CountFault.FALSE
             return
         if step.lot.lot_id != self._offer_id:

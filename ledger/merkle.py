@@ -1,13 +1,13 @@
-"""The Merkle tree over a chain, as RFC 6962 section 2.1 hashes it and RFC 9162 proves from it.
+"""The Merkle tree of a chain, with RFC 6962 (section 2.1) hashing and RFC 9162 proofs.
 
     leaf n - 1 = the id of the entry at seq n = SHA-256(0x00 ‖ body)
     node       = SHA-256(0x01 ‖ left ‖ right)
     root of n leaves = node(root of the first k, root of the rest), k the largest power of 2 below n
 
-Trees grow at their right edge only: the roots of the perfect subtrees that the bits of the
-size stand for are all that appending needs. Proofs need hashes from within; a store keeps
-every eighth level (one hash for 256 entries and fewer above), and the levels between are
-hashed again when asked for, some 500 hashes for a proof from any chain.
+A tree grows only at its right edge. Appending needs just the roots of its perfect subtrees, one for
+each set bit of the size. Proofs also need interior hashes. A store keeps every eighth level at most
+(one hash per 256 entries, and fewer above) and recomputes the levels in between on demand, which
+costs about 500 hashes per proof.
 """
 
 from __future__ import annotations
@@ -23,20 +23,26 @@ from passby.protocol.errors import DamagedError
 
 EMPTY_ROOT: Final = hashlib.sha256(b"").digest()
 KEPT_EVERY: Final = 8
-"""Levels from one that is kept to the next: kept nodes cost an eighth of a byte an entry, and a
-proof hashes at most 255 leaves for its lowest levels."""
+"""Number of tree levels between two stored levels.
+
+Stored nodes then cost an eighth of a byte per entry, and a proof hashes at most 255 leaves for its
+lowest levels.
+"""
 BLOCK: Final = 1 << KEPT_EVERY
-"""Leaves under one node of the lowest kept level."""
+"""Number of entries in a block, that is, the leaves under one node of the lowest stored level."""
 
 HashReader = Callable[[int, int, int], Sequence[bytes]]
-"""rows(level, start, end): the roots of the perfect subtrees of 2**level leaves, numbers `start`
-to `end` - 1 from the left. It is asked for levels 0 (the ids) and multiples of KEPT_EVERY."""
+"""A function `rows(level, start, end)` that returns the tree nodes `start` to `end` - 1.
+
+Each node is the root of a perfect subtree of 2**level leaves, numbered from the left. `level` is 0
+(the entry ids) or a multiple of `KEPT_EVERY`.
+"""
 
 _sha256 = hashlib.sha256
 
 
 class SubtreeRoot(msgspec.Struct, frozen=True, gc=False):
-    """The root of a perfect subtree that a store keeps: number `index` of its level."""
+    """The root hash of a perfect subtree, with its level and its index within that level."""
 
     level: int
     index: int
@@ -44,18 +50,18 @@ class SubtreeRoot(msgspec.Struct, frozen=True, gc=False):
 
 
 class Edge(msgspec.Struct, frozen=True, gc=False):
-    """The right edge of a tree: the roots of its perfect subtrees, the largest first."""
+    """The right edge of a Merkle tree: the roots of its perfect subtrees, largest first."""
 
     size: int = 0
     nodes: tuple[bytes, ...] = ()
 
     @property
     def root(self) -> bytes:
-        """The root of the whole tree."""
+        """The root hash of the whole tree."""
         return _folded(self.nodes) if self.nodes else EMPTY_ROOT
 
     def append(self, leaf: bytes) -> Edge:
-        """Return the edge with one leaf more, at a hash for each bit that carries."""
+        """Return the edge with one leaf appended. Costs one hash per carry in the binary size."""
         return grow(self, (leaf,))[0]
 
 
@@ -65,9 +71,10 @@ def node_hash(left: bytes, right: bytes) -> bytes:
 
 
 def grow(edge: Edge, leaves: Sequence[bytes]) -> tuple[Edge, list[SubtreeRoot]]:
-    """Return the edge behind `leaves`, and what a store keeps of the subtrees they complete.
+    """Append `leaves`, and return the new edge and the completed subtree roots to store.
 
-    One hash for each leaf: about half a second for a million.
+    Only roots at multiples of `KEPT_EVERY` levels are returned. Costs one hash per leaf, or about
+    half a second for a million leaves.
     """
     size = edge.size
     held = list(edge.nodes)
@@ -89,7 +96,7 @@ def grow(edge: Edge, leaves: Sequence[bytes]) -> tuple[Edge, list[SubtreeRoot]]:
 
 
 def rows_of(ids: Sequence[bytes]) -> HashReader:
-    """Return rows over a chain whose ids are all at hand; hashes each of them once."""
+    """Return a `HashReader` for a complete list of entry ids, hashing the whole tree once."""
     kept: dict[int, Sequence[bytes]] = {0: ids}
     row = ids
     level = 0
@@ -106,12 +113,12 @@ def chain_rows(
     kept: Callable[[int, int], Mapping[int, bytes]],
     size: int,
 ) -> HashReader:
-    """Return rows over a chain of which a store keeps the roots of some blocks, and most ids.
+    """Return a `HashReader` that uses stored block roots where possible, otherwise entry ids.
 
     Args:
-        ids: gives the leaves `start` to `end` - 1, up to the first that is not held.
-        kept: gives the roots that are kept of blocks `start` to `end` - 1, by their numbers.
-        size: of the chain.
+        ids: returns the leaves `start` to `end` - 1, stopping at the first that is not stored.
+        kept: returns the stored roots of blocks `start` to `end` - 1, by block index.
+        size: the number of entries in the chain.
     """
 
     def blocks(start: int, end: int) -> list[bytes]:
@@ -134,40 +141,40 @@ def chain_rows(
 
 
 def block_of(seq: int) -> int:
-    """Return the last seq of the block that the entry at `seq` is in."""
+    """Return the last seq of the 256-entry block that contains `seq`."""
     return -(-seq // BLOCK) * BLOCK
 
 
 def block_root(ids: Sequence[bytes]) -> Sequence[bytes]:
-    """Return the root of a block's ids, nothing where they are not a whole block."""
+    """Return a block's Merkle root as a one-element sequence, or () if `ids` is not a full block."""
     return perfect_row(ids, KEPT_EVERY) if len(ids) == BLOCK else ()
 
 
 def perfect_row(row: Sequence[bytes], levels: int) -> Sequence[bytes]:
-    """Return the roots, `levels` above, of the whole subtrees that `row` begins with."""
+    """Hash a row of nodes up by `levels` levels, dropping an incomplete subtree at the end."""
     for _ in range(levels):
         row = _paired(row)
     return row
 
 
 def edge_at(rows: HashReader, size: int) -> Edge:
-    """Return the right edge of the first `size` leaves.
+    """Return the right edge of the tree over the first `size` leaves.
 
     Raises:
-        DamagedError: `rows` lacks hashes that a tree of this size has.
+        DamagedError: `rows` lacks hashes that a tree of this size needs.
     """
     return Edge(size, _subtrees(rows, 0, size))
 
 
 def root_at(rows: HashReader, size: int) -> bytes:
-    """Return the root of the first `size` leaves; raises as `edge_at`."""
+    """Return the Merkle root of the first `size` leaves. Raises DamagedError like `edge_at`."""
     return edge_at(rows, size).root
 
 
 def inclusion_proof(rows: HashReader, index: int, size: int) -> tuple[bytes, ...]:
-    """Return the hashes that lead from leaf `index` (from 0) to the root of `size` leaves.
+    """Return the inclusion proof for leaf `index` (0-based) in the tree of `size` leaves.
 
-    RFC 9162 section 2.1.3.1. Raises as `edge_at`.
+    See RFC 9162, section 2.1.3.1. Raises DamagedError like `edge_at`.
     """
     assert 0 <= index < size
     beside: list[tuple[int, int]] = []
@@ -184,9 +191,10 @@ def inclusion_proof(rows: HashReader, index: int, size: int) -> tuple[bytes, ...
 
 
 def consistency_proof(rows: HashReader, old: int, size: int) -> tuple[bytes, ...]:
-    """Return the hashes by which the first `old` of `size` leaves are seen to be the old tree.
+    """Return the consistency proof between the trees of `old` and of `size` leaves.
 
-    Empty for `old` 0 or `size`. RFC 9162 section 2.1.4.1. Raises as `edge_at`.
+    The proof is empty if `old` is 0 or equals `size`. See RFC 9162, section 2.1.4.1. Raises
+    DamagedError like `edge_at`.
     """
     assert 0 <= old <= size
     if old in {0, size}:
@@ -202,15 +210,15 @@ def consistency_proof(rows: HashReader, old: int, size: int) -> tuple[bytes, ...
             beside.append((low, middle))
             low = middle
     if low:
-        # Where the old tree is a whole subtree, its root is known to whoever checks.
+        # If the old tree is a perfect subtree, the verifier already has its root.
         beside.append((low, high))
     return tuple(_folded(_subtrees(rows, *found)) for found in reversed(beside))
 
 
 def is_included(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root: bytes) -> bool:
-    """Tell whether `proof` shows `leaf` at `index` in the tree of `size` leaves under `root`.
+    """Return whether `proof` shows that `leaf` is at `index` in the tree with `size` and `root`.
 
-    RFC 9162 section 2.1.3.2. Takes anything from a peer, and raises nothing.
+    See RFC 9162, section 2.1.3.2. Accepts untrusted input and never raises.
     """
     if not 0 <= index < size or not _are_hashes((leaf, *proof)):
         return False
@@ -232,10 +240,10 @@ def is_included(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root
 def is_consistent(
     old: int, size: int, old_root: bytes, root: bytes, proof: Sequence[bytes]
 ) -> bool:
-    """Tell whether `proof` shows the tree of `old` leaves to be the beginning of that of `size`.
+    """Return whether `proof` shows that the tree of `old` leaves is a prefix of that of `size`.
 
-    RFC 9162 section 2.1.4.2; the empty tree begins every tree. Takes anything from a peer, and
-    raises nothing.
+    See RFC 9162, section 2.1.4.2. The empty tree is a prefix of every tree. Accepts untrusted input
+    and never raises.
     """
     if not 0 <= old <= size:
         return False
@@ -266,7 +274,7 @@ def is_consistent(
 
 
 def _paired(row: Sequence[bytes]) -> list[bytes]:
-    """Return the level above; a last one without a neighbour is left out."""
+    """Hash adjacent pairs of nodes into the next level, dropping an unpaired last node."""
     pair = iter(row)
     return [
         _sha256(b"\x01" + left + right).digest() for left, right in zip(pair, pair, strict=False)
@@ -274,7 +282,7 @@ def _paired(row: Sequence[bytes]) -> list[bytes]:
 
 
 def _folded(nodes: Sequence[bytes]) -> bytes:
-    """Return the root over perfect subtrees, the largest first."""
+    """Combine the roots of perfect subtrees, given largest first, into a single root."""
     root = nodes[-1]
     for node in reversed(nodes[:-1]):
         root = node_hash(node, root)
@@ -282,12 +290,12 @@ def _folded(nodes: Sequence[bytes]) -> bytes:
 
 
 def _split(low: int, high: int) -> int:
-    """Return where the tree over two or more leaves parts."""
+    """Return the index of the first leaf in the right subtree. Needs at least two leaves."""
     return low + (1 << ((high - low - 1).bit_length() - 1))
 
 
 def _subtrees(rows: HashReader, low: int, high: int) -> tuple[bytes, ...]:
-    """Return the roots of the perfect subtrees of leaves `low` to `high` - 1, the largest first."""
+    """Return the perfect subtree roots that cover leaves `low` to `high` - 1, largest first."""
     found: list[bytes] = []
     while low < high:
         level = (high - low).bit_length() - 1
@@ -307,7 +315,7 @@ def _perfect(rows: HashReader, level: int, index: int) -> bytes:
 
 
 def _up(at: int, last: int) -> tuple[int, int]:
-    """Pass over the levels at which the last subtree stands alone."""
+    """Skip the levels at which the rightmost node has no sibling."""
     while at and not at & 1:
         at >>= 1
         last >>= 1

@@ -1,20 +1,20 @@
-"""Whom to trust with a trade: what fulfilled trades say, as seen from one node.
+"""Compute trust, reputation and storage quotas from one node's point of view.
 
-Trust is handed on along trades that were fulfilled. Whoever this node has traded with, to the
-end, has it whole. An author at any distance hands on half of its own, in equal parts, to all
-with whom it has traded or for whom it vouches; and only away from this node, never back. What
-a whole ring of keys behind one trade gets together is so less than the trade itself brought,
-whatever they trade with each other: that is MeritRank's transitivity decay, over shortest
-ways instead of drawn ones, so that it is the same at every look. Where all of an author's
-trust has come through a single acquaintance, half of it counts: its connectivity decay.
+Trust propagates along completed trades. This node's own trading partners have full trust. Each
+author passes half of its trust, in equal parts, to its trading partners and the authors that it
+vouches for, and only away from this node. A ring of Sybil keys behind one trade therefore gains
+less in total than that trade earned, however much they trade with each other. This is MeritRank's
+transitivity decay, computed over shortest paths instead of random walks so that the result is
+deterministic. Trust that arrives through a single direct contact is halved, which is MeritRank's
+connectivity decay.
 
-What somebody says of those it has traded with (`rating`) scales what it hands on to them: four
-stars and five leave it whole, one star takes it away. So a rating lifts nobody, and lowers only
-what came through whoever says it: a ring that praises itself or blackens others moves nobody's
-trust.
+An author's ratings of a partner scale the trust that it passes to that partner. Four or five stars
+pass on all of it, and one star passes on none. A rating therefore never raises trust, and lowers
+only the trust that came through the rater. A ring that praises itself or defames others changes no
+one's trust.
 
-How often two have traded does not count, only that they have. Vouches lead on, but are worth
-nothing by themselves: who has traded with nobody has no reputation.
+The number of trades between two authors does not matter, only that they have traded. Vouches
+propagate trust but earn none: an author without a completed trade has no reputation.
 """
 
 from __future__ import annotations
@@ -28,34 +28,34 @@ from passby.ledger.limits import UNVOUCHED_ENTRIES, VOUCHED_ENTRIES, VOUCHES_MAX
 from passby.protocol.trade import Trade, TradeState
 
 REPUTED_MAX: Final = 20_000
-"""Authors that a view of reputations takes in: more than a city's trades of one year."""
+"""Maximum number of authors in a `TrustView`. More than trade in a city in one year."""
 
 REPUTATION_DEPTH: Final = 4
-"""Trades over which trust is handed on: farther off less than a sixteenth would be left of it."""
+"""Maximum number of hops that trust propagates. Further out, about a sixteenth at most remains."""
 
 TRUST_DEPTH: Final = 4
-"""Vouches between an own device and who is let in by them: a friend's friend's neighbour."""
+"""Maximum number of vouch hops from the user's devices to an author that gets a quota."""
 
-# Whom this node lets say how much: what is handed on from voucher to voucher.
+# Storage quotas, which propagate along vouches.
 #
-# Keys are free, so what a node stores of strangers is bounded for all of them together, and a
-# vouch lifts its author above that. Own devices may say what they like. Everybody whom they vouch
-# for, with whom a trade was settled, or who is followed is at distance 1, with a whole share. A
-# voucher at any distance hands on half its share, in equal parts, to those it vouches for; so all
-# that a liar can bring in behind it, by however many keys and in however many steps, is less than
-# its own share. What a stranger gets anyway is not worth handing on: there the walk ends, at the
-# latest at TRUST_DEPTH.
+# Keys are free, so all strangers together share a bounded amount of storage, and a vouch raises an
+# author above that bound. The user's own devices are unlimited. Authors whom the user vouches for,
+# follows or has settled a trade with are at distance 1 and get a full share. Each voucher grants
+# half of its share, in equal parts, to the authors that it vouches for. The total that an attacker
+# can bring in, through any number of keys and hops, is therefore less than the attacker's own
+# share. The walk stops when a grant is no larger than a stranger's quota, or at TRUST_DEPTH.
 #
-# Nothing is booked: who has which share follows from the vouches that are held, in whatever order
-# they came. A vouch is for a device's key and not for a person, since a root can certify any
-# number of devices.
+# No state is kept. The shares follow from the stored vouches, regardless of their order of arrival.
+# A vouch names a device key rather than a person, because a root key can certify any number of
+# devices.
 
 
 def standing_vouches(given: Iterable[tuple[bytes, bool]]) -> list[bytes]:
-    """Return for whom a chain vouches, in the order of the vouches that stand.
+    """Return the keys that a chain currently vouches for, in the order of their latest vouch.
 
     Args:
-        given: (vouched, stands) of its vouches by seq; the last one about each author counts.
+        given: (subject, is_active) for each vouch entry, in chain order. The last entry for each
+            subject applies.
     """
     standing: dict[bytes, None] = {}
     for vouched, stands in given:
@@ -71,14 +71,15 @@ def shares(
     vouched_by: Callable[[bytes], Sequence[bytes]],
     is_frozen: Callable[[bytes], bool],
 ) -> Mapping[bytes, int]:
-    """Return author -> entries of its chain that are taken, for all who are vouched for.
+    """Return the storage quota, in entries, of each author reachable through vouches.
 
     Args:
-        own: the devices of this node's person; they are not among what is returned.
-        trusted: who is at distance 1 without a vouch.
-        vouched_by: for whom an author vouches; the first VOUCHES_MAX count.
-        is_frozen: whether an author is proven false; it vouches for nobody. What is held of it,
-            and the proof, is kept as long as somebody vouches for it.
+        own: the user's own devices. They are excluded from the result.
+        trusted: authors who are at distance 1 without a vouch.
+        vouched_by: returns the keys that an author vouches for. Beyond the user's own devices, only
+            the first `VOUCHES_MAX` count.
+        is_frozen: returns whether an author has misbehaved. A frozen author grants nothing but
+            keeps its quota, so its chain and the proof stay stored while someone vouches for it.
     """
     mine = set(own)
     direct = [*trusted, *(vouched for author in sorted(mine) for vouched in vouched_by(author))]
@@ -100,14 +101,14 @@ def shares(
 
 
 WHOLE: Final = 1_000_000
-"""The trust in whom this node has traded with; others have parts of it."""
+"""Full trust, as given to the user's own trading partners. Other scores are fractions of it."""
 _FULL_REGARD: Final = 1000
 _THROUGH_ONE: Final = 2
-"""By what the trust is divided that came through one acquaintance alone."""
+"""Divisor applied to trust that arrives through only one direct contact."""
 
 
 class Dealing(msgspec.Struct, frozen=True, gc=False):
-    """A trade that was fulfilled between two: its id, when it was proposed, and who they are."""
+    """A completed transfer of goods: the trade id, the proposal time and the two parties."""
 
     trade: bytes
     at_ms: int
@@ -116,7 +117,7 @@ class Dealing(msgspec.Struct, frozen=True, gc=False):
 
 
 class Rated(msgspec.Struct, frozen=True):
-    """What a partner has said of an author after one trade, and how far that partner is trusted."""
+    """A rating that an author received for one trade, with this node's trust in the rater."""
 
     rater: bytes
     trade: bytes
@@ -125,7 +126,10 @@ class Rated(msgspec.Struct, frozen=True):
 
 
 class Partner(msgspec.Struct, frozen=True):
-    """Whom an author has traded with, how often, and from when to when; trust out of WHOLE."""
+    """A trading partner of an author: the number and time span of their trades, and its trust.
+
+    `trust` is this node's trust in the partner, from 0 to `WHOLE`.
+    """
 
     author: bytes
     trades: int
@@ -135,16 +139,16 @@ class Partner(msgspec.Struct, frozen=True):
 
 
 class Reputation(msgspec.Struct, frozen=True):
-    """What is known of an author, and by what.
+    """An author's reputation as seen by this node, with the evidence behind it.
 
     Attributes:
-        trust: out of WHOLE, 0 for who has traded with nobody that is trusted.
-        steps: over how many trades it is reached, 1 for an own partner; None where it is not.
-        through: by which own partners or vouches the trust came.
-        partners: whom it has traded with, the most trusted first.
-        ratings: what they have said of it, in the same order.
-        stars_milli: the mean of what each trusted partner says on average, weighed by its trust,
-            in thousandths of a star; None where none has said anything.
+        trust: from 0 to `WHOLE`. It is 0 if the author has no completed trade or is unreachable.
+        steps: the distance in hops, which is 1 for a direct contact, or None if unreachable.
+        through: the user's direct contacts through which the trust arrived.
+        partners: the author's trading partners, most trusted first.
+        ratings: the ratings that those partners gave the author, in the same order.
+        stars_milli: the trust-weighted mean of each partner's average rating, in thousandths of a
+            star, or None if no trusted partner has rated the author.
     """
 
     author: bytes
@@ -157,9 +161,9 @@ class Reputation(msgspec.Struct, frozen=True):
 
 
 def dealings_in(trade: Trade) -> Iterator[Dealing]:
-    """Yield who gave to whom in a settled trade; nothing while it is not settled.
+    """Yield each completed transfer of goods in a settled or returned trade.
 
-    What was lent was received and paid before it came back: that is fulfilled, too.
+    A returned leg counts if it was received and paid for before it came back, as in a loan.
     """
     if trade.state not in (TradeState.SETTLED, TradeState.RETURNED):
         return
@@ -172,20 +176,20 @@ def dealings_in(trade: Trade) -> Iterator[Dealing]:
 
 
 class Dealings:
-    """Fulfilled trades by author: who has traded with whom."""
+    """An in-memory graph of completed trades between authors, with their ratings."""
 
     def __init__(self) -> None:
         self._of: dict[bytes, dict[bytes, dict[bytes, int]]] = {}
-        """author -> partner -> trade -> when it was proposed."""
+        """Maps author -> partner -> trade id -> time of the proposal."""
         self._in: dict[bytes, tuple[Dealing, ...]] = {}
         self._said: dict[bytes, dict[bytes, int]] = {}
-        """trade -> rater -> stars."""
+        """Maps trade id -> rater -> stars."""
 
     def __len__(self) -> int:
         return len(self._in)
 
     def note(self, trade: bytes, found: Iterable[Dealing]) -> bool:
-        """Take it that these, and no others, are the dealings of `trade`; tell if that is new."""
+        """Replace the dealings recorded for `trade` with `found`. Return whether they changed."""
         after, before = tuple(found), self._in.get(trade, ())
         if after == before:
             return False
@@ -203,9 +207,9 @@ class Dealings:
         return True
 
     def rate(self, trade: bytes, stars: Mapping[bytes, int]) -> bool:
-        """Take it that these, by rater, and no others, are the ratings of `trade`.
+        """Replace the ratings of `trade` with `stars`, by rater. Return whether they changed.
 
-        Tell if that is new. They are about whomever the rater has a dealing of that trade with.
+        A rating applies to each author that the rater has a dealing with in that trade.
         """
         if self._said.get(trade, {}) == stars:
             return False
@@ -215,22 +219,22 @@ class Dealings:
         return True
 
     def said(self, rater: bytes, rated: bytes) -> dict[bytes, int]:
-        """Return trade -> stars of what one has said of the other."""
+        """Return the stars that `rater` gave `rated`, by trade id."""
         trades = self._of.get(rater, {}).get(rated, {})
         found = ((trade, self._said.get(trade, {}).get(rater)) for trade in trades)
         return {trade: stars for trade, stars in found if stars is not None}
 
     def regard(self, rater: bytes, rated: bytes) -> int:
-        """Return in thousandths how much one hands on to the other, by what it has said of it."""
+        """Return the share of trust, in thousandths, that `rater`'s ratings let pass to `rated`."""
         said = self.said(rater, rated).values()
         if not said:
             return _FULL_REGARD
-        # From one star, nothing, to four, all.
+        # Linear from nothing at one star to everything at four stars.
         mean_milli = sum(said) * 1000 // len(said)
         return min(_FULL_REGARD, (mean_milli - 1000) // 3)
 
     def partners(self, author: bytes) -> Mapping[bytes, Mapping[bytes, int]]:
-        """Return partner -> trade -> its time."""
+        """Return an author's trades as a mapping of partner -> trade id -> proposal time."""
         return self._of.get(author, {})
 
 
@@ -239,12 +243,13 @@ def _both(each: Dealing) -> tuple[tuple[bytes, bytes], tuple[bytes, bytes]]:
 
 
 class TrustView(msgspec.Struct, frozen=True):
-    """Trust as one node sees it.
+    """The trust scores that one node has computed.
 
     Attributes:
-        trust: author -> trust out of WHOLE, of those with a fulfilled trade.
-        steps: author -> its distance, of all who are reached.
-        through: author -> the authors at distance 1 by whom it is reached, two at most.
+        trust: each author's trust, from 0 to `WHOLE`. Only authors with a completed trade are
+            included.
+        steps: the distance in hops of every reachable author.
+        through: for each reachable author, up to two direct contacts through which it is reached.
     """
 
     trust: Mapping[bytes, int] = {}
@@ -258,13 +263,14 @@ def view(
     vouched_by: Callable[[bytes], Sequence[bytes]],
     is_false: Callable[[bytes], bool],
 ) -> TrustView:
-    """Return the trust that follows from `dealings` for the devices `own`.
+    """Compute trust scores by propagating trust outwards from the user's devices.
 
     Args:
-        own: devices of this node's person; not among what is returned.
-        dealings: who has traded with whom.
-        vouched_by: for whom an author vouches; the first VOUCHES_MAX count.
-        is_false: whether an author is proven false: it has no trust and hands none on.
+        own: the user's own devices. They are excluded from the result.
+        dealings: the completed trades and their ratings.
+        vouched_by: returns the keys that an author vouches for. The first `VOUCHES_MAX` count.
+        is_false: returns whether an author has misbehaved. Such an author gets no trust and passes
+            none on.
     """
     level: dict[bytes, int] = {}
     for author in sorted(own):
@@ -291,12 +297,12 @@ def view(
 def with_devices(
     seen: TrustView, devices_of: Callable[[bytes], Iterable[bytes]], own: Collection[bytes]
 ) -> TrustView:
-    """Return `seen` where all devices of somebody with whom this node has traded are trusted alike.
+    """Return a copy of `seen` in which each direct partner's trust extends to all their devices.
 
     Args:
-        seen: what follows from each device's own trades.
-        devices_of: the devices of an author's person that may still speak.
-        own: devices of this node's person; they stay out.
+        seen: the trust computed for individual devices.
+        devices_of: returns the devices still in use by the person who owns a device.
+        own: the user's own devices, which are excluded.
     """
     trust, steps, through = dict(seen.trust), dict(seen.steps), dict(seen.through)
     for author in [author for author in seen.trust if seen.steps[author] == 1]:
@@ -322,7 +328,7 @@ def _next(
     vouched_by: Callable[[bytes], Sequence[bytes]],
     is_false: Callable[[bytes], bool],
 ) -> tuple[dict[bytes, int], dict[bytes, tuple[bytes, ...]]]:
-    """Return the shares of those one step farther, and by whom they are reached."""
+    """Return the trust of the authors one hop further out, and the contacts that lead to them."""
     shares: dict[bytes, int] = {}
     ways: dict[bytes, tuple[bytes, ...]] = {}
     for author in sorted(level):
@@ -331,7 +337,7 @@ def _next(
         for other in links if part else ():
             share = part * dealings.regard(author, other) // _FULL_REGARD
             if share and other not in steps and other not in own and not is_false(other):
-                # Nobody who is reached through others is trusted like an own partner.
+                # An indirect contact is never trusted as much as a direct partner.
                 shares[other] = min(shares.get(other, 0) + share, WHOLE // 2)
                 both = dict.fromkeys((*ways.get(other, ()), *via[author]))
                 ways[other] = tuple(both)[:2]
@@ -341,17 +347,17 @@ def _next(
 def reputation(
     author: bytes, dealings: Dealings, seen: TrustView, own: Collection[bytes] = ()
 ) -> Reputation:
-    """Return what is known of `author`, with the trades and ratings it rests on.
+    """Return an author's reputation, with the trades and ratings behind it.
 
-    What the devices `own` say counts as that of somebody trusted whole; what those say who are
-    farther away than `author` counts for nothing.
+    Ratings by the user's devices (`own`) have full weight. Ratings by authors who are further away
+    than `author` have none.
     """
     steps = seen.steps.get(author, REPUTATION_DEPTH + 1)
 
     def trust_in(other: bytes) -> int:
         if other in own:
             return WHOLE
-        # Whoever is farther away may be trusted only by way of the very one it speaks of.
+        # A more distant rater may owe all of its trust to the author that it rates.
         return seen.trust.get(other, 0) if seen.steps.get(other, steps + 1) <= steps else 0
 
     partners = [
@@ -377,13 +383,13 @@ def reputation(
 
 
 def of_person(devices: Sequence[Reputation], person_of: Callable[[bytes], bytes]) -> Reputation:
-    """Return the reputation of a person from those of the person's devices.
+    """Combine the reputations of a person's devices into one.
 
-    What any of them has traded counts, and all devices of a partner are one partner.
+    The trades of all devices count, and all devices of a partner count as one partner.
 
     Args:
-        devices: one or more; the first gives its key.
-        person_of: to whom a device belongs.
+        devices: the reputations of one or more devices. The result uses the key of the first.
+        person_of: returns the owner of a device key.
     """
     most = max(devices, key=lambda one: (one.trust, -(one.steps or REPUTATION_DEPTH + 1)))
     partners: dict[bytes, Partner] = {}
@@ -410,10 +416,10 @@ def of_person(devices: Sequence[Reputation], person_of: Callable[[bytes], bytes]
 
 
 class GivenKind(msgspec.Struct, frozen=True):
-    """A kind of thing that somebody has given in so many trades, and how that was rated.
+    """The number of trades in which an author supplied one product type, and their rating.
 
     Attributes:
-        stars_milli: as in `Reputation`, of these trades alone.
+        stars_milli: the mean rating of these trades, computed as in `Reputation`.
     """
 
     kind: str
@@ -426,12 +432,12 @@ def by_kind(
     ratings: Sequence[Rated],
     kinds_in: Callable[[bytes], Collection[str]],
 ) -> list[GivenKind]:
-    """Return what somebody has given by its kind, the most trades first.
+    """Group a seller's trades and ratings by product type, most traded first.
 
     Args:
-        trades: the fulfilled ones.
-        ratings: what was said of the giver.
-        kinds_in: tells the kinds of what the giver gave in a trade.
+        trades: the ids of the seller's completed trades.
+        ratings: the ratings that the seller received.
+        kinds_in: returns the product types that the seller supplied in a trade.
     """
     found: dict[str, set[bytes]] = {}
     for trade in trades:
@@ -447,7 +453,7 @@ def by_kind(
 def _mean_milli(
     ratings: Iterable[Rated], person_of: Callable[[bytes], bytes] = lambda author: author
 ) -> int | None:
-    """Return the mean of the trusted raters' means, weighed by trust, in thousandths."""
+    """Return the trust-weighted mean of each rater's average, in thousandths of a star."""
     by_rater: dict[bytes, list[Rated]] = {}
     for rated in ratings:
         if rated.trust:
