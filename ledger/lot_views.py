@@ -105,9 +105,9 @@ def open_request(record: Record) -> OpenRequest | None:
 
 def open_lots(held: Iterable[HeldLot], skipped: Skipped) -> Iterator[OpenLot]:
     """Decode the results of `SqliteReader.open_lots`, counting failures in `skipped`."""
-    for found in held:
+    for stored_lot in held:
         try:
-            lot = open_lot(found.record, found.stock)
+            lot = open_lot(stored_lot.record, stored_lot.stock)
         except RemoteError:
             skipped.unreadable += 1
             continue
@@ -168,12 +168,12 @@ def updates_of(reader: SqliteReader, kind: EntryType, author: bytes, most: int) 
         author: the author of the chain.
         most: the maximum number of updates to follow.
     """
-    found = [genesis] if (genesis := reader.record_at(author, 1)) is not None else []
+    successors = [genesis] if (genesis := reader.record_at(author, 1)) is not None else []
     for _ in range(most + 1):
-        if not found:
+        if not successors:
             return
-        yield found[0]
-        found = reader.noted(kind, found[0].entry.id, author)
+        yield successors[0]
+        successors = reader.noted(kind, successors[0].entry.id, author)
 
 
 # Recount the available stock of one offer from its author's signed entries.
@@ -232,7 +232,7 @@ class LotCounted(msgspec.Struct, frozen=True):
     fault: CountFault | None = None
 
 
-_CHANGES: Final = frozenset({EntryType.ADJUST, EntryType.CLOSE})
+_ADJUSTMENT_TYPES: Final = frozenset({EntryType.ADJUST, EntryType.CLOSE})
 
 
 class LotCount:
@@ -255,7 +255,7 @@ class LotCount:
         """The offer's open reservations by seq, each with its timestamp."""
         self._lines: list[CountedLine] = []
         self._signatures = 0
-        self._unsigned = False
+        self._awaits_signature = False
         """Whether one of the offer's entries still needs a later signature to authenticate it."""
         self._last: Entry | None = None
         self._fault: CountFault | None = None
@@ -264,11 +264,11 @@ class LotCount:
         """Read and count the next run of entries. Return whether to call `read` again."""
         if self._fault or self.next_seq > self._head_seq:
             return False
-        found = reader.stored(
+        rows = reader.stored(
             self._author, self.next_seq, min(RUN_MAX, self._head_seq - self.next_seq + 1)
         )
-        if found:
-            self.take(found)
+        if rows:
+            self.take(rows)
             return True
         pruned = reader.pruned(self._author)
         if self._lot_seq in pruned.lots:
@@ -298,9 +298,9 @@ class LotCount:
             self.next_seq += 1
             self._last = entry
             if carries_stock(entry) and entry.body.stock[0] == self._lot_seq:
-                self._count(entry)
-            elif self._unsigned and verify(self._author, entry.raw):
-                self._unsigned = False
+                self._apply_entry(entry)
+            elif self._awaits_signature and verify(self._author, entry.raw):
+                self._awaits_signature = False
             if self._fault:
                 return
 
@@ -311,30 +311,30 @@ class LotCount:
             self._fault = CountFault.MISSING
         if self._fault:
             return LotCounted((), 0, self._signatures, self._fault)
-        held = [
+        reserved_lines = [
             CountedLine(CountKind.SET_ASIDE, reserve.amount, at_ms)
             for reserve, at_ms in self._reserves.values()
         ]
-        lines = sorted([*self._lines, *held], key=lambda line: line.at_ms)
+        lines = sorted([*self._lines, *reserved_lines], key=lambda line: line.at_ms)
         return LotCounted(tuple(lines), self._lot.remaining if self._lot else 0, self._signatures)
 
     def _settle(self) -> None:
         """Record damage if an entry is still unauthenticated and no later entry can link to it."""
-        if self._unsigned:
+        if self._awaits_signature:
             self._fault = self._fault or CountFault.DAMAGED
 
-    def _count(self, entry: Entry) -> None:
+    def _apply_entry(self, entry: Entry) -> None:
         if verify(self._author, entry.raw):
             self._signatures += 1
-            self._unsigned = False
+            self._awaits_signature = False
         else:
-            self._unsigned = True
-        before, body = self._lot, entry.body
+            self._awaits_signature = True
+        previous_stock, body = self._lot, entry.body
         reserve, _ = self._reserves.get(body.stock[2], (None, 0))
-        step = apply(before, reserve, entry)
+        step = apply(previous_stock, reserve, entry)
         if isinstance(step, StockBreach):
             # Blame the author only if the wrong totals have a valid signature.
-            self._fault = CountFault.DAMAGED if self._unsigned else CountFault.FALSE
+            self._fault = CountFault.DAMAGED if self._awaits_signature else CountFault.FALSE
             return
         if step.lot.lot_id != self._offer_id:
             self._fault = CountFault.DAMAGED
@@ -348,9 +348,9 @@ class LotCount:
             del self._reserves[step.reserve.seq]
             if kind == EntryType.HANDOVER:
                 self._lines.append(CountedLine(CountKind.HANDED_OVER, amount, entry.at_ms))
-        elif before is None:
+        elif previous_stock is None:
             self._lines.append(CountedLine(CountKind.LISTED, amount, entry.at_ms))
-        elif kind in _CHANGES and amount:
-            is_more = step.lot.remaining > before.remaining
-            change = CountKind.ADDED if is_more else CountKind.TAKEN_OFF
+        elif kind in _ADJUSTMENT_TYPES and amount:
+            is_increase = step.lot.remaining > previous_stock.remaining
+            change = CountKind.ADDED if is_increase else CountKind.TAKEN_OFF
             self._lines.append(CountedLine(change, amount, entry.at_ms))

@@ -58,7 +58,7 @@ class Edge(msgspec.Struct, frozen=True, gc=False):
     @property
     def root(self) -> bytes:
         """The root hash of the whole tree."""
-        return _folded(self.nodes) if self.nodes else EMPTY_ROOT
+        return _combine_roots(self.nodes) if self.nodes else EMPTY_ROOT
 
     def append(self, leaf: bytes) -> Edge:
         """Return the edge with one leaf appended. Costs one hash per carry in the binary size."""
@@ -77,35 +77,37 @@ def grow(edge: Edge, leaves: Sequence[bytes]) -> tuple[Edge, list[SubtreeRoot]]:
     half a second for a million leaves.
     """
     size = edge.size
-    held = list(edge.nodes)
+    edge_nodes = list(edge.nodes)
     row = list(leaves)
     tail: list[bytes] = []
-    kept: list[SubtreeRoot] = []
+    to_store: list[SubtreeRoot] = []
     level = 0
     while row:
         if level and level % KEPT_EVERY == 0:
             first = size >> level
-            kept += [SubtreeRoot(level, first + at, found) for at, found in enumerate(row)]
+            to_store += [
+                SubtreeRoot(level, first + offset, node) for offset, node in enumerate(row)
+            ]
         if size >> level & 1:
-            row.insert(0, held.pop())
+            row.insert(0, edge_nodes.pop())
         if len(row) & 1:
             tail.append(row.pop())
-        row = _paired(row)
+        row = _parent_row(row)
         level += 1
-    return Edge(size + len(leaves), (*held, *reversed(tail))), kept
+    return Edge(size + len(leaves), (*edge_nodes, *reversed(tail))), to_store
 
 
 def rows_of(ids: Sequence[bytes]) -> HashReader:
     """Return a `HashReader` for a complete list of entry ids, hashing the whole tree once."""
-    kept: dict[int, Sequence[bytes]] = {0: ids}
+    levels: dict[int, Sequence[bytes]] = {0: ids}
     row = ids
     level = 0
     while len(row) > 1:
-        row = _paired(row)
+        row = _parent_row(row)
         level += 1
         if level % KEPT_EVERY == 0:
-            kept[level] = row
-    return lambda level, start, end: kept.get(level, ())[start:end]
+            levels[level] = row
+    return lambda level, start, end: levels.get(level, ())[start:end]
 
 
 def chain_rows(
@@ -123,19 +125,25 @@ def chain_rows(
 
     def blocks(start: int, end: int) -> list[bytes]:
         roots = kept(start, end)
-        found: list[bytes] = []
-        for at in range(start, end):
-            row = [roots[at]] if at in roots else block_root(ids(at * BLOCK, (at + 1) * BLOCK))
+        block_roots: list[bytes] = []
+        for block_index in range(start, end):
+            row = (
+                [roots[block_index]]
+                if block_index in roots
+                else block_root(ids(block_index * BLOCK, (block_index + 1) * BLOCK))
+            )
             if not row:
                 break
-            found += row
-        return found
+            block_roots += row
+        return block_roots
 
     def rows(level: int, start: int, end: int) -> Sequence[bytes]:
         if level == 0:
             return ids(start, min(end, size))
-        above = level - KEPT_EVERY
-        return perfect_row(blocks(start << above, min(end << above, size // BLOCK)), above)
+        levels_above = level - KEPT_EVERY
+        return perfect_row(
+            blocks(start << levels_above, min(end << levels_above, size // BLOCK)), levels_above
+        )
 
     return rows
 
@@ -153,7 +161,7 @@ def block_root(ids: Sequence[bytes]) -> Sequence[bytes]:
 def perfect_row(row: Sequence[bytes], levels: int) -> Sequence[bytes]:
     """Hash a row of nodes up by `levels` levels, dropping an incomplete subtree at the end."""
     for _ in range(levels):
-        row = _paired(row)
+        row = _parent_row(row)
     return row
 
 
@@ -163,7 +171,7 @@ def edge_at(rows: HashReader, size: int) -> Edge:
     Raises:
         DamagedError: `rows` lacks hashes that a tree of this size needs.
     """
-    return Edge(size, _subtrees(rows, 0, size))
+    return Edge(size, _subtree_roots(rows, 0, size))
 
 
 def root_at(rows: HashReader, size: int) -> bytes:
@@ -177,17 +185,19 @@ def inclusion_proof(rows: HashReader, index: int, size: int) -> tuple[bytes, ...
     See RFC 9162, section 2.1.3.1. Raises DamagedError like `edge_at`.
     """
     assert 0 <= index < size
-    beside: list[tuple[int, int]] = []
+    sibling_ranges: list[tuple[int, int]] = []
     low, high = 0, size
     while high - low > 1:
-        middle = _split(low, high)
+        middle = _split_point(low, high)
         if index < middle:
-            beside.append((middle, high))
+            sibling_ranges.append((middle, high))
             high = middle
         else:
-            beside.append((low, middle))
+            sibling_ranges.append((low, middle))
             low = middle
-    return tuple(_folded(_subtrees(rows, *found)) for found in reversed(beside))
+    return tuple(
+        _combine_roots(_subtree_roots(rows, *leaf_range)) for leaf_range in reversed(sibling_ranges)
+    )
 
 
 def consistency_proof(rows: HashReader, old: int, size: int) -> tuple[bytes, ...]:
@@ -199,20 +209,22 @@ def consistency_proof(rows: HashReader, old: int, size: int) -> tuple[bytes, ...
     assert 0 <= old <= size
     if old in {0, size}:
         return ()
-    beside: list[tuple[int, int]] = []
+    sibling_ranges: list[tuple[int, int]] = []
     low, high = 0, size
     while high != old:
-        middle = _split(low, high)
+        middle = _split_point(low, high)
         if old <= middle:
-            beside.append((middle, high))
+            sibling_ranges.append((middle, high))
             high = middle
         else:
-            beside.append((low, middle))
+            sibling_ranges.append((low, middle))
             low = middle
     if low:
         # If the old tree is a perfect subtree, the verifier already has its root.
-        beside.append((low, high))
-    return tuple(_folded(_subtrees(rows, *found)) for found in reversed(beside))
+        sibling_ranges.append((low, high))
+    return tuple(
+        _combine_roots(_subtree_roots(rows, *leaf_range)) for leaf_range in reversed(sibling_ranges)
+    )
 
 
 def is_included(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root: bytes) -> bool:
@@ -222,19 +234,19 @@ def is_included(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root
     """
     if not 0 <= index < size or not _are_hashes((leaf, *proof)):
         return False
-    at, last = index, size - 1
-    found = leaf
-    for other in proof:
-        if last == 0:
+    node_index, last_index = index, size - 1
+    computed = leaf
+    for sibling in proof:
+        if last_index == 0:
             return False
-        if at & 1 or at == last:
-            found = node_hash(other, found)
-            at, last = _up(at, last)
+        if node_index & 1 or node_index == last_index:
+            computed = node_hash(sibling, computed)
+            node_index, last_index = _skip_unpaired_levels(node_index, last_index)
         else:
-            found = node_hash(found, other)
-        at >>= 1
-        last >>= 1
-    return last == 0 and found == root
+            computed = node_hash(computed, sibling)
+        node_index >>= 1
+        last_index >>= 1
+    return last_index == 0 and computed == root
 
 
 def is_consistent(
@@ -254,26 +266,26 @@ def is_consistent(
     path = list(proof)
     if old & (old - 1) == 0:
         path.insert(0, old_root)
-    at, last = old - 1, size - 1
-    while at & 1:
-        at >>= 1
-        last >>= 1
-    before = after = path[0]
-    for other in path[1:]:
-        if last == 0:
+    node_index, last_index = old - 1, size - 1
+    while node_index & 1:
+        node_index >>= 1
+        last_index >>= 1
+    old_hash = new_hash = path[0]
+    for sibling in path[1:]:
+        if last_index == 0:
             return False
-        if at & 1 or at == last:
-            before = node_hash(other, before)
-            after = node_hash(other, after)
-            at, last = _up(at, last)
+        if node_index & 1 or node_index == last_index:
+            old_hash = node_hash(sibling, old_hash)
+            new_hash = node_hash(sibling, new_hash)
+            node_index, last_index = _skip_unpaired_levels(node_index, last_index)
         else:
-            after = node_hash(after, other)
-        at >>= 1
-        last >>= 1
-    return last == 0 and before == old_root and after == root
+            new_hash = node_hash(new_hash, sibling)
+        node_index >>= 1
+        last_index >>= 1
+    return last_index == 0 and old_hash == old_root and new_hash == root
 
 
-def _paired(row: Sequence[bytes]) -> list[bytes]:
+def _parent_row(row: Sequence[bytes]) -> list[bytes]:
     """Hash adjacent pairs of nodes into the next level, dropping an unpaired last node."""
     pair = iter(row)
     return [
@@ -281,7 +293,7 @@ def _paired(row: Sequence[bytes]) -> list[bytes]:
     ]
 
 
-def _folded(nodes: Sequence[bytes]) -> bytes:
+def _combine_roots(nodes: Sequence[bytes]) -> bytes:
     """Combine the roots of perfect subtrees, given largest first, into a single root."""
     root = nodes[-1]
     for node in reversed(nodes[:-1]):
@@ -289,38 +301,40 @@ def _folded(nodes: Sequence[bytes]) -> bytes:
     return root
 
 
-def _split(low: int, high: int) -> int:
+def _split_point(low: int, high: int) -> int:
     """Return the index of the first leaf in the right subtree. Needs at least two leaves."""
     return low + (1 << ((high - low - 1).bit_length() - 1))
 
 
-def _subtrees(rows: HashReader, low: int, high: int) -> tuple[bytes, ...]:
+def _subtree_roots(rows: HashReader, low: int, high: int) -> tuple[bytes, ...]:
     """Return the perfect subtree roots that cover leaves `low` to `high` - 1, largest first."""
-    found: list[bytes] = []
+    roots: list[bytes] = []
     while low < high:
         level = (high - low).bit_length() - 1
-        found.append(_perfect(rows, level, low >> level))
+        roots.append(_perfect_root(rows, level, low >> level))
         low += 1 << level
-    return tuple(found)
+    return tuple(roots)
 
 
-def _perfect(rows: HashReader, level: int, index: int) -> bytes:
-    above = level % KEPT_EVERY
-    row: Sequence[bytes] = rows(level - above, index << above, (index + 1) << above)
-    if len(row) != 1 << above:
+def _perfect_root(rows: HashReader, level: int, index: int) -> bytes:
+    levels_above = level % KEPT_EVERY
+    row: Sequence[bytes] = rows(
+        level - levels_above, index << levels_above, (index + 1) << levels_above
+    )
+    if len(row) != 1 << levels_above:
         raise DamagedError(
             "Hashes of a chain's tree are missing.", "Run passby audit to see what is damaged."
         )
-    return perfect_row(row, above)[0]
+    return perfect_row(row, levels_above)[0]
 
 
-def _up(at: int, last: int) -> tuple[int, int]:
+def _skip_unpaired_levels(node_index: int, last_index: int) -> tuple[int, int]:
     """Skip the levels at which the rightmost node has no sibling."""
-    while at and not at & 1:
-        at >>= 1
-        last >>= 1
-    return at, last
+    while node_index and not node_index & 1:
+        node_index >>= 1
+        last_index >>= 1
+    return node_index, last_index
 
 
-def _are_hashes(found: Sequence[bytes]) -> bool:
-    return all(len(one) == HASH_BYTES for one in found)
+def _are_hashes(values: Sequence[bytes]) -> bool:
+    return all(len(value) == HASH_BYTES for value in values)

@@ -57,12 +57,12 @@ def standing_vouches(given: Iterable[tuple[bytes, bool]]) -> list[bytes]:
         given: (subject, is_active) for each vouch entry, in chain order. The last entry for each
             subject applies.
     """
-    standing: dict[bytes, None] = {}
-    for vouched, stands in given:
-        standing.pop(vouched, None)
-        if stands:
-            standing[vouched] = None
-    return list(standing)
+    active: dict[bytes, None] = {}
+    for vouched, is_active in given:
+        active.pop(vouched, None)
+        if is_active:
+            active[vouched] = None
+    return list(active)
 
 
 def shares(
@@ -81,29 +81,32 @@ def shares(
         is_frozen: returns whether an author has misbehaved. A frozen author grants nothing but
             keeps its quota, so its chain and the proof stay stored while someone vouches for it.
     """
-    mine = set(own)
-    direct = [*trusted, *(vouched for author in sorted(mine) for vouched in vouched_by(author))]
-    found: dict[bytes, int] = {}
-    level = {author: VOUCHED_ENTRIES for author in direct if author not in mine}
+    own_devices = set(own)
+    direct = [
+        *trusted,
+        *(vouched for author in sorted(own_devices) for vouched in vouched_by(author)),
+    ]
+    quotas: dict[bytes, int] = {}
+    level = {author: VOUCHED_ENTRIES for author in direct if author not in own_devices}
     for _ in range(TRUST_DEPTH):
-        found.update(level)
-        following: dict[bytes, int] = {}
+        quotas.update(level)
+        next_level: dict[bytes, int] = {}
         for voucher, share in level.items():
             vouchees = () if is_frozen(voucher) else vouched_by(voucher)[:VOUCHES_MAX]
-            part = share // (2 * max(len(vouchees), 1))
-            if part <= UNVOUCHED_ENTRIES:
+            grant = share // (2 * max(len(vouchees), 1))
+            if grant <= UNVOUCHED_ENTRIES:
                 continue
             for author in vouchees:
-                if author not in found and author not in mine:
-                    following[author] = max(part, following.get(author, 0))
-        level = following
-    return found
+                if author not in quotas and author not in own_devices:
+                    next_level[author] = max(grant, next_level.get(author, 0))
+        level = next_level
+    return quotas
 
 
 WHOLE: Final = 1_000_000
 """Full trust, as given to the user's own trading partners. Other scores are fractions of it."""
 _FULL_REGARD: Final = 1000
-_THROUGH_ONE: Final = 2
+_SINGLE_SOURCE_DIVISOR: Final = 2
 """Divisor applied to trust that arrives through only one direct contact."""
 
 
@@ -169,9 +172,9 @@ def dealings_in(trade: Trade) -> Iterator[Dealing]:
         return
     for leg in trade.legs:
         giver, receiver = leg.lister, trade.party(leg.to)
-        ended = leg.returned is None or bool(leg.goods_receipt and leg.money_receipt)
-        moved = (leg.handover is not None or leg.received) and ended
-        if moved and giver and receiver and giver != receiver:
+        is_complete = leg.returned is None or bool(leg.goods_receipt and leg.money_receipt)
+        has_moved = (leg.handover is not None or leg.received) and is_complete
+        if has_moved and giver and receiver and giver != receiver:
             yield Dealing(trade.id, trade.propose.at_ms, giver, receiver)
 
 
@@ -181,29 +184,29 @@ class Dealings:
     def __init__(self) -> None:
         self._of: dict[bytes, dict[bytes, dict[bytes, int]]] = {}
         """Maps author -> partner -> trade id -> time of the proposal."""
-        self._in: dict[bytes, tuple[Dealing, ...]] = {}
-        self._said: dict[bytes, dict[bytes, int]] = {}
+        self._dealings_by_trade: dict[bytes, tuple[Dealing, ...]] = {}
+        self._ratings: dict[bytes, dict[bytes, int]] = {}
         """Maps trade id -> rater -> stars."""
 
     def __len__(self) -> int:
-        return len(self._in)
+        return len(self._dealings_by_trade)
 
     def note(self, trade: bytes, found: Iterable[Dealing]) -> bool:
         """Replace the dealings recorded for `trade` with `found`. Return whether they changed."""
-        after, before = tuple(found), self._in.get(trade, ())
-        if after == before:
+        new_dealings, old_dealings = tuple(found), self._dealings_by_trade.get(trade, ())
+        if new_dealings == old_dealings:
             return False
-        for each in before:
-            for one, other in _both(each):
-                partners = self._of[one]
-                partners[other].pop(trade, None)
-                if not partners[other]:
-                    del partners[other]
-        self._in.pop(trade, None)
-        for each in after:
-            self._in[trade] = after
-            for one, other in _both(each):
-                self._of.setdefault(one, {}).setdefault(other, {})[trade] = each.at_ms
+        for dealing in old_dealings:
+            for author, partner in _both_directions(dealing):
+                partners = self._of[author]
+                partners[partner].pop(trade, None)
+                if not partners[partner]:
+                    del partners[partner]
+        self._dealings_by_trade.pop(trade, None)
+        for dealing in new_dealings:
+            self._dealings_by_trade[trade] = new_dealings
+            for author, partner in _both_directions(dealing):
+                self._of.setdefault(author, {}).setdefault(partner, {})[trade] = dealing.at_ms
         return True
 
     def rate(self, trade: bytes, stars: Mapping[bytes, int]) -> bool:
@@ -211,26 +214,26 @@ class Dealings:
 
         A rating applies to each author that the rater has a dealing with in that trade.
         """
-        if self._said.get(trade, {}) == stars:
+        if self._ratings.get(trade, {}) == stars:
             return False
-        self._said.pop(trade, None)
+        self._ratings.pop(trade, None)
         if stars:
-            self._said[trade] = dict(stars)
+            self._ratings[trade] = dict(stars)
         return True
 
     def said(self, rater: bytes, rated: bytes) -> dict[bytes, int]:
         """Return the stars that `rater` gave `rated`, by trade id."""
         trades = self._of.get(rater, {}).get(rated, {})
-        found = ((trade, self._said.get(trade, {}).get(rater)) for trade in trades)
-        return {trade: stars for trade, stars in found if stars is not None}
+        ratings = ((trade, self._ratings.get(trade, {}).get(rater)) for trade in trades)
+        return {trade: stars for trade, stars in ratings if stars is not None}
 
     def regard(self, rater: bytes, rated: bytes) -> int:
         """Return the share of trust, in thousandths, that `rater`'s ratings let pass to `rated`."""
-        said = self.said(rater, rated).values()
-        if not said:
+        stars = self.said(rater, rated).values()
+        if not stars:
             return _FULL_REGARD
         # Linear from nothing at one star to everything at four stars.
-        mean_milli = sum(said) * 1000 // len(said)
+        mean_milli = sum(stars) * 1000 // len(stars)
         return min(_FULL_REGARD, (mean_milli - 1000) // 3)
 
     def partners(self, author: bytes) -> Mapping[bytes, Mapping[bytes, int]]:
@@ -238,8 +241,8 @@ class Dealings:
         return self._of.get(author, {})
 
 
-def _both(each: Dealing) -> tuple[tuple[bytes, bytes], tuple[bytes, bytes]]:
-    return (each.giver, each.receiver), (each.receiver, each.giver)
+def _both_directions(dealing: Dealing) -> tuple[tuple[bytes, bytes], tuple[bytes, bytes]]:
+    return (dealing.giver, dealing.receiver), (dealing.receiver, dealing.giver)
 
 
 class TrustView(msgspec.Struct, frozen=True):
@@ -274,10 +277,10 @@ def view(
     """
     level: dict[bytes, int] = {}
     for author in sorted(own):
-        for other in _links(author, dealings, vouched_by):
-            share = WHOLE * dealings.regard(author, other) // _FULL_REGARD
-            if share and other not in own and not is_false(other):
-                level[other] = max(level.get(other, 0), share)
+        for contact in _links(author, dealings, vouched_by):
+            share = WHOLE * dealings.regard(author, contact) // _FULL_REGARD
+            if share and contact not in own and not is_false(contact):
+                level[contact] = max(level.get(contact, 0), share)
     via: dict[bytes, tuple[bytes, ...]] = {author: (author,) for author in level}
     trust: dict[bytes, int] = {}
     steps: dict[bytes, int] = {}
@@ -288,9 +291,9 @@ def view(
                 return TrustView(trust, steps, through)
             steps[author], through[author] = distance, via[author]
             if dealings.partners(author):
-                alone = distance > 1 and len(via[author]) == 1
-                trust[author] = share // (_THROUGH_ONE if alone else 1)
-        level, via = _next(level, via, steps, own, dealings, vouched_by, is_false)
+                has_single_source = distance > 1 and len(via[author]) == 1
+                trust[author] = share // (_SINGLE_SOURCE_DIVISOR if has_single_source else 1)
+        level, via = _next_level(level, via, steps, own, dealings, vouched_by, is_false)
     return TrustView(trust, steps, through)
 
 
@@ -306,10 +309,10 @@ def with_devices(
     """
     trust, steps, through = dict(seen.trust), dict(seen.steps), dict(seen.through)
     for author in [author for author in seen.trust if seen.steps[author] == 1]:
-        for other in devices_of(author):
-            if other not in own and trust.get(other, 0) < seen.trust[author]:
-                trust[other], steps[other] = seen.trust[author], 1
-                through[other] = seen.through[author]
+        for device in devices_of(author):
+            if device not in own and trust.get(device, 0) < seen.trust[author]:
+                trust[device], steps[device] = seen.trust[author], 1
+                through[device] = seen.through[author]
     return TrustView(trust, steps, through)
 
 
@@ -319,7 +322,7 @@ def _links(
     return sorted({*dealings.partners(author), *vouched_by(author)[:VOUCHES_MAX]})
 
 
-def _next(
+def _next_level(
     level: Mapping[bytes, int],
     via: Mapping[bytes, tuple[bytes, ...]],
     steps: Mapping[bytes, int],
@@ -330,18 +333,18 @@ def _next(
 ) -> tuple[dict[bytes, int], dict[bytes, tuple[bytes, ...]]]:
     """Return the trust of the authors one hop further out, and the contacts that lead to them."""
     shares: dict[bytes, int] = {}
-    ways: dict[bytes, tuple[bytes, ...]] = {}
+    next_via: dict[bytes, tuple[bytes, ...]] = {}
     for author in sorted(level):
         links = _links(author, dealings, vouched_by)
-        part = level[author] // (2 * max(len(links), 1))
-        for other in links if part else ():
-            share = part * dealings.regard(author, other) // _FULL_REGARD
-            if share and other not in steps and other not in own and not is_false(other):
+        share_per_link = level[author] // (2 * max(len(links), 1))
+        for contact in links if share_per_link else ():
+            share = share_per_link * dealings.regard(author, contact) // _FULL_REGARD
+            if share and contact not in steps and contact not in own and not is_false(contact):
                 # An indirect contact is never trusted as much as a direct partner.
-                shares[other] = min(shares.get(other, 0) + share, WHOLE // 2)
-                both = dict.fromkeys((*ways.get(other, ()), *via[author]))
-                ways[other] = tuple(both)[:2]
-    return shares, ways
+                shares[contact] = min(shares.get(contact, 0) + share, WHOLE // 2)
+                sources = dict.fromkeys((*next_via.get(contact, ()), *via[author]))
+                next_via[contact] = tuple(sources)[:2]
+    return shares, next_via
 
 
 def reputation(
@@ -365,7 +368,7 @@ def reputation(
                 seen.trust.get(other, 0))
         for other, trades in dealings.partners(author).items()
     ]  # fmt: skip
-    partners.sort(key=lambda each: (-each.trust, each.first_ms, each.author))
+    partners.sort(key=lambda partner: (-partner.trust, partner.first_ms, partner.author))
     ratings = [
         Rated(partner.author, trade, stars, trust_in(partner.author))
         for partner in partners
@@ -391,25 +394,32 @@ def of_person(devices: Sequence[Reputation], person_of: Callable[[bytes], bytes]
         devices: the reputations of one or more devices. The result uses the key of the first.
         person_of: returns the owner of a device key.
     """
-    most = max(devices, key=lambda one: (one.trust, -(one.steps or REPUTATION_DEPTH + 1)))
+    most_trusted = max(
+        devices, key=lambda device: (device.trust, -(device.steps or REPUTATION_DEPTH + 1))
+    )
     partners: dict[bytes, Partner] = {}
     for partner in (partner for device in devices for partner in device.partners):
         person = person_of(partner.author)
-        known = partners.get(person, partner)
+        existing = partners.get(person, partner)
         partners[person] = Partner(
-            known.author if known.trust >= partner.trust else partner.author,
-            partner.trades + (known.trades if person in partners else 0),
-            min(known.first_ms, partner.first_ms),
-            max(known.last_ms, partner.last_ms),
-            max(known.trust, partner.trust),
+            existing.author if existing.trust >= partner.trust else partner.author,
+            partner.trades + (existing.trades if person in partners else 0),
+            min(existing.first_ms, partner.first_ms),
+            max(existing.last_ms, partner.last_ms),
+            max(existing.trust, partner.trust),
         )
     ratings = tuple(rated for device in devices for rated in device.ratings)
     return Reputation(
         devices[0].author,
-        most.trust,
-        most.steps,
-        most.through,
-        tuple(sorted(partners.values(), key=lambda one: (-one.trust, one.first_ms, one.author))),
+        most_trusted.trust,
+        most_trusted.steps,
+        most_trusted.through,
+        tuple(
+            sorted(
+                partners.values(),
+                key=lambda partner: (-partner.trust, partner.first_ms, partner.author),
+            )
+        ),
         ratings,
         _mean_milli(ratings, person_of),
     )
@@ -439,15 +449,19 @@ def by_kind(
         ratings: the ratings that the seller received.
         kinds_in: returns the product types that the seller supplied in a trade.
     """
-    found: dict[str, set[bytes]] = {}
+    trades_by_kind: dict[str, set[bytes]] = {}
     for trade in trades:
         for kind in kinds_in(trade):
-            found.setdefault(kind, set()).add(trade)
-    given = [
-        GivenKind(kind, len(held), _mean_milli(one for one in ratings if one.trade in held))
-        for kind, held in found.items()
+            trades_by_kind.setdefault(kind, set()).add(trade)
+    summaries = [
+        GivenKind(
+            kind,
+            len(trade_ids),
+            _mean_milli(rating for rating in ratings if rating.trade in trade_ids),
+        )
+        for kind, trade_ids in trades_by_kind.items()
     ]
-    return sorted(given, key=lambda one: (-one.trades, one.kind))
+    return sorted(summaries, key=lambda summary: (-summary.trades, summary.kind))
 
 
 def _mean_milli(
@@ -458,11 +472,12 @@ def _mean_milli(
     for rated in ratings:
         if rated.trust:
             by_rater.setdefault(person_of(rated.rater), []).append(rated)
-    weight = sum(said[0].trust for said in by_rater.values())
+    weight = sum(rater_ratings[0].trust for rater_ratings in by_rater.values())
     if not weight:
         return None
     total = sum(
-        said[0].trust * (sum(each.stars for each in said) * 1000 // len(said))
-        for said in by_rater.values()
+        rater_ratings[0].trust
+        * (sum(rating.stars for rating in rater_ratings) * 1000 // len(rater_ratings))
+        for rater_ratings in by_rater.values()
     )
     return total // weight
