@@ -1,18 +1,24 @@
-"""Bounds of matching that several modules share; each with its reason."""
+"""Limits and defaults that several matching modules share."""
 
 from __future__ import annotations
 
 from typing import Final
 
 DEFAULT_RADIUS_M: Final = 3_000
-"""Who names no radius goes this far: forty minutes on foot, ten by bicycle."""
+"""Default travel radius of a listing, in metres: 40 minutes on foot or 10 by bicycle."""
 RING_K_MAX: Final = 24
-"""1,801 cells: beyond that a pass over all lots is cheaper than asking cell by cell."""
+"""Maximum radius of an H3 neighbourhood search, in rings (1,801 cells).
+
+Beyond this, scanning all listings is cheaper than looking up each cell.
+"""
 ANY_PRICE_MINOR: Final = 10**9
-"""The most that somebody pays who names no price: ten million euros."""
+"""Price limit, in minor units, that stands for "any price" in a request: ten million euros."""
 PLACES_REMEMBERED: Final = 4096
-"""Cells whose place on the globe is kept at hand: lots of a neighbourhood share a few."""
+"""Maximum number of cells in each cache of per-cell results, such as coordinates.
+
+The listings of a neighbourhood share a few cells.
+"""
 PLACES_FOUND_MAX: Final = 10
-"""Places that a search by name shows: who sees more types a longer name."""
+"""Maximum number of results of a place search. To narrow it down, the user types a longer name."""
 WAY_LENGTH_MAX: Final = 60
-"""Letters of one name of a thing in the list; what is longer is a description."""
+"""Maximum length of a product name in the lexicon, in characters. Longer text is a description."""

@@ -1,6 +1,7 @@
-"""Lots on a map: in which of its cells each lies, and how many lie in each.
+"""Assignment of listings to the cells of a map, and listing counts per map cell.
 
-A lot that says only roughly where it is lies in the cell that has its middle.
+A listing whose published cell is coarser than the map's cells is shown in the map cell that
+contains its centre.
 """
 
 from __future__ import annotations
@@ -16,13 +17,19 @@ from passby.geo.cells import disk, index_cell, parent_at, resolution_of
 from passby.geo.order_book import Book
 
 MAP_RINGS: Final = 4
-"""61 cells on a map, of which each can still be hit with a finger."""
+"""Number of rings of cells on the map. This gives 61 cells, each still large enough to tap."""
 
 Cells = NDArray[np.uint64]
 
 
 class MapCell(NamedTuple):
-    """How many lots lie in a cell, and how many of them only roughly."""
+    """The number of listings in one cell of the map.
+
+    Attributes:
+        cell: the H3 cell.
+        lots: the number of listings shown in the cell.
+        rough: how many of these have a location coarser than the cell.
+    """
 
     cell: int
     lots: int
@@ -30,14 +37,17 @@ class MapCell(NamedTuple):
 
 
 def map_around(home: int, resolution: int) -> tuple[int, ...]:
-    """Return the cells of a map around a home."""
+    """Return the cells of a map of `resolution` that is centred on the cell `home`."""
     return disk(index_cell(home, resolution), MAP_RINGS)
 
 
 def counted(
     book: Book, home: int, resolution: int, now_ms: int, without: Iterable[bytes]
 ) -> list[MapCell]:
-    """Return the cells around a home with open lots, but for those of the authors in `without`."""
+    """Count the open listings in each cell of the map around `home`, omitting empty cells.
+
+    Listings by the authors in `without` are not counted.
+    """
     told, lots = np.unique(book.open_cells(now_ms, without)[1], return_counts=True)
     is_rough = _resolutions(told) < resolution
     found = {cell: [0, 0] for cell in map_around(home, resolution)}
@@ -51,23 +61,26 @@ def counted(
 
 
 def map_cell(cell: int, resolution: int) -> int:
-    """Return the cell of a map of `resolution` in which a lot that tells `cell` is shown."""
+    """Return the map cell of `resolution` that shows a listing published in `cell`."""
     found = parent_at(cell, resolution)
     return found if resolution_of(found) == resolution else index_cell(cell, resolution)
 
 
 def slots_in(book: Book, cell: int, now_ms: int) -> Slots:
-    """Return the slots of the open lots that a map shows in `cell`."""
+    """Return the order book slots of the open listings that the map shows in `cell`."""
     slots, told = book.open_cells(now_ms, ())
     found: Slots = slots[cells_at(told, resolution_of(cell)) == np.uint64(cell)]
     return found
 
 
 def cells_at(told: Cells, resolution: int) -> Cells:
-    """Return for each cell the one of `resolution` that it lies in, or that has its middle."""
+    """Return the map cell of `resolution` for each published cell in `told`, like `map_cell`.
+
+    A finer cell maps to its ancestor, and a coarser one to the cell that contains its centre.
+    """
     below = (1 << (3 * (15 - resolution))) - 1
-    # An index is the resolution in bits 52 to 55, then base cell and digits of three bits, 7 for
-    # none.
+    # An H3 index has the resolution in bits 52 to 55, followed by the base cell and three bits per
+    # digit. Unused digits are 7.
     found = told & np.uint64((2**64 - 1) ^ (15 << 52)) | np.uint64(resolution << 52 | below)
     coarse = np.flatnonzero(_resolutions(told) < resolution)
     if len(coarse):

@@ -1,9 +1,11 @@
-"""Which offers and requests fit, and which of them to suggest first.
+"""Matching of offers with requests, and ranking of the matches.
 
-`fit` holds one offer against one request by every hard rule and returns the match or the
-rule that forbids it. `matches_for_request` and `matches_for_offer` ask the book: the
-marks rule out most of what cannot fit, `rank` gives the rest their exact points, and `fit` explains
-the best of them.
+`fit` checks one offer against one request, and returns either the match or the hard rule that it
+breaks. `matches_for_request` and `matches_for_offer` search an order book in three stages:
+
+1. The index and its unit and price marks rule out most listings (`book_index`).
+2. `score_vectorised` computes the exact scores of the remaining candidates.
+3. `fit` builds a full `Match` for each of the best candidates.
 """
 
 from __future__ import annotations
@@ -35,32 +37,35 @@ from passby.geo.score_vectorised import REFUSED, points
 from passby.protocol.payloads import Window
 
 MATCHES_MAX: Final = 1_000
-"""Matches of one question: more than anybody reads, or a page shows."""
+"""Maximum number of matches per query, which is more than anyone reads or a page shows."""
 Trust = Mapping[bytes, float]
-"""Authors and how far they are trusted, 0 to 1; who is missing has 0."""
+"""Maps an author's key to the trust in that author, from 0 to 1. A missing author has 0."""
 NO_TRUST: Final[Trust] = {}
 Substitutes = Mapping[str, frozenset[str]]
-"""For a product asked for, those that its asker takes as well; GTINs of fourteen digits."""
+"""Maps a requested product's GTIN to the GTINs that the requester also accepts (14 digits each)."""
 NO_SUBSTITUTES: Final[Substitutes] = {}
 _FEW: Final = 4
-"""As many lots as are held against another one by one in less time than in arrays."""
+"""Maximum number of candidates for which scoring one by one is faster than using NumPy."""
 LOTS_IN_A_STEP: Final = 16_384
-"""Lots that are ranked without a pause, 10 to 20 ms: only a vague wish has more to choose from."""
+"""Number of candidate listings to score between yields, which takes 10 to 20 ms.
+
+Only a vague search has more candidates than this.
+"""
 _Ranked = tuple[float, bytes, int]
-"""Points below 0, id and slot."""
+"""A candidate's sort key: negated score, listing ID and slot."""
 
 
 class Fit(StrEnum):
-    """By what an offer is what a request asks for."""
+    """The basis on which an offer counts as the product that a request asks for."""
 
     PRODUCT = "product"
     SUBSTITUTE = "substitute"
     CATEGORY = "category"
-    """Its name means the same, or its category is that asked for."""
+    """The names mean the same product, or the offer is in the requested category."""
 
 
 class Mismatch(StrEnum):
-    """The rule that keeps an offer and a request apart."""
+    """The hard rule that prevents an offer from matching a request."""
 
     OWN = "both are of the same author"
     CLOSED = "one of them is no longer open"
@@ -76,14 +81,16 @@ class Mismatch(StrEnum):
 
 
 class Match(NamedTuple):
-    """An offer and a request that fit at `at_ms`, and the trade that they suggest.
+    """An offer and a request that match at the time `at_ms`, and the suggested trade.
 
     Attributes:
-        amount: base units of the offer to take, the most that suits both.
-        total_minor: what they cost at `at_ms`; limit_minor: the most that would be paid.
-        handover: when they can be handed over.
-        features: what the score is made of.
-        points: the score, 0 to 1000.
+        by: the basis on which the products count as the same.
+        amount: the largest quantity that suits both sides, in the offer's base units.
+        total_minor: the price of that quantity at `at_ms`, in minor units.
+        limit_minor: the most that the requester would pay for it, in minor units.
+        handover: the time window in which the handover is possible.
+        features: the inputs of the score.
+        points: the score, from 0 to 1000.
     """
 
     offer: BookLot
@@ -99,7 +106,7 @@ class Match(NamedTuple):
     points: int
 
     def explain(self) -> list[ScoreReason]:
-        """Return why it has its points, part by part."""
+        """Return a breakdown of the match's score, with one reason per component."""
         return explain(self.features)
 
 
@@ -112,15 +119,16 @@ def fit(
     trust: float = 0.0,
     substitutes: Substitutes = NO_SUBSTITUTES,
 ) -> Match | Mismatch:
-    """Hold `offer` against `request` at `at_ms` by every hard rule.
+    """Check an offer against a request, and return the match or the first rule that fails.
 
     Args:
-        offer: what may be had.
-        request: what is wanted.
-        at_ms: the moment; prices and windows depend on it.
-        judging: the side that looks; trust and freshness are the other side's.
-        trust: in the other side's author, 0 to 1.
-        substitutes: what the asker takes instead.
+        offer: the offer to check.
+        request: the request to check it against.
+        at_ms: the time at which prices, expiry and handover windows are evaluated.
+        judging: the side whose point of view the score takes. Trust and freshness refer to the
+            other side's listing.
+        trust: the trust in the other side's author, from 0 to 1.
+        substitutes: the alternative GTINs that the requester accepts.
     """
     if offer.author == request.author:
         return Mismatch.OWN
@@ -136,7 +144,7 @@ def fit(
         return Mismatch.AMOUNT
     total_minor = offer.price.total_minor(amount, at_ms)
     limit_minor = request.price.total_minor(served, at_ms)
-    # A gift has no currency worth speaking of.
+    # The currency of a free item is irrelevant.
     if total_minor and offer.price.currency != request.price.currency:
         return Mismatch.CURRENCY
     if total_minor > limit_minor:
@@ -149,7 +157,7 @@ def fit(
     apart_m = distance_m(offer.cell, request.cell)
     if apart_m > reach_m(offer, request):
         return Mismatch.REACH
-    if request.price.minor_at(at_ms) >= ANY_PRICE_MINOR:  # also where a part of it is served
+    if request.price.minor_at(at_ms) >= ANY_PRICE_MINOR:  # no limit, even for a partial quantity
         limit_minor = ANY_PRICE_MINOR
     other = offer if judging == Side.REQUEST else request
     features = Features(
@@ -169,11 +177,11 @@ def fit(
 def same_product(
     offer: BookLot, request: BookLot, substitutes: Substitutes = NO_SUBSTITUTES
 ) -> Fit | None:
-    """Return by what `offer` is what `request` asks for, None where it is not.
+    """Return the basis on which `offer` is the requested product, or None if it is not.
 
-    A product asked for by GTIN is met by that product, whatever it is called, by an agreed
-    substitute, or by an offer of its kind that names no product: one that names another is known to
-    be something else. Likewise a brand. Otherwise the names decide, see `kinds.is_same`.
+    If both listings have a GTIN, it alone decides: the offer must have the same GTIN or an accepted
+    substitute, whatever its name. Otherwise, two different brands rule out a match, and the product
+    types decide (see `product_kinds.is_same`).
     """
     if request.gtin is not None and offer.gtin is not None:
         if offer.gtin == request.gtin:
@@ -185,15 +193,19 @@ def same_product(
 
 
 def amount_to_take(offer: BookLot, request: BookLot) -> int:
-    """Return the most that suits both, in the offer's unit, 0 where nothing does; see `taken`."""
+    """Return the largest quantity that suits both listings, in the offer's unit, or 0 if none.
+
+    See `taken` for the rules.
+    """
     return taken(offer, request).amount
 
 
 def handover_window(offer: BookLot, request: BookLot, at_ms: int) -> Window | Mismatch:
-    """Return when, from `at_ms` on, the goods can change hands.
+    """Return the time window, from `at_ms` on, in which the goods can be handed over.
 
-    A lot without a window is to be had while it is open. Goods change hands early enough to
-    be used for the asker's margin before they are past their best.
+    A listing without a window is available for as long as it is open. The handover must leave the
+    requester `margin_s` seconds to use the goods before their best-before time. If no time suits,
+    returns `Mismatch.WINDOW` or `Mismatch.BEST_BEFORE`.
     """
     start_ms, until_ms = at_ms, request.needed_until_ms
     for lot in (offer, request):
@@ -213,9 +225,10 @@ def handover_window(offer: BookLot, request: BookLot, at_ms: int) -> Window | Mi
 
 
 def reach_m(offer: BookLot, request: BookLot) -> int:
-    """Return how far apart the two may be: as far as the readier of them would go.
+    """Return the maximum distance in metres at which an offer and a request still match.
 
-    Coarse cells add their own width, since their lots may be anywhere inside.
+    This is the larger of their travel radii, plus the location uncertainty of both cells, because a
+    listing may be anywhere inside a coarse cell.
     """
     radii = (DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m for lot in (offer, request))
     return max(radii) + spread_m(offer.cell) + spread_m(request.cell)
@@ -230,10 +243,10 @@ def matches_for_request(
     trust: Trust = NO_TRUST,
     substitutes: Substitutes = NO_SUBSTITUTES,
 ) -> list[Match]:
-    """Return the best `limit` offers in `book` for `request`, the best first.
+    """Return up to `limit` of the best matches for `request` in an offer book, best first.
 
-    Equal points go by the offer's id, so that every node with the same book, the same trust
-    and the same clock lists the same.
+    Ties are broken by offer ID, so nodes with the same book, trust values and time get the same
+    list.
     """
     assert request.side == Side.REQUEST
     return _Search(book, request, now_ms, trust, substitutes).matches(limit)
@@ -248,7 +261,10 @@ def matches_for_offer(
     trust: Trust = NO_TRUST,
     substitutes: Substitutes = NO_SUBSTITUTES,
 ) -> list[Match]:
-    """Return the best `limit` requests in `book` for `offer`, the best first; ties as above."""
+    """Return up to `limit` of the best matches for `offer` in a request book, best first.
+
+    Ties are broken by request ID.
+    """
     assert offer.side == Side.OFFER
     return _Search(book, offer, now_ms, trust, substitutes).matches(limit)
 
@@ -262,7 +278,11 @@ def best_for(
     trust: Trust = NO_TRUST,
     substitutes: Substitutes = NO_SUBSTITUTES,
 ) -> list[bytes]:
-    """Return the ids of what the two above do, in their order; `fit` explains each."""
+    """Return the IDs of up to `limit` listings in `book` that best match `lot`, best first.
+
+    The order is that of `matches_for_request` and `matches_for_offer`. Call `fit` for the details
+    of a match.
+    """
     search = _Search(book, lot, now_ms, trust, substitutes)
     return [lot_id for _, lot_id, _ in search.ranked(search.candidates(), limit)]
 
@@ -270,9 +290,13 @@ def best_for(
 def matches_in_steps(
     book: Book, lot: BookLot, now_ms: int, limit: int, *, trust: Trust = NO_TRUST
 ) -> Generator[list[Match], None, list[Match]]:
-    """Return the matches of an offer or a request, as above; yield none after each LOTS_IN_A_STEP.
+    """Search incrementally for the best matches of an offer or request.
 
-    The book may change in between: what has left it is not returned, what is new may be missed.
+    The generator yields an empty list after every `LOTS_IN_A_STEP` candidates, so that the caller
+    can run other tasks. Its return value is the list of up to `limit` matches, best first.
+
+    The book may change between steps. Removed listings are not returned, and added listings may be
+    missed.
     """
     search = _Search(book, lot, now_ms, trust, NO_SUBSTITUTES)
     lots = search.candidates()
@@ -283,14 +307,14 @@ def matches_in_steps(
             yield []
             part = part[book.holds(slots_of(part), units_of(part))]
         best += search.ranked(part, limit)
-    # By their ids: other lots may have got the slots since.
+    # Look listings up by ID, because their slots may have been reused since they were scored.
     ids = dict.fromkeys(lot_id for _, lot_id, _ in sorted(best))
     found = (search.fit_with(other) for other in map(book.get, ids) if other)
     return list(islice((one for one in found if isinstance(one, Match)), min(limit, MATCHES_MAX)))
 
 
 class _Search(NamedTuple):
-    """A lot, and the book in which its matches are looked for."""
+    """A search for the matches of one listing in the order book of the opposite side."""
 
     book: Book
     lot: BookLot
@@ -304,7 +328,7 @@ class _Search(NamedTuple):
         return [match for match in found if isinstance(match, Match)]
 
     def products(self) -> list[str]:
-        """Return the GTINs that count as the lot's own."""
+        """Return the listing's GTIN and its substitutes, or an empty list if it has no GTIN."""
         gtin = self.lot.gtin
         if gtin is None:
             return []
@@ -313,7 +337,7 @@ class _Search(NamedTuple):
         return [gtin, *sorted(asked for asked, too in self.substitutes.items() if gtin in too)]
 
     def candidates(self) -> Marked:
-        """Return the lots that their marks do not rule out."""
+        """Return the marked slots of nearby listings that pass the label, unit and price filters."""
         book, lot, now_ms = self.book, self.lot, self.now_ms
         assert book.side != lot.side
         if lot.until_ms < now_ms:
@@ -323,7 +347,7 @@ class _Search(NamedTuple):
         return suiting(book.marked_near(labels, lot.cell, radius_m), lot, now_ms)
 
     def ranked(self, lots: Marked, limit: int) -> list[_Ranked]:
-        """Return the best `limit` of `lots`, the best first."""
+        """Score the candidates `lots`, and return the sort keys of the best `limit` in order."""
         book, lot, limit = self.book, self.lot, min(limit, MATCHES_MAX)
         if limit <= 0:
             return []

@@ -1,12 +1,13 @@
-"""The open lots of one side, in numpy rows, found by label and cell.
+"""The order book: the open offers or requests, stored in NumPy rows and indexed for search.
 
-Each lot has a slot: the index of its row in every array, which another lot gets once it is gone.
-`rows` tells what a row holds, `buckets` under which keys a slot is found, `grids` how far around a
-place is looked. A lot costs work when it comes and when it goes; nothing is ever built anew.
+Each listing occupies a *slot*, which is the index of its row in every array. A slot is reused after
+its listing is removed. `book_columns` defines the row layouts, and `book_index` defines the buckets
+and spatial grids through which slots are found. The index is updated on each insertion and removal,
+and never needs rebuilding.
 
-A question gathers the slots in the buckets around its place, drops by their marks (see
-`bucket_marks`) the lots that are too dear or of another unit, and reads one row of each that is
-left.
+A query gathers the slots in the buckets around its location and discards listings with the wrong
+unit or price by their marks (see `book_index.marked`). It then reads one row for each remaining
+listing.
 """
 
 from __future__ import annotations
@@ -61,21 +62,24 @@ from passby.protocol.payloads import Window
 from passby.protocol.price import Price
 
 BOOK_LOTS_MAX: Final = 2**22
-"""Lots in one book: 1.2 GiB at about 300 bytes each."""
+"""Maximum number of listings in one order book: 1.2 GiB at about 300 bytes each."""
 
 
 _FREE: Final = 0
-"""The category of a slot that holds no lot."""
+"""The value in the category column that marks a slot as free."""
 T = TypeVar("T")
 _KINDS: Final[dict[str, np.dtype[np.void]]] = {"_matched": MATCHED, "_rest": REST}
 _FORM: Final = repr((4, MATCHED, REST)).encode()
-"""What a saved book is made of, and a number for what it means: another form is not read."""
+"""Format identifier of a book snapshot: a version number and the row layouts.
+
+A snapshot with a different identifier is rejected.
+"""
 _Words = list[str | None]
 _Plain = tuple[list[bytes | None], _Words, _Words, _Words, _Words, dict[int, Price]]
 
 
 class PutResult(Enum):
-    """What became of a lot."""
+    """The outcome of inserting a listing into an order book."""
 
     ADDED = "added"
     REPLACED = "replaced"
@@ -83,7 +87,7 @@ class PutResult(Enum):
 
 
 class Book:
-    """The open lots of one side."""
+    """An in-memory order book of the open listings on one side of the market."""
 
     def __init__(self, side: Side) -> None:
         self.side = side
@@ -99,18 +103,18 @@ class Book:
         self._rest: Rows = np.zeros(64, REST)
         self._free: list[int] = []
         self._high = 0
-        """Slots from here on were never used."""
+        """The high-water mark: slots from this index on have never been used."""
         self._buckets = SlotsByKey()
         self._in_grid = [0] * len(GRIDS)
         self._curves: dict[int, Price] = {}
-        """By slot, the prices that change over time."""
+        """The prices that change over time, by slot."""
         self._due = SlotsByKey()
-        """Slots by the hour in which their lots end; `_hours` is a heap of those hours."""
+        """Slots grouped by the hour in which they expire. `_hours` is a heap of these hours."""
         self._hours: list[int] = []
         self.changes = 0
-        """How many lots came or went."""
+        """The total number of insertions and removals so far."""
         self._touched: set[int] | None = None
-        """While it is copied: slots that have changed hands since."""
+        """The slots filled or freed since the current snapshot began, or None outside one."""
 
     def __len__(self) -> int:
         return len(self._ids)
@@ -119,25 +123,25 @@ class Book:
         return self._ids.find(lot_id) >= 0
 
     def __iter__(self) -> Iterator[BookLot]:
-        """Go through the lots, in no order that means anything."""
+        """Iterate over all listings in arbitrary order."""
         held = np.flatnonzero(self._rest["category"][: self._high] != _FREE).tolist()
         return (self.lot_at(slot) for slot in held)
 
     def get(self, lot_id: bytes) -> BookLot | None:
-        """Return the lot of `lot_id` as it stands now."""
+        """Return the current state of the listing `lot_id`, or None if it is not in the book."""
         slot = self._ids.find(lot_id)
         return None if slot < 0 else self.lot_at(slot)
 
     def by(self, author: bytes) -> list[BookLot]:
-        """Return the lots of `author`, in no order that means anything."""
+        """Return the listings of `author` in arbitrary order."""
         return [self.lot_at(slot) for slot in self.slots_by(author).tolist()]
 
     def ids_by(self, author: bytes) -> list[bytes]:
-        """Return the ids of the lots of `author`, which costs a fiftieth of the lots."""
+        """Return the IDs of the listings of `author`. This is 50 times as fast as `by`."""
         return self.ids_at(self.slots_by(author))
 
     def slots_by(self, author: bytes) -> Slots:
-        """Return the slots of the lots of `author`."""
+        """Return the slots of the listings of `author`."""
         if not (number := self.authors.find(author)):
             return np.empty(0, np.uint32)
         slots = np.flatnonzero(self._matched["author"][: self._high] == number)
@@ -145,21 +149,24 @@ class Book:
         return held
 
     def held_ids(self) -> bytes:
-        """Return the ids of all lots, one behind the other, in no order that means anything."""
+        """Return the 32-byte IDs of all listings, concatenated in arbitrary order."""
         ids = np.frombuffer(bytes(self._ids.ids), f"V{ID_BYTES}")[: self._high]
         held: NDArray[np.void] = ids[self._rest["category"][: self._high] != _FREE]
         return held.tobytes()
 
     def unnamed(self, most: int) -> list[bytes]:
-        """Return the ids of lots whose names nobody has looked at, `most` at most."""
+        """Return the IDs of up to `most` listings whose names have not been classified yet."""
         rest = self._rest[: self._high if self._unnamed else 0]
         found = np.flatnonzero((rest["category"] != _FREE) & (rest["kind"] == 0))
         return self.ids_at(found[:most].astype(np.uint32))
 
-    # --- changing -----------------------------------------------------------------------
+    # --- Updates ------------------------------------------------------------------------
 
     def insert(self, lot: BookLot) -> PutResult:
-        """Take `lot` in; one with its id makes way for it. `FULL` leaves the book as it was."""
+        """Add a listing, replacing any listing with the same ID.
+
+        If the book has no free slot, returns `PutResult.FULL` and changes nothing.
+        """
         assert lot.side == self.side
         replaced = self.remove(lot.id)
         if self._free:
@@ -184,10 +191,11 @@ class Book:
         return PutResult.REPLACED if replaced else PutResult.ADDED
 
     def set_remaining(self, lot_id: bytes, remaining: int) -> bool:
-        """Note what is left of a lot after a partial fill, a release or an adjust.
+        """Update a listing's remaining quantity, and return whether the listing is in the book.
 
-        A lot with nothing left stays, unmatched, until removed or expired: a release may
-        bring some of it back. Returns whether the lot is here.
+        Call this after a partial sale, a release or an adjustment. A listing with nothing left
+        matches nothing, but stays until it is removed or expires, because a release may restore
+        some stock.
         """
         slot = self._ids.find(lot_id)
         if slot < 0:
@@ -196,12 +204,12 @@ class Book:
         return True
 
     def remaining(self, lot_id: bytes) -> int | None:
-        """Return what is left of a lot; None if it is not here."""
+        """Return a listing's remaining quantity, or None if the listing is not in the book."""
         slot = self._ids.find(lot_id)
         return None if slot < 0 else int(self._matched["remaining"][slot])
 
     def remove(self, lot_id: bytes) -> bool:
-        """Let a lot go; returns whether it was here."""
+        """Remove a listing, and return whether it was in the book."""
         slot = self._ids.find(lot_id)
         if slot < 0:
             return False
@@ -209,7 +217,7 @@ class Book:
         return True
 
     def expire(self, now_ms: int) -> list[bytes]:
-        """Let go of every lot whose last moment is before `now_ms`; returns their ids."""
+        """Remove all listings that expired before `now_ms`, and return their IDs."""
         gone: list[bytes] = []
         hour_now, last_ms = now_ms // 3_600_000, self._matched["until_ms"]
         while self._hours and self._hours[0] <= hour_now:
@@ -222,12 +230,17 @@ class Book:
         return gone
 
     def agree(self, opened: Iterable[tuple[T, bytes, int | None]]) -> list[T]:
-        """Become what is open: let go of all others, and note what is left.
+        """Reconcile the book with the complete set of open listings.
+
+        Removes every listing that is not in `opened`, and updates the remaining quantities of the
+        others.
 
         Args:
-            opened: of each what names it, its id, and what is left, None where nothing changes.
+            opened: a (key, listing ID, remaining quantity) tuple for each open listing. The key is
+                any value chosen by the caller. A quantity of None leaves it unchanged.
 
-        Returns what names those that are not here.
+        Returns:
+            The keys of the open listings that are missing from the book.
         """
         seen = np.zeros(self._high, np.bool_)
         lacking: list[T] = []
@@ -245,13 +258,14 @@ class Book:
             self.remove(self._ids.id_of(slot))
         return lacking
 
-    # --- saving --------------------------------------------------------------------------
+    # --- Snapshots -----------------------------------------------------------------------
 
     def copied(self, step: int) -> Iterator[dict[str, NDArray[np.uint8]]]:
-        """Yield all there is to the book, in parts of `step` lots, as bytes for `unpack`.
+        """Yield a snapshot of the book for `unpack`, as named byte arrays of `step` slots each.
 
-        It may change between two parts: what came or went meanwhile is not in the copy, and what
-        is left of a lot is as it was when its part was copied. One copy at a time.
+        The book may change between chunks. Listings added or removed in the meantime are left out
+        of the snapshot, and a remaining quantity is as of the time its chunk was copied. Only one
+        snapshot may be in progress at a time.
         """
         assert self._touched is None, "the book is being copied"
         self._touched = set()
@@ -265,12 +279,12 @@ class Book:
                     "rest": self._rest[start:stop].copy().view(np.uint8),
                     "ids": ids,
                 }
-                # What is left in a free slot of a lot that was erased goes nowhere.
+                # Zero the free slots, so that no data of an erased listing is saved.
                 free = np.flatnonzero(self._rest["category"][start:stop] == _FREE)
                 for rows in part.values():
                     rows.reshape(stop - start, -1)[free] = 0
                 yield {f"{name}.{start}": rows for name, rows in part.items()}
-            # Of a slot that was not touched, all numbers stand for what they stood for before.
+            # For every untouched slot, the interned numbers still map to the same values.
             words = [numbers.words() for numbers in self._numberings()]
             plain = msgspec.msgpack.encode([*words, self._curves])
             yield {
@@ -283,10 +297,10 @@ class Book:
 
     @classmethod
     def unpack(cls, side: Side, parts: Mapping[str, NDArray[np.uint8]]) -> Self:
-        """Return the book that was `copied`.
+        """Rebuild a book from the merged chunks of a snapshot made by `copied`.
 
         Raises:
-            ValueError, KeyError: these are no such parts, or those of another release.
+            ValueError, KeyError: `parts` is not a valid snapshot, or has another format version.
         """
         if parts["form"].tobytes() != _FORM:
             raise ValueError("another form")
@@ -307,19 +321,19 @@ class Book:
         return book
 
     def _index(self, ids: bytes, words: list[list[Any]], curves: dict[int, Price]) -> None:
-        """Make all that follows from the rows."""
+        """Rebuild the interning tables, the ID table and all indexes from the loaded rows."""
         category = self._rest["category"][: self._high]
         held = np.flatnonzero(category != _FREE).astype(np.uint32)
         rows, rest = self.rows(held), self.other_rows(held)
         columns = (rows["author"], rest["brand"], rows["currency"], rest["category"], rest["kind"])
         for numbers, said, column in zip(self._numberings(), words, columns, strict=True):
             counts = np.bincount(column, minlength=len(said))
-            # 0 stands for none, and nothing holds it.
+            # Number 0 stands for None and has no reference count.
             numbers.restore(said, [0, *counts[1:].tolist()])
         self._unnamed = int(np.count_nonzero(rest["kind"] == 0))
         self._ids.restore(ids, held)
         self._free = np.flatnonzero(category == _FREE).tolist()
-        # Of a lot that went while it was copied, the product is still there, and would be found.
+        # A listing removed during the snapshot still has its GTIN, so a scan would find it.
         self._rest["gtin"][self._free] = -1
         here = set(held.tolist()) if curves else set()
         self._curves = {slot: price for slot, price in curves.items() if slot in here}
@@ -335,19 +349,19 @@ class Book:
     def _numberings(self) -> list[Numbers[Any]]:
         return [self.authors, self.brands, self.currencies, self.categories, self.kinds]
 
-    # --- asking -------------------------------------------------------------------------
+    # --- Queries ------------------------------------------------------------------------
 
     def near(self, labels: Sequence[str], cell: int, radius_m: int) -> Slots:
-        """Return the slots of the lots under any of `labels` that may be in reach of `cell`.
+        """Return the slots of listings with any of `labels` that may be within reach of `cell`.
 
-        In reach is what lies within `radius_m`, or whose author would come. Some that are a
-        little further are among them, none that is nearer is missing. A lot under two of
-        the labels comes once.
+        A listing is within reach if it is within `radius_m` or within its author's own travel
+        radius. The result has every such listing exactly once, and may include listings that are
+        farther away.
         """
         return slots_of(self.marked_near(labels, cell, radius_m))
 
     def marked_near(self, labels: Sequence[str], cell: int, radius_m: int) -> Marked:
-        """Return what `near` does, with marks."""
+        """Return the same slots as `near`, with each listing's unit and price in the upper bits."""
         numbers = [number for label in labels if (number := self._labels.find(label))]
         if not numbers:
             return np.empty(0, np.uint64)
@@ -366,9 +380,9 @@ class Book:
         return lots if len(numbers) == 1 else np.unique(lots)
 
     def authors_within(self, cell: int) -> set[bytes]:
-        """Return the authors of lots that are told to lie in `cell`, by it or by a finer cell.
+        """Return the authors of listings whose published cell is `cell` or a descendant of it.
 
-        A pass over all lots, some 5 ms a million.
+        This scans all listings, which takes about 5 ms per million.
         """
         held = self._rest["category"][: self._high] != _FREE
         within = are_within(self._rest["cell"][: self._high], cell)
@@ -376,10 +390,10 @@ class Book:
         return {word for at in numbers.tolist() if (word := self.authors.word(at)) is not None}
 
     def open_cells(self, now_ms: int, without: Iterable[bytes]) -> tuple[Slots, NDArray[np.uint64]]:
-        """Return the slots of all lots that are open, and the cell that each tells.
+        """Return the slots and published cells of all unexpired listings with a quantity left.
 
-        Those of the authors in `without` are not among them. A pass over all lots, 4 ms for each
-        100,000.
+        Listings by the authors in `without` are excluded. This scans all listings, which takes 4 ms
+        per 100,000.
         """
         lots, rest = self._matched[: self._high], self._rest[: self._high]
         is_open = (
@@ -392,12 +406,13 @@ class Book:
         return slots, rest["cell"][slots]
 
     def rows(self, slots: Slots) -> Rows:
-        """Return what every match reads of `slots`: a copy, in their order."""
-        # Indexing rows of many fields copies field by field; `take` copies rows, ten times as fast.
+        """Return a copy of the `MATCHED` rows of `slots`, in the same order."""
+        # `take` copies whole rows and is ten times as fast as indexing, which copies field by
+        # field.
         return self._matched.take(slots)
 
     def rows_at(self, slots: Slots, at_ms: int) -> Rows:
-        """Return `rows` with the prices of that moment, where they change over time."""
+        """Return the `MATCHED` rows of `slots`, with time-varying prices evaluated at `at_ms`."""
         rows, curves = self.rows(slots), self._curves
         if curves:
             changing = np.flatnonzero(np.isnan(rows["minor"]))
@@ -407,38 +422,47 @@ class Book:
         return rows
 
     def same_kind(self, rows: Rows, lot: BookLot) -> NDArray[np.bool_]:
-        """Tell of each of `other_rows` whether it is of the kind of `lot`, of the other side."""
+        """Return a mask of the `rows` whose product type matches that of the listing `lot`.
+
+        `rows` must come from `other_rows`, and `lot` must be on the opposite side of the market.
+        """
         return same_kind(rows, lot, self.categories, self.kinds)
 
     def are_labels_enough(self, lot: BookLot) -> bool:
-        """Tell whether all that stands under the labels for `lot` is of its kind."""
+        """Return whether an index lookup for `lot` finds only listings of its product type.
+
+        If not, the candidates must also be filtered with `same_kind`.
+        """
         return are_labels_enough(lot, has_unnamed=self.has_unnamed)
 
     @property
     def has_unnamed(self) -> bool:
-        """Whether there are lots whose names nobody has looked at."""
+        """Whether the book has listings whose names have not been classified yet."""
         return self._unnamed > 0
 
     def other_rows(self, slots: Slots) -> Rows:
-        """Return product, kind, category, brand and unit of `slots`: a copy, in their order."""
+        """Return a copy of the `REST` rows of `slots`, in the same order.
+
+        These rows have the cell, GTIN, product type, category, brand and unit.
+        """
         return self._rest.take(slots)
 
     def holds(self, slots: Slots, units: NDArray[np.uint8]) -> NDArray[np.bool_]:
-        """Tell of each slot whether a lot is there, and of the unit with that number."""
+        """Return a mask of the `slots` that are occupied and still have the unit in `units`."""
         rest = self.other_rows(slots)
         held: NDArray[np.bool_] = (rest["category"] != _FREE) & (rest["unit"] == units)
         return held
 
     def authors_at(self, slots: Slots) -> NDArray[np.int32]:
-        """Return the numbers of the authors of the lots at `slots`."""
+        """Return the interned author numbers of the listings at `slots`."""
         return self._matched["author"][slots]
 
     def ids_at(self, slots: Slots) -> list[bytes]:
-        """Return the ids of the lots at `slots`."""
+        """Return the IDs of the listings at `slots`."""
         return self._ids.ids_of(slots)
 
     def lot_at(self, slot: int) -> BookLot:
-        """Return the lot at `slot`."""
+        """Build a `BookLot` from the rows at `slot`, which must be occupied."""
         (
             *whole, minor, _, _, _, author_at, _, _, margin_s, currency_at, condition_at,
         ) = self._matched[slot].item()  # fmt: skip
@@ -483,7 +507,7 @@ class Book:
             kind=self.kinds.word(kind_at),
         )
 
-    # --- within -------------------------------------------------------------------------
+    # --- Internals ----------------------------------------------------------------------
 
     def _grow(self) -> None:
         size = len(self._matched)
@@ -535,7 +559,7 @@ class Book:
             self._touched.add(slot)
 
     def _take_out(self, slot: int) -> bytes:
-        """Free the slot, and return the id of its lot."""
+        """Remove the listing at `slot` from all tables and indexes, and return its ID."""
         lot = self.lot_at(slot)
         self._touch(slot)
         self._due.remove(lot.until_ms // 3_600_000, slot)

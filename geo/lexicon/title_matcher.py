@@ -1,4 +1,12 @@
-"""Finding the thing in what people write: "Bosch drill, hardly used, with two batteries"."""
+"""Finding the product in a listing title such as "Bosch drill, hardly used, with two batteries".
+
+A title is first looked up as a whole. If that fails, the matcher considers brands, "X for Y"
+phrases, lexicon names inside the title, misspellings and compound words. Each candidate product
+gets a confidence from 0 to 1, which is reduced for every word that the match leaves unexplained.
+
+*Filler words* (`beside` in the code) describe a product without identifying it, as colours, sizes
+and "hardly used" do.
+"""
 
 from __future__ import annotations
 
@@ -11,51 +19,57 @@ import numpy as np
 from passby.geo.lexicon.name_index import ROMANCE, UNWRITTEN, ListedWays
 from passby.geo.lexicon.stemming import edits, stem, without_accents, words
 
-# What a maker makes: "Victorinox with 12 blades" is a pocket knife, as is a "Victorinox knife".
+# Brands imply products: "Victorinox with 12 blades" and "Victorinox knife" are both pocket knives.
 
 NAMED: Final = 0.84
-"""How surely a maker's thing is meant whose last word is said too; nothing is bought unasked."""
+"""Confidence in a brand's product when the title also has that product's head noun.
+
+This is just below the threshold for buying automatically.
+"""
 UNNAMED: Final = 0.75
-"""The same when only the maker is said."""
+"""Confidence in a brand's best-known product when the title names none of its products."""
 _END_LETTERS_MIN: Final = 4
-"""So many letters of a composite word must be said: a "board" of a maker of snowboards."""
+"""Minimum length of a word that stands for a compound product name by matching its end.
+
+For example, "board" next to a snowboard brand means "snowboard".
+"""
 _MAKER_WORDS_MAX: Final = 2
 
 
 class AdvertWord(Protocol):
-    """A word of an advert."""
+    """The interface of a word in a listing title, as needed for brand matching."""
 
     @property
     def stem(self) -> str:
-        """What it has in common with its plural."""
+        """The word's stem, which it shares with its plural."""
 
     @property
     def written(self) -> str:
-        """As it stands there, in lower case."""
+        """The unstemmed word, in lower case."""
 
     @property
     def beside(self) -> bool:
-        """Whether it says nothing of what the thing is."""
+        """Whether this is a filler word, such as a colour, that does not identify the product."""
 
 
 class Made(NamedTuple):
-    """What a maker is known for, as said in an advert."""
+    """The product that a brand name in a listing title implies, with a confidence (`sure`)."""
 
     thing: int
     sure: float
     words: tuple[str, ...]
-    """The maker, as it is written."""
+    """The words of the brand name as they appear in the title, in lower case."""
     is_alone: bool = False
-    """Whether nothing else is said that the list knows."""
+    """Whether the rest of the title has only filler words and words unknown to the lexicon."""
 
 
 class Makers:
-    """Makers, each with what it is known for.
+    """A table of brands and the products that each brand is known for.
 
     Args:
-        makes: for each maker its name, in one word and without accents, and its things, as in
-            "camping/pocket-knife", the best known first.
-        listed: the list.
+        makes: one row per brand. A row has the brand name, without spaces or accents, followed by
+            product IDs such as "camping/pocket-knife", best known first.
+        listed: the lexicon index that contains these products.
     """
 
     def __init__(self, makes: Iterable[Sequence[str]], listed: ListedWays) -> None:
@@ -68,7 +82,7 @@ class Makers:
         self.names = frozenset(self._makes)
 
     def made(self, said: Sequence[AdvertWord]) -> Made | None:
-        """Return what is meant by the words of an advert, if they name a maker."""
+        """Return the product implied by a brand among the title words `said`, or None."""
         for size in range(_MAKER_WORDS_MAX, 0, -1):
             for at in range(len(said) - size + 1):
                 maker = tuple(word.written for word in said[at : at + size])
@@ -85,7 +99,11 @@ class Makers:
         return word.stem in self._listed.vocabulary
 
     def _names(self, said: Sequence[AdvertWord], thing: int) -> bool:
-        """Tell whether one of the words is what `thing` is called in short, and none denies it."""
+        """Return whether the words are a short form of a name of the product `thing`.
+
+        The head noun must match, and the word that qualifies it, if any, must be part of the same
+        name.
+        """
         telling = [word.stem for word in said if not word.beside and self._is_known(word)]
         if not telling:
             return False
@@ -109,7 +127,7 @@ _BESIDE: Final = re.compile(
 _MORE: Final = re.compile(r"[,;:(+]|\b(?:and|und|et)\b")
 _PURPOSE: Final = re.compile(r"\b(?:for|für|fürs|voor|pour|para)\b")
 _UMLAUT: Final = re.compile("([aou])e")
-"""As people write it who have no such key: "Saege"."""
+"""Matches an umlaut typed as two letters, as in "Saege" for "Säge"."""
 _SAYS: Final = frozenset(("i", "we", "ich", "wir", "ik", "wij", "je", "nous", "can"))
 _GIVES: Final = frozenset(
     word
@@ -122,93 +140,123 @@ _GIVES: Final = frozenset(
     )
     for word in words_of_a_language
 )
-"""Who says "I" and then one of these has a thing; others do something: "I paint your walls"."""
+"""Verbs of trading, which show that a first-person title is about goods and not a service.
+
+"I sell paint" offers goods, whereas "I paint your walls" offers a service.
+"""
 _DONE: Final = ("services", "rides", "pets")
 _UNDONE: Final = 9.0
-"""How much less likely another category is in such a sentence, as a logarithm."""
+"""Log-likelihood penalty on non-service categories for a title such as "I paint your walls"."""
 _WORDS_MAX: Final = 12
 _COMPOSITE_END_MIN: Final = 4
-"""So long must a listed name be to end an unlisted word: "Lindenblütenhonig"."""
+"""Minimum length of a lexicon name that is recognised at the end of a compound word.
+
+An example is "Honig" (honey) in "Lindenblütenhonig".
+"""
 _MARK_LETTERS_MAX: Final = 4
-"""So short is an unlisted word that says only what the number after it means: DOT 4, EU 42."""
+"""Maximum length of an unknown word that is ignored as the label of a following number.
+
+Examples are "DOT 4" and "EU 42".
+"""
 
 
-# What other words take from how sure a listed name is. Measured with `passby bench words`.
+# Penalties that a title's other words subtract from the confidence in a lexicon name. The values
+# were measured with `passby bench words`.
 _UNKNOWN: Final = 0.2
-"""The first word that no listed name has: a maker, or a slip of the pen."""
+"""Confidence penalty for the first unknown modifier word, which is probably a brand or a typo."""
 _UNKNOWN_MORE: Final = 0.02
-"""Each further one: makers have long names."""
+"""Confidence penalty for each unknown word after the first, small because brand names are long."""
 _UNKNOWN_AFTER: Final = 0.35
-"""The first one where the thing itself should stand: "car xyz" is hardly a car."""
+"""Confidence penalty for the first unknown word in head position: "car xyz" is rarely a car."""
 _AFTER: Final = 0.45
-"""A listed word there: a phone stand is no phone."""
+"""Confidence penalty for a lexicon word in head position: a "phone stand" is not a phone."""
 _KNOWN: Final = 0.05
-"""A listed word before the thing."""
+"""Base confidence penalty for a lexicon word that modifies the product name."""
 _FOREIGN: Final = 0.35
-"""And as much of this as the word occurs in other categories: a dog bed is hardly a bed."""
+"""Extra confidence penalty for a modifier word that mostly occurs in other categories.
+
+It is scaled by the word's share of occurrences outside the product's category. For example, a "dog
+bed" is hardly a bed.
+"""
 _STRAYING: Final = 1.5
-"""Less of it the less the thing's own name occurs elsewhere: any soup is food."""
+"""Factor that scales `_FOREIGN` by how often the head noun itself occurs in other categories.
+
+A head noun that is specific to one category needs less penalty: any kind of soup is food.
+"""
 _STRAYING_MIN: Final = 0.75
-"""But never less than this part of it: a ride to Cologne is no perfume."""
+"""Lower bound on the factor by which a category-specific head noun scales `_FOREIGN`.
+
+Without it, "ride to Cologne" could be classified as perfume.
+"""
 _ONLY_BESIDE: Final = 0.73
-"""How sure a name is that consists of words like "box", which mostly say how much there is."""
+"""Confidence factor for a product name that consists only of filler words, such as "box".
+
+Such words usually state a quantity.
+"""
 _PURPOSE_SURE: Final = 0.95
-"""How sure a name is that says first what the thing is and then what for."""
+"""Confidence factor for a product recognised from a phrase such as "collar for a dog"."""
 _LATER_ZONE: Final = 0.6
-"""How sure a name is after "with" or "for"."""
+"""Confidence factor for a product name that follows a preposition such as "with" or "for"."""
 _LATER_PART: Final = 0.75
-"""How sure a name is after a comma."""
+"""Confidence factor for a product name in a later clause of the title, such as after a comma."""
 _IN_A_SENTENCE: Final = 0.7
-"""How sure it is after "I" or "we", who do something with the thing."""
+"""Confidence factor for a product name in a sentence that offers a service: "I paint walls"."""
 _ENOUGH: Final = 0.7
-"""Who has found the thing so surely reads no further."""
+"""Confidence at which the matcher stops searching the rest of the title."""
 _LESSER: Final = 0.8
-"""What is left of a meaning when another is surer by more than `_CLEARLY`."""
+"""Confidence factor for a candidate product that trails the best one by more than `_CLEARLY`."""
 _CLEARLY: Final = 0.1
 _ALIKE_LESS: Final = 0.06
-"""So much less sure than a thing is what serves as well: its category decides nothing."""
+"""Minimum amount by which a substitute's confidence is lower than that of the named product.
+
+The gap prevents the substitute's category from making the name's category ambiguous.
+"""
 _THINGS_MAX: Final = 24
-"""Meanings of one name that count; a thing has up to a dozen that serve as well."""
+"""Maximum number of candidate products for one name. A product has up to a dozen substitutes."""
 _SOUNDS_THE_SAME: Final = 0.84
-"""How surely a name is one that is spoken like it: "skrews", "bycicle"."""
+"""Minimum confidence in a misspelling that sounds like a lexicon name: "skrews", "bycicle"."""
 _SOUNDS: Final = str.maketrans("czy", "ksi")
 _TWICE: Final = re.compile(r"(.)\1+")
 _SECOND_SLIP: Final = 0.08
-"""Each slip after the first takes this, beside its part of the letters: few people make two."""
+"""Extra confidence penalty for each typo after the first, since few people make two."""
 _MISSPELT_LETTERS_MAX: Final = 36
-"""Longer names are whole adverts, and no misspelt name of a thing."""
+"""Maximum number of letters in a name that is checked for misspellings.
+
+Longer text is a whole advert, not a misspelt product name.
+"""
 _MISSPELT_MAX: Final = 16
-"""Names compared letter by letter, some 5 microseconds each."""
+"""Maximum number of candidates per fuzzy search to compare by edit distance, at 5 µs each."""
 
 
 class Word(NamedTuple):
-    """A word of a name."""
+    """A word of a listing title, with its stem and its statistics in the lexicon."""
 
     stem: str
     written: str
     beside: bool = False
-    """Whether it says nothing of what the thing is."""
+    """Whether this is a filler word, such as a colour, that does not identify the product."""
     shares: Sequence[float] = ()
-    """How much of its use is in each category; nothing for a word that no listed name has."""
+    """The fraction of the word's lexicon occurrences in each category, or empty if it has none."""
 
 
 class Found(NamedTuple):
-    """What a name may mean."""
+    """The candidate products for a listing's name, and its most likely category."""
 
     things: dict[str, float]
-    """Each thing, as in "tools/ladder", and how surely it is meant; the surest first."""
+    """Maps each candidate product ID, such as "tools/ladder", to its confidence, highest first."""
     category: str | None
     sure: float
-    """How sure the category is."""
+    """The confidence in `category`, from 0 to 1."""
 
 
 class Adverts:
-    """Reads names by one list.
+    """A matcher that finds the products of one lexicon in free-form listing titles.
 
     Args:
-        listed: the list.
-        beside: words that say nothing of what a thing is, without accents: brands, colours, states.
-        makes: makers and their things, as `Makers` takes them.
+        listed: the lexicon index.
+        beside: filler words, without accents, that do not identify a product, such as brands,
+            colours and conditions.
+        makes: brands and their products, in the format that `Makers` takes.
     """
 
     def __init__(
@@ -222,11 +270,11 @@ class Adverts:
         self.beside = beside | {maker for maker in self._makers.names if stem(maker) not in listed}
 
     def read(self, name: str) -> Found:
-        """Return what `name` may mean."""
+        """Return the candidate products and the most likely category for the title `name`."""
         return Found(self.things(name), *self._guess(name))
 
     def things(self, name: str) -> dict[str, float]:
-        """Return the things that `name` may mean, as `Found` has them."""
+        """Map each product ID that the title `name` may refer to to a confidence, highest first."""
         listed = self._listed
         said = words(name)
         key, written = "".join(map(stem, said)), "".join(said)
@@ -252,7 +300,8 @@ class Adverts:
     def _words(self, text: str) -> list[Word]:
         listed = self._listed
         found: list[Word] = []
-        last = True  # what a thing is, its last word says: "Aerotwin" before "wipers" is a maker
+        # only the head noun (last word) is split: "Aerotwin" before "wipers" is a brand
+        last = True
         after = ""
         for written in reversed(words(text)[:_WORDS_MAX]):
             short, plain = stem(written), without_accents(written)
@@ -271,7 +320,7 @@ class Adverts:
         return found[::-1]
 
     def _pieces(self, short: str, written: str) -> list[Word]:
-        """Return the two parts of a composite word whose end is a listed name."""
+        """Split a compound into a known word and a lexicon name, or else return it whole."""
         listed = self._listed
         ends = [
             at
@@ -293,7 +342,7 @@ class Adverts:
         return [Word(short, written)]
 
     def _search_composite(self, written: str, found: dict[int, float]) -> None:
-        """Find what an unlisted word ends in: "Lindenblütenhonig" is honey."""
+        """Add the products whose name ends an unknown compound: "Lindenblütenhonig" is honey."""
         short = stem(written)
         if short in self._listed.vocabulary:
             return
@@ -326,7 +375,10 @@ class Adverts:
             self._search_composite(said[-1], found)
 
     def _search_purpose(self, name: str, found: dict[int, float]) -> bool:
-        """Find "dog collar" in "leather collar for a medium dog"."""
+        """Match "X for Y" as the product "Y X", and return whether there is any candidate.
+
+        For example, "leather collar for a medium dog" is a dog collar.
+        """
         thing, *purposes = _PURPOSE.split(name, maxsplit=1)
         heads = [word for word in self._words(_BESIDE.split(thing)[0]) if not word.beside]
         if not purposes or len(heads) != 1:
@@ -368,7 +420,8 @@ class Adverts:
                     continue
                 is_beside = all(word.beside for word in inside)
                 owners = listed.owners(key, "".join([word.written for word in inside]))
-                # "iPhone" is French as well, and "iPhone Hülle" is no iPhone.
+                # "iPhone" is also a French name, but French word order would make "iPhone Hülle" an
+                # iPhone.
                 germanic = {owner.thing for owner in owners if owner.language < ROMANCE}
                 for owner in owners:
                     if is_beside and owner.sure <= UNWRITTEN:
@@ -410,7 +463,7 @@ class Adverts:
         for other in near:
             value = _likeness(key, other)
             if whole != key:
-                # A slip in the ending leaves another stem.
+                # A typo in the ending changes the stem, so also compare the full spellings.
                 spellings = map(without_accents, self._listed.spellings(other))
                 value = max(value, *(_likeness(whole, spelling) for spelling in spellings))
             if value > 0.5:
@@ -436,7 +489,7 @@ class Adverts:
 
 
 def _does_something(said: Sequence[Word]) -> bool:
-    """Tell whether a text begins like "I paint" and not like "I sell"."""
+    """Return whether a title offers a service ("I paint") rather than goods ("I sell")."""
     return bool(said) and said[0].written in _SAYS and _GIVES.isdisjoint(w.written for w in said)
 
 
@@ -446,7 +499,10 @@ def _add(found: dict[int, float], thing: int, sure: float) -> None:
 
 
 def _likeness(one: str, other: str) -> float:
-    """Return how surely `one` is `other`, misspelt: from 1 down to 0 or less."""
+    """Return the confidence that one name is a misspelling of the other.
+
+    Identical names score about 1, and very different names score 0 or less.
+    """
     size = max(len(one), len(other))
     slips = edits(one, other)
     value = 1 - slips / size - _SECOND_SLIP * max(0, slips - 1)
@@ -460,5 +516,5 @@ def _likeness(one: str, other: str) -> float:
 
 
 def _sound(key: str) -> str:
-    """Return one form for spellings that are spoken alike."""
+    """Return a rough phonetic key, which is the same for spellings that sound alike."""
     return _TWICE.sub(r"\1", key.replace("ph", "f").translate(_SOUNDS))

@@ -1,1 +1,1 @@
-"""Places by name: towns, quarters and postcodes, found without a network, and named for people."""
+"""Offline geocoding and reverse geocoding of towns, districts and postcodes."""
