@@ -48,29 +48,32 @@ def counted(
 
     Listings by the authors in `without` are not counted.
     """
-    told, lots = np.unique(book.open_cells(now_ms, without)[1], return_counts=True)
-    is_rough = _resolutions(told) < resolution
-    found = {cell: [0, 0] for cell in map_around(home, resolution)}
+    published_cells, lot_counts = np.unique(book.open_cells(now_ms, without)[1], return_counts=True)
+    is_rough = _resolutions(published_cells) < resolution
+    counts_by_cell = {cell: [0, 0] for cell in map_around(home, resolution)}
     for cell, count, rough in zip(
-        cells_at(told, resolution).tolist(), lots.tolist(), is_rough.tolist(), strict=True
+        cells_at(published_cells, resolution).tolist(),
+        lot_counts.tolist(),
+        is_rough.tolist(),
+        strict=True,
     ):
-        if (at := found.get(cell)) is not None:
-            at[0] += count
-            at[1] += count if rough else 0
-    return [MapCell(cell, *counts) for cell, counts in found.items() if counts[0]]
+        if (cell_counts := counts_by_cell.get(cell)) is not None:
+            cell_counts[0] += count
+            cell_counts[1] += count if rough else 0
+    return [MapCell(cell, *counts) for cell, counts in counts_by_cell.items() if counts[0]]
 
 
 def map_cell(cell: int, resolution: int) -> int:
     """Return the map cell of `resolution` that shows a listing published in `cell`."""
-    found = parent_at(cell, resolution)
-    return found if resolution_of(found) == resolution else index_cell(cell, resolution)
+    parent = parent_at(cell, resolution)
+    return parent if resolution_of(parent) == resolution else index_cell(cell, resolution)
 
 
 def slots_in(book: Book, cell: int, now_ms: int) -> Slots:
     """Return the order book slots of the open listings that the map shows in `cell`."""
-    slots, told = book.open_cells(now_ms, ())
-    found: Slots = slots[cells_at(told, resolution_of(cell)) == np.uint64(cell)]
-    return found
+    slots, published_cells = book.open_cells(now_ms, ())
+    slots_in_cell: Slots = slots[cells_at(published_cells, resolution_of(cell)) == np.uint64(cell)]
+    return slots_in_cell
 
 
 def cells_at(told: Cells, resolution: int) -> Cells:
@@ -78,18 +81,20 @@ def cells_at(told: Cells, resolution: int) -> Cells:
 
     A finer cell maps to its ancestor, and a coarser one to the cell that contains its centre.
     """
-    below = (1 << (3 * (15 - resolution))) - 1
+    unused_digits = (1 << (3 * (15 - resolution))) - 1
     # An H3 index has the resolution in bits 52 to 55, followed by the base cell and three bits per
     # digit. Unused digits are 7.
-    found = told & np.uint64((2**64 - 1) ^ (15 << 52)) | np.uint64(resolution << 52 | below)
+    map_cells = told & np.uint64((2**64 - 1) ^ (15 << 52)) | np.uint64(
+        resolution << 52 | unused_digits
+    )
     coarse = np.flatnonzero(_resolutions(told) < resolution)
     if len(coarse):
-        cells, which = np.unique(told[coarse], return_inverse=True)
-        middles = [index_cell(at, resolution) for at in cells.tolist()]
-        found[coarse] = np.array(middles, np.uint64)[which]
-    return found
+        cells, inverse = np.unique(told[coarse], return_inverse=True)
+        centre_cells = [index_cell(cell, resolution) for cell in cells.tolist()]
+        map_cells[coarse] = np.array(centre_cells, np.uint64)[inverse]
+    return map_cells
 
 
 def _resolutions(cells: Cells) -> Cells:
-    found: Cells = cells >> np.uint64(52) & np.uint64(15)
-    return found
+    resolutions: Cells = cells >> np.uint64(52) & np.uint64(15)
+    return resolutions

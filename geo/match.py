@@ -44,7 +44,7 @@ NO_TRUST: Final[Trust] = {}
 Substitutes = Mapping[str, frozenset[str]]
 """Maps a requested product's GTIN to the GTINs that the requester also accepts (14 digits each)."""
 NO_SUBSTITUTES: Final[Substitutes] = {}
-_FEW: Final = 4
+_SCALAR_SCORING_MAX: Final = 4
 """Maximum number of candidates for which scoring one by one is faster than using NumPy."""
 LOTS_IN_A_STEP: Final = 16_384
 """Number of candidate listings to score between yields, which takes 10 to 20 ms.
@@ -159,14 +159,14 @@ def fit(
         return Mismatch.REACH
     if request.price.minor_at(at_ms) >= ANY_PRICE_MINOR:  # no limit, even for a partial quantity
         limit_minor = ANY_PRICE_MINOR
-    other = offer if judging == Side.REQUEST else request
+    counterpart = offer if judging == Side.REQUEST else request
     features = Features(
         total_minor=total_minor,
         limit_minor=limit_minor,
         distance_m=apart_m,
         left_s=None if offer.best_before_ms is None else (offer.best_before_ms - at_ms) // 1000,
         trust=trust_in_thousandths(trust),
-        age_s=max(at_ms - other.at_ms, 0) // 1000,
+        age_s=max(at_ms - counterpart.at_ms, 0) // 1000,
     )
     return Match(
         offer, request, at_ms, by, amount, total_minor, limit_minor, apart_m, handover, features,
@@ -302,15 +302,17 @@ def matches_in_steps(
     lots = search.candidates()
     best: list[_Ranked] = []
     for start in range(0, len(lots), LOTS_IN_A_STEP):
-        part = lots[start : start + LOTS_IN_A_STEP]
+        batch = lots[start : start + LOTS_IN_A_STEP]
         if start:
             yield []
-            part = part[book.holds(slots_of(part), units_of(part))]
-        best += search.ranked(part, limit)
+            batch = batch[book.holds(slots_of(batch), units_of(batch))]
+        best += search.ranked(batch, limit)
     # Look listings up by ID, because their slots may have been reused since they were scored.
     ids = dict.fromkeys(lot_id for _, lot_id, _ in sorted(best))
-    found = (search.fit_with(other) for other in map(book.get, ids) if other)
-    return list(islice((one for one in found if isinstance(one, Match)), min(limit, MATCHES_MAX)))
+    results = (search.fit_with(other) for other in map(book.get, ids) if other)
+    return list(
+        islice((result for result in results if isinstance(result, Match)), min(limit, MATCHES_MAX))
+    )
 
 
 class _Search(NamedTuple):
@@ -324,8 +326,8 @@ class _Search(NamedTuple):
 
     def matches(self, limit: int) -> list[Match]:
         best = self.ranked(self.candidates(), limit)
-        found = (self.fit_with(self.book.lot_at(slot)) for _, _, slot in best)
-        return [match for match in found if isinstance(match, Match)]
+        results = (self.fit_with(self.book.lot_at(slot)) for _, _, slot in best)
+        return [match for match in results if isinstance(match, Match)]
 
     def products(self) -> list[str]:
         """Return the listing's GTIN and its substitutes, or an empty list if it has no GTIN."""
@@ -334,7 +336,12 @@ class _Search(NamedTuple):
             return []
         if self.lot.side == Side.REQUEST:
             return [gtin, *sorted(self.substitutes.get(gtin, ()))]
-        return [gtin, *sorted(asked for asked, too in self.substitutes.items() if gtin in too)]
+        return [
+            gtin,
+            *sorted(
+                requested for requested, accepted in self.substitutes.items() if gtin in accepted
+            ),
+        ]
 
     def candidates(self) -> Marked:
         """Return the marked slots of nearby listings that pass the label, unit and price filters."""
@@ -352,20 +359,22 @@ class _Search(NamedTuple):
         if limit <= 0:
             return []
         slots = slots_of(lots)
-        if len(slots) > _FEW:
+        if len(slots) > _SCALAR_SCORING_MAX:
             units = None if lot.kind is None else units_of(lots)
-            gained = points(book, slots, lot, self.products(), self.now_ms, self.trust, units)
+            scores = points(book, slots, lot, self.products(), self.now_ms, self.trust, units)
         else:
-            gained = np.full(len(slots), np.nan)
-        for at in np.isnan(gained).nonzero()[0].tolist():
-            match = self.fit_with(book.lot_at(int(slots[at])))
-            gained[at] = match.points if isinstance(match, Match) else REFUSED
-        least = 0.0
-        if len(gained) > limit:
-            least = max(least, np.partition(gained, -limit)[-limit])
-        kept = (gained >= least).nonzero()[0]
-        best, held = gained[kept], slots[kept]
-        ranked = zip((-best).tolist(), book.ids_at(held), held.tolist(), strict=True)
+            scores = np.full(len(slots), np.nan)
+        for index in np.isnan(scores).nonzero()[0].tolist():
+            match = self.fit_with(book.lot_at(int(slots[index])))
+            scores[index] = match.points if isinstance(match, Match) else REFUSED
+        cutoff = 0.0
+        if len(scores) > limit:
+            cutoff = max(cutoff, np.partition(scores, -limit)[-limit])
+        top_indices = (scores >= cutoff).nonzero()[0]
+        top_scores, top_slots = scores[top_indices], slots[top_indices]
+        ranked = zip(
+            (-top_scores).tolist(), book.ids_at(top_slots), top_slots.tolist(), strict=True
+        )
         return heapq.nsmallest(limit, ranked)
 
     def fit_with(self, other: BookLot) -> Match | Mismatch:

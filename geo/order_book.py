@@ -68,14 +68,14 @@ BOOK_LOTS_MAX: Final = 2**22
 _FREE: Final = 0
 """The value in the category column that marks a slot as free."""
 T = TypeVar("T")
-_KINDS: Final[dict[str, np.dtype[np.void]]] = {"_matched": MATCHED, "_rest": REST}
+_ROW_DTYPES: Final[dict[str, np.dtype[np.void]]] = {"_matched": MATCHED, "_rest": REST}
 _FORM: Final = repr((4, MATCHED, REST)).encode()
 """Format identifier of a book snapshot: a version number and the row layouts.
 
 A snapshot with a different identifier is rejected.
 """
 _Words = list[str | None]
-_Plain = tuple[list[bytes | None], _Words, _Words, _Words, _Words, dict[int, Price]]
+_SnapshotMetadata = tuple[list[bytes | None], _Words, _Words, _Words, _Words, dict[int, Price]]
 
 
 class PutResult(Enum):
@@ -96,7 +96,7 @@ class Book:
         self.currencies: Numbers[str] = Numbers()
         self.categories: Numbers[str] = Numbers()
         self.kinds: Numbers[str] = Numbers()
-        self._unnamed = 0
+        self._unclassified_count = 0
         self._labels: Numbers[str] = Numbers()
         self._ids = SlotById()
         self._matched: Rows = aligned(64, MATCHED)
@@ -105,12 +105,12 @@ class Book:
         self._high = 0
         """The high-water mark: slots from this index on have never been used."""
         self._buckets = SlotsByKey()
-        self._in_grid = [0] * len(GRIDS)
-        self._curves: dict[int, Price] = {}
+        self._count_by_grid = [0] * len(GRIDS)
+        self._price_curves: dict[int, Price] = {}
         """The prices that change over time, by slot."""
         self._due = SlotsByKey()
-        """Slots grouped by the hour in which they expire. `_hours` is a heap of these hours."""
-        self._hours: list[int] = []
+        """Slots grouped by the hour in which they expire. `_expiry_hours` is a heap of these hours."""
+        self._expiry_hours: list[int] = []
         self.changes = 0
         """The total number of insertions and removals so far."""
         self._touched: set[int] | None = None
@@ -124,8 +124,8 @@ class Book:
 
     def __iter__(self) -> Iterator[BookLot]:
         """Iterate over all listings in arbitrary order."""
-        held = np.flatnonzero(self._rest["category"][: self._high] != _FREE).tolist()
-        return (self.lot_at(slot) for slot in held)
+        occupied = np.flatnonzero(self._rest["category"][: self._high] != _FREE).tolist()
+        return (self.lot_at(slot) for slot in occupied)
 
     def get(self, lot_id: bytes) -> BookLot | None:
         """Return the current state of the listing `lot_id`, or None if it is not in the book."""
@@ -145,20 +145,20 @@ class Book:
         if not (number := self.authors.find(author)):
             return np.empty(0, np.uint32)
         slots = np.flatnonzero(self._matched["author"][: self._high] == number)
-        held: Slots = slots[self._rest["category"][slots] != _FREE].astype(np.uint32)
-        return held
+        occupied: Slots = slots[self._rest["category"][slots] != _FREE].astype(np.uint32)
+        return occupied
 
     def held_ids(self) -> bytes:
         """Return the 32-byte IDs of all listings, concatenated in arbitrary order."""
         ids = np.frombuffer(bytes(self._ids.ids), f"V{ID_BYTES}")[: self._high]
-        held: NDArray[np.void] = ids[self._rest["category"][: self._high] != _FREE]
-        return held.tobytes()
+        occupied_ids: NDArray[np.void] = ids[self._rest["category"][: self._high] != _FREE]
+        return occupied_ids.tobytes()
 
     def unnamed(self, most: int) -> list[bytes]:
         """Return the IDs of up to `most` listings whose names have not been classified yet."""
-        rest = self._rest[: self._high if self._unnamed else 0]
-        found = np.flatnonzero((rest["category"] != _FREE) & (rest["kind"] == 0))
-        return self.ids_at(found[:most].astype(np.uint32))
+        rest = self._rest[: self._high if self._unclassified_count else 0]
+        slots = np.flatnonzero((rest["category"] != _FREE) & (rest["kind"] == 0))
+        return self.ids_at(slots[:most].astype(np.uint32))
 
     # --- Updates ------------------------------------------------------------------------
 
@@ -183,10 +183,10 @@ class Book:
         self._write(slot, lot)
         for key in keys_of(lot, self._labels.hold):
             self._buckets.add(key, marked(slot, lot))
-        self._in_grid[grid_of(lot)] += 1
+        self._count_by_grid[grid_of(lot)] += 1
         hour = lot.until_ms // 3_600_000
         if hour not in self._due:
-            heapq.heappush(self._hours, hour)
+            heapq.heappush(self._expiry_hours, hour)
         self._due.add(hour, slot)
         return PutResult.REPLACED if replaced else PutResult.ADDED
 
@@ -213,21 +213,23 @@ class Book:
         slot = self._ids.find(lot_id)
         if slot < 0:
             return False
-        self._take_out(slot)
+        self._remove_slot(slot)
         return True
 
     def expire(self, now_ms: int) -> list[bytes]:
         """Remove all listings that expired before `now_ms`, and return their IDs."""
-        gone: list[bytes] = []
+        expired_ids: list[bytes] = []
         hour_now, last_ms = now_ms // 3_600_000, self._matched["until_ms"]
-        while self._hours and self._hours[0] <= hour_now:
-            hour = self._hours[0]
+        while self._expiry_hours and self._expiry_hours[0] <= hour_now:
+            hour = self._expiry_hours[0]
             slots = self._due.gather((hour,)).tolist()
-            gone += map(self._take_out, [at for at in slots if int(last_ms[at]) < now_ms])
+            expired_ids += map(
+                self._remove_slot, [slot for slot in slots if int(last_ms[slot]) < now_ms]
+            )
             if hour in self._due:
                 break
-            heapq.heappop(self._hours)
-        return gone
+            heapq.heappop(self._expiry_hours)
+        return expired_ids
 
     def agree(self, opened: Iterable[tuple[T, bytes, int | None]]) -> list[T]:
         """Reconcile the book with the complete set of open listings.
@@ -243,20 +245,20 @@ class Book:
             The keys of the open listings that are missing from the book.
         """
         seen = np.zeros(self._high, np.bool_)
-        lacking: list[T] = []
-        find, left = self._ids.find, self._matched["remaining"]
-        for name, lot_id, remaining in opened:
+        missing: list[T] = []
+        find, remaining_column = self._ids.find, self._matched["remaining"]
+        for key, lot_id, remaining in opened:
             slot = find(lot_id)
             if slot < 0:
-                lacking.append(name)
+                missing.append(key)
                 continue
             seen[slot] = True
             if remaining is not None:
-                left[slot] = remaining
+                remaining_column[slot] = remaining
         category = self._rest["category"][: self._high]
         for slot in np.flatnonzero((category != _FREE) & ~seen).tolist():
             self.remove(self._ids.id_of(slot))
-        return lacking
+        return missing
 
     # --- Snapshots -----------------------------------------------------------------------
 
@@ -274,22 +276,22 @@ class Book:
             for start in range(0, high, step):
                 stop = min(start + step, high)
                 ids = np.frombuffer(self._ids.ids[start * ID_BYTES : stop * ID_BYTES], np.uint8)
-                part = {
+                chunk = {
                     "matched": self._matched[start:stop].copy().view(np.uint8),
                     "rest": self._rest[start:stop].copy().view(np.uint8),
                     "ids": ids,
                 }
                 # Zero the free slots, so that no data of an erased listing is saved.
                 free = np.flatnonzero(self._rest["category"][start:stop] == _FREE)
-                for rows in part.values():
+                for rows in chunk.values():
                     rows.reshape(stop - start, -1)[free] = 0
-                yield {f"{name}.{start}": rows for name, rows in part.items()}
+                yield {f"{name}.{start}": rows for name, rows in chunk.items()}
             # For every untouched slot, the interned numbers still map to the same values.
-            words = [numbers.words() for numbers in self._numberings()]
-            plain = msgspec.msgpack.encode([*words, self._curves])
+            words = [numbers.words() for numbers in self._intern_tables()]
+            metadata = msgspec.msgpack.encode([*words, self._price_curves])
             yield {
                 "form": np.frombuffer(_FORM, np.uint8),
-                "plain": np.frombuffer(plain, np.uint8),
+                "plain": np.frombuffer(metadata, np.uint8),
                 "touched": np.array(sorted(self._touched), np.int64).view(np.uint8),
             }
         finally:
@@ -308,45 +310,49 @@ class Book:
         starts = sorted(int(name.removeprefix("ids.")) for name in parts if name.startswith("ids."))
         ids = b"".join(parts[f"ids.{start}"].tobytes() for start in starts)
         high = book._high = len(ids) // ID_BYTES
-        for name, kind in _KINDS.items():
-            room = aligned(max(64, 1 << max(high - 1, 0).bit_length()), kind)
+        for name, dtype in _ROW_DTYPES.items():
+            array = aligned(max(64, 1 << max(high - 1, 0).bit_length()), dtype)
             for start in starts:
-                rows = parts[f"{name[1:]}.{start}"].view(kind)
-                room[start : start + len(rows)] = rows
-            setattr(book, name, room)
+                rows = parts[f"{name[1:]}.{start}"].view(dtype)
+                array[start : start + len(rows)] = rows
+            setattr(book, name, array)
         touched = parts["touched"].view(np.int64)
         book._rest["category"][touched[touched < high]] = _FREE
-        *words, curves = msgspec.msgpack.decode(parts["plain"].tobytes(), type=_Plain)
-        book._index(ids, words, curves)
+        *words, curves = msgspec.msgpack.decode(parts["plain"].tobytes(), type=_SnapshotMetadata)
+        book._rebuild_indexes(ids, words, curves)
         return book
 
-    def _index(self, ids: bytes, words: list[list[Any]], curves: dict[int, Price]) -> None:
+    def _rebuild_indexes(
+        self, ids: bytes, words: list[list[Any]], curves: dict[int, Price]
+    ) -> None:
         """Rebuild the interning tables, the ID table and all indexes from the loaded rows."""
         category = self._rest["category"][: self._high]
-        held = np.flatnonzero(category != _FREE).astype(np.uint32)
-        rows, rest = self.rows(held), self.other_rows(held)
+        occupied = np.flatnonzero(category != _FREE).astype(np.uint32)
+        rows, rest = self.rows(occupied), self.other_rows(occupied)
         columns = (rows["author"], rest["brand"], rows["currency"], rest["category"], rest["kind"])
-        for numbers, said, column in zip(self._numberings(), words, columns, strict=True):
-            counts = np.bincount(column, minlength=len(said))
+        for numbers, values, column in zip(self._intern_tables(), words, columns, strict=True):
+            counts = np.bincount(column, minlength=len(values))
             # Number 0 stands for None and has no reference count.
-            numbers.restore(said, [0, *counts[1:].tolist()])
-        self._unnamed = int(np.count_nonzero(rest["kind"] == 0))
-        self._ids.restore(ids, held)
+            numbers.restore(values, [0, *counts[1:].tolist()])
+        self._unclassified_count = int(np.count_nonzero(rest["kind"] == 0))
+        self._ids.restore(ids, occupied)
         self._free = np.flatnonzero(category == _FREE).tolist()
         # A listing removed during the snapshot still has its GTIN, so a scan would find it.
         self._rest["gtin"][self._free] = -1
-        here = set(held.tolist()) if curves else set()
-        self._curves = {slot: price for slot, price in curves.items() if slot in here}
+        occupied_set = set(occupied.tolist()) if curves else set()
+        self._price_curves = {slot: price for slot, price in curves.items() if slot in occupied_set}
         places = grids_and_cells(rows, rest)
-        self._in_grid = np.bincount(places[0], minlength=len(GRIDS)).tolist()
-        lots = marked_rows(self.side, held, rows, rest)
-        keys, which = all_keys(self.side, rest, places, self.categories, self.kinds, self._labels)
-        self._buckets.fill(keys, lots[which])
+        self._count_by_grid = np.bincount(places[0], minlength=len(GRIDS)).tolist()
+        lots = marked_rows(self.side, occupied, rows, rest)
+        keys, row_indices = all_keys(
+            self.side, rest, places, self.categories, self.kinds, self._labels
+        )
+        self._buckets.fill(keys, lots[row_indices])
         hours = (rows["until_ms"] // 3_600_000).astype(np.int64)
-        self._due.fill(hours, held.astype(np.uint64))
-        self._hours = sorted(self._due.keys())
+        self._due.fill(hours, occupied.astype(np.uint64))
+        self._expiry_hours = sorted(self._due.keys())
 
-    def _numberings(self) -> list[Numbers[Any]]:
+    def _intern_tables(self) -> list[Numbers[Any]]:
         return [self.authors, self.brands, self.currencies, self.categories, self.kinds]
 
     # --- Queries ------------------------------------------------------------------------
@@ -366,16 +372,16 @@ class Book:
         if not numbers:
             return np.empty(0, np.uint64)
         keys: list[int] = []
-        for at, grid in enumerate(GRIDS):
-            if self._in_grid[at] == 0:
+        for grid_number, grid in enumerate(GRIDS):
+            if self._count_by_grid[grid_number] == 0:
                 continue
             cells = cells_in_reach(grid, cell, radius_m)
             if cells is None:
                 rest = self._rest[: self._high]
-                found = rows_under(labels, self.side, rest, self.categories, self.kinds)
-                return marked_rows(self.side, found, self.rows(found), self.other_rows(found))
+                slots = rows_under(labels, self.side, rest, self.categories, self.kinds)
+                return marked_rows(self.side, slots, self.rows(slots), self.other_rows(slots))
             for number in numbers:
-                keys.extend((cells | bucket_key(number, at, 0)).tolist())
+                keys.extend((cells | bucket_key(number, grid_number, 0)).tolist())
         lots = self._buckets.gather(keys)
         return lots if len(numbers) == 1 else np.unique(lots)
 
@@ -384,10 +390,14 @@ class Book:
 
         This scans all listings, which takes about 5 ms per million.
         """
-        held = self._rest["category"][: self._high] != _FREE
+        occupied = self._rest["category"][: self._high] != _FREE
         within = are_within(self._rest["cell"][: self._high], cell)
-        numbers = np.unique(self._matched["author"][: self._high][held & within])
-        return {word for at in numbers.tolist() if (word := self.authors.word(at)) is not None}
+        numbers = np.unique(self._matched["author"][: self._high][occupied & within])
+        return {
+            author
+            for number in numbers.tolist()
+            if (author := self.authors.word(number)) is not None
+        }
 
     def open_cells(self, now_ms: int, without: Iterable[bytes]) -> tuple[Slots, NDArray[np.uint64]]:
         """Return the slots and published cells of all unexpired listings with a quantity left.
@@ -413,11 +423,11 @@ class Book:
 
     def rows_at(self, slots: Slots, at_ms: int) -> Rows:
         """Return the `MATCHED` rows of `slots`, with time-varying prices evaluated at `at_ms`."""
-        rows, curves = self.rows(slots), self._curves
+        rows, curves = self.rows(slots), self._price_curves
         if curves:
             changing = np.flatnonzero(np.isnan(rows["minor"]))
             rows["minor"][changing] = [
-                curves[at].minor_at(at_ms) for at in slots[changing].tolist()
+                curves[slot].minor_at(at_ms) for slot in slots[changing].tolist()
             ]
         return rows
 
@@ -438,7 +448,7 @@ class Book:
     @property
     def has_unnamed(self) -> bool:
         """Whether the book has listings whose names have not been classified yet."""
-        return self._unnamed > 0
+        return self._unclassified_count > 0
 
     def other_rows(self, slots: Slots) -> Rows:
         """Return a copy of the `REST` rows of `slots`, in the same order.
@@ -450,8 +460,8 @@ class Book:
     def holds(self, slots: Slots, units: NDArray[np.uint8]) -> NDArray[np.bool_]:
         """Return a mask of the `slots` that are occupied and still have the unit in `units`."""
         rest = self.other_rows(slots)
-        held: NDArray[np.bool_] = (rest["category"] != _FREE) & (rest["unit"] == units)
-        return held
+        is_occupied: NDArray[np.bool_] = (rest["category"] != _FREE) & (rest["unit"] == units)
+        return is_occupied
 
     def authors_at(self, slots: Slots) -> NDArray[np.int32]:
         """Return the interned author numbers of the listings at `slots`."""
@@ -464,21 +474,21 @@ class Book:
     def lot_at(self, slot: int) -> BookLot:
         """Build a `BookLot` from the rows at `slot`, which must be occupied."""
         (
-            *whole, minor, _, _, _, author_at, _, _, margin_s, currency_at, condition_at,
+            *integer_fields, minor, _, _, _, author_number, _, _, margin_s, currency_number, condition_rank,
         ) = self._matched[slot].item()  # fmt: skip
         (
             at_ms, until_ms, remaining, minimum, step, per_amount, from_ms, _, day_ms,
-        ) = map(int, whole)  # fmt: skip
+        ) = map(int, integer_fields)  # fmt: skip
         (
-            cell, window_until_ms, gtin, category, brand_at, radius_m, unit_at, kind_at, _,
+            cell, window_until_ms, gtin, category_number, brand_number, radius_m, unit_number, kind_number, _,
         ) = self._rest[slot].item()  # fmt: skip
-        author = self.authors.word(author_at)
-        word = self.categories.word(category)
+        author = self.authors.word(author_number)
+        category = self.categories.word(category_number)
         assert author is not None
-        assert word is not None
-        price = self._curves.get(slot)
+        assert category is not None
+        price = self._price_curves.get(slot)
         if price is None:
-            currency = self.currencies.word(currency_at)
+            currency = self.currencies.word(currency_number)
             assert currency is not None
             price = Price(int(minor), per_amount, currency)
         day = None if day_ms == NEVER_MS else day_ms
@@ -489,35 +499,35 @@ class Book:
             author=author,
             at_ms=at_ms,
             until_ms=until_ms,
-            category=word,
-            unit=UNITS[unit_at],
+            category=category,
+            unit=UNITS[unit_number],
             remaining=remaining,
             price=price,
             cell=cell,
             minimum=minimum,
             step=step,
             gtin=None if gtin < 0 else f"{gtin:014d}",
-            brand=self.brands.word(brand_at),
-            condition=CONDITIONS[condition_at],
+            brand=self.brands.word(brand_number),
+            condition=CONDITIONS[condition_rank],
             window=None if from_ms < 0 else Window(from_ms, window_until_ms),
             radius_m=None if radius_m < 0 else radius_m,
             best_before_ms=day if is_offer else None,
             needed_until_ms=None if is_offer else day,
             margin_s=margin_s,
-            kind=self.kinds.word(kind_at),
+            kind=self.kinds.word(kind_number),
         )
 
     # --- Internals ----------------------------------------------------------------------
 
     def _grow(self) -> None:
         size = len(self._matched)
-        for name, kind in _KINDS.items():
-            rows = aligned(2 * size, kind)
+        for name, dtype in _ROW_DTYPES.items():
+            rows = aligned(2 * size, dtype)
             rows[:size] = getattr(self, name)
             setattr(self, name, rows)
 
     def _write(self, slot: int, lot: BookLot) -> None:
-        price, window, place = lot.price, lot.window, unit_vector(lot.cell)
+        price, window, position = lot.price, lot.window, unit_vector(lot.cell)
         is_offer, spread = self.side == Side.OFFER, spread_m(lot.cell)
         day_ms = lot.best_before_ms if is_offer else lot.needed_until_ms
         day_ms = NEVER_MS if day_ms is None else day_ms
@@ -525,14 +535,14 @@ class Book:
         last_ms = min(day_ms, lot.until_ms if window is None else window.until_ms)
         radius_m = DEFAULT_RADIUS_M if lot.radius_m is None else lot.radius_m
         if price.knots:
-            self._curves[slot] = price
+            self._price_curves[slot] = price
         self._matched[slot] = (
             lot.at_ms, lot.until_ms, lot.remaining, lot.minimum, lot.step, price.per_amount,
             from_ms,
             last_ms if last_ms >= from_ms else -1,
             day_ms,
             math.nan if price.knots else price.minor,
-            *place,
+            *position,
             self.authors.hold(lot.author),
             radius_m,
             spread,
@@ -551,14 +561,14 @@ class Book:
             self.kinds.hold(lot.kind),
             letters_of(lot.kind),
         )
-        self._unnamed += lot.kind is None
+        self._unclassified_count += lot.kind is None
 
     def _touch(self, slot: int) -> None:
         self.changes += 1
         if self._touched is not None:
             self._touched.add(slot)
 
-    def _take_out(self, slot: int) -> bytes:
+    def _remove_slot(self, slot: int) -> bytes:
         """Remove the listing at `slot` from all tables and indexes, and return its ID."""
         lot = self.lot_at(slot)
         self._touch(slot)
@@ -567,14 +577,14 @@ class Book:
             self._buckets.remove(key, marked(slot, lot))
         for label in labels_of(lot):
             self._labels.let_go(self._labels.find(label))
-        self._in_grid[grid_of(lot)] -= 1
+        self._count_by_grid[grid_of(lot)] -= 1
         self.authors.let_go(int(self._matched["author"][slot]))
         self.brands.let_go(int(self._rest["brand"][slot]))
         self.currencies.let_go(int(self._matched["currency"][slot]))
         self.categories.let_go(self.categories.find(lot.category))
         self.kinds.let_go(int(self._rest["kind"][slot]))
-        self._unnamed -= lot.kind is None
-        self._curves.pop(slot, None)
+        self._unclassified_count -= lot.kind is None
+        self._price_curves.pop(slot, None)
         self._rest["category"][slot] = _FREE
         self._rest["gtin"][slot] = -1
         self._ids.drop(lot.id)

@@ -73,63 +73,65 @@ class Makers:
     """
 
     def __init__(self, makes: Iterable[Sequence[str]], listed: ListedWays) -> None:
-        number_of = {thing: at for at, thing in enumerate(listed.things)}
+        number_of = {thing: index for index, thing in enumerate(listed.things)}
         self._listed = listed
-        self._makes = {
+        self._products_by_brand = {
             maker: [number_of[thing] for thing in things if thing in number_of]
             for maker, *things in makes
         }
-        self.names = frozenset(self._makes)
+        self.names = frozenset(self._products_by_brand)
 
     def made(self, said: Sequence[AdvertWord]) -> Made | None:
         """Return the product implied by a brand among the title words `said`, or None."""
         for size in range(_MAKER_WORDS_MAX, 0, -1):
-            for at in range(len(said) - size + 1):
-                maker = tuple(word.written for word in said[at : at + size])
-                if things := self._makes.get(without_accents("".join(maker))):
-                    others = [*said[:at], *said[at + size :]]
-                    for thing in things:
-                        if self._names(others, thing):
-                            return Made(thing, NAMED, maker)
-                    is_alone = all(word.beside or not self._is_known(word) for word in others)
-                    return Made(things[0], UNNAMED, maker, is_alone)
+            for start in range(len(said) - size + 1):
+                maker = tuple(word.written for word in said[start : start + size])
+                if products := self._products_by_brand.get(without_accents("".join(maker))):
+                    other_words = [*said[:start], *said[start + size :]]
+                    for product in products:
+                        if self._is_short_name(other_words, product):
+                            return Made(product, NAMED, maker)
+                    is_alone = all(word.beside or not self._is_known(word) for word in other_words)
+                    return Made(products[0], UNNAMED, maker, is_alone)
         return None
 
     def _is_known(self, word: AdvertWord) -> bool:
         return word.stem in self._listed.vocabulary
 
-    def _names(self, said: Sequence[AdvertWord], thing: int) -> bool:
+    def _is_short_name(self, title_words: Sequence[AdvertWord], thing: int) -> bool:
         """Return whether the words are a short form of a name of the product `thing`.
 
         The head noun must match, and the word that qualifies it, if any, must be part of the same
         name.
         """
-        telling = [word.stem for word in said if not word.beside and self._is_known(word)]
-        if not telling:
+        known_stems = [
+            word.stem for word in title_words if not word.beside and self._is_known(word)
+        ]
+        if not known_stems:
             return False
         for language, stems in self._listed.names_of(thing):
             if language < ROMANCE:
-                head, short, nearer = stems[-1], telling[-1], telling[-2:-1]
-                is_named = len(short) >= _END_LETTERS_MIN and head.endswith(short)
+                head, title_head, modifiers = stems[-1], known_stems[-1], known_stems[-2:-1]
+                is_named = len(title_head) >= _END_LETTERS_MIN and head.endswith(title_head)
             else:
-                head, short, nearer = stems[0], telling[0], telling[1:2]
+                head, title_head, modifiers = stems[0], known_stems[0], known_stems[1:2]
                 is_named = False
-            if (is_named or head == short) and all(word in stems for word in nearer):
+            if (is_named or head == title_head) and all(word in stems for word in modifiers):
                 return True
         return False
 
 
-_PARTS: Final = re.compile(r"[,;:()!?|/+\n]|\s[-–]\s|\.(?=\s|$)")
-_BESIDE: Final = re.compile(
+_CLAUSE_BREAK: Final = re.compile(r"[,;:()!?|/+\n]|\s[-–]\s|\.(?=\s|$)")
+_PREPOSITION: Final = re.compile(
     r"\b(?:with|without|for|by|from|in|on|at|incl|including|plus|mit|ohne|für|fürs|von|aus|inkl|"
     r"met|zonder|voor|uit|avec|sans|pour|con|sin|para|por)\b"
 )
-_MORE: Final = re.compile(r"[,;:(+]|\b(?:and|und|et)\b")
+_CONJUNCTION: Final = re.compile(r"[,;:(+]|\b(?:and|und|et)\b")
 _PURPOSE: Final = re.compile(r"\b(?:for|für|fürs|voor|pour|para)\b")
 _UMLAUT: Final = re.compile("([aou])e")
 """Matches an umlaut typed as two letters, as in "Saege" for "Säge"."""
-_SAYS: Final = frozenset(("i", "we", "ich", "wir", "ik", "wij", "je", "nous", "can"))
-_GIVES: Final = frozenset(
+_FIRST_PERSON: Final = frozenset(("i", "we", "ich", "wir", "ik", "wij", "je", "nous", "can"))
+_TRADE_VERBS: Final = frozenset(
     word
     for words_of_a_language in (
         ("sell", "have", "give", "lend", "offer", "rent", "need", "want", "look", "buy", "swap"),
@@ -144,8 +146,8 @@ _GIVES: Final = frozenset(
 
 "I sell paint" offers goods, whereas "I paint your walls" offers a service.
 """
-_DONE: Final = ("services", "rides", "pets")
-_UNDONE: Final = 9.0
+_SERVICE_CATEGORIES: Final = ("services", "rides", "pets")
+_NON_SERVICE_PENALTY: Final = 9.0
 """Log-likelihood penalty on non-service categories for a title such as "I paint your walls"."""
 _WORDS_MAX: Final = 12
 _COMPOSITE_END_MIN: Final = 4
@@ -153,7 +155,7 @@ _COMPOSITE_END_MIN: Final = 4
 
 An example is "Honig" (honey) in "Lindenblütenhonig".
 """
-_MARK_LETTERS_MAX: Final = 4
+_NUMBER_LABEL_LENGTH_MAX: Final = 4
 """Maximum length of an unknown word that is ignored as the label of a following number.
 
 Examples are "DOT 4" and "EU 42".
@@ -162,62 +164,62 @@ Examples are "DOT 4" and "EU 42".
 
 # Penalties that a title's other words subtract from the confidence in a lexicon name. The values
 # were measured with `passby bench words`.
-_UNKNOWN: Final = 0.2
+_UNKNOWN_MODIFIER_PENALTY: Final = 0.2
 """Confidence penalty for the first unknown modifier word, which is probably a brand or a typo."""
-_UNKNOWN_MORE: Final = 0.02
+_EXTRA_UNKNOWN_PENALTY: Final = 0.02
 """Confidence penalty for each unknown word after the first, small because brand names are long."""
-_UNKNOWN_AFTER: Final = 0.35
+_UNKNOWN_HEAD_PENALTY: Final = 0.35
 """Confidence penalty for the first unknown word in head position: "car xyz" is rarely a car."""
-_AFTER: Final = 0.45
+_KNOWN_HEAD_PENALTY: Final = 0.45
 """Confidence penalty for a lexicon word in head position: a "phone stand" is not a phone."""
-_KNOWN: Final = 0.05
+_KNOWN_MODIFIER_PENALTY: Final = 0.05
 """Base confidence penalty for a lexicon word that modifies the product name."""
-_FOREIGN: Final = 0.35
+_FOREIGN_PENALTY: Final = 0.35
 """Extra confidence penalty for a modifier word that mostly occurs in other categories.
 
 It is scaled by the word's share of occurrences outside the product's category. For example, a "dog
 bed" is hardly a bed.
 """
-_STRAYING: Final = 1.5
-"""Factor that scales `_FOREIGN` by how often the head noun itself occurs in other categories.
+_FOREIGN_SCALE: Final = 1.5
+"""Factor that scales `_FOREIGN_PENALTY` by how often the head noun itself occurs in other categories.
 
 A head noun that is specific to one category needs less penalty: any kind of soup is food.
 """
-_STRAYING_MIN: Final = 0.75
-"""Lower bound on the factor by which a category-specific head noun scales `_FOREIGN`.
+_FOREIGN_SCALE_MIN: Final = 0.75
+"""Lower bound on the factor by which a category-specific head noun scales `_FOREIGN_PENALTY`.
 
 Without it, "ride to Cologne" could be classified as perfume.
 """
-_ONLY_BESIDE: Final = 0.73
+_FILLER_ONLY_FACTOR: Final = 0.73
 """Confidence factor for a product name that consists only of filler words, such as "box".
 
 Such words usually state a quantity.
 """
-_PURPOSE_SURE: Final = 0.95
+_PURPOSE_FACTOR: Final = 0.95
 """Confidence factor for a product recognised from a phrase such as "collar for a dog"."""
-_LATER_ZONE: Final = 0.6
+_AFTER_PREPOSITION_FACTOR: Final = 0.6
 """Confidence factor for a product name that follows a preposition such as "with" or "for"."""
-_LATER_PART: Final = 0.75
+_LATER_CLAUSE_FACTOR: Final = 0.75
 """Confidence factor for a product name in a later clause of the title, such as after a comma."""
-_IN_A_SENTENCE: Final = 0.7
+_SERVICE_SENTENCE_FACTOR: Final = 0.7
 """Confidence factor for a product name in a sentence that offers a service: "I paint walls"."""
-_ENOUGH: Final = 0.7
+_STOP_CONFIDENCE: Final = 0.7
 """Confidence at which the matcher stops searching the rest of the title."""
-_LESSER: Final = 0.8
-"""Confidence factor for a candidate product that trails the best one by more than `_CLEARLY`."""
-_CLEARLY: Final = 0.1
-_ALIKE_LESS: Final = 0.06
+_RUNNER_UP_FACTOR: Final = 0.8
+"""Confidence factor for a candidate product that trails the best one by more than `_CLEAR_LEAD`."""
+_CLEAR_LEAD: Final = 0.1
+_SUBSTITUTE_PENALTY: Final = 0.06
 """Minimum amount by which a substitute's confidence is lower than that of the named product.
 
 The gap prevents the substitute's category from making the name's category ambiguous.
 """
 _THINGS_MAX: Final = 24
 """Maximum number of candidate products for one name. A product has up to a dozen substitutes."""
-_SOUNDS_THE_SAME: Final = 0.84
+_HOMOPHONE_CONFIDENCE: Final = 0.84
 """Minimum confidence in a misspelling that sounds like a lexicon name: "skrews", "bycicle"."""
 _SOUNDS: Final = str.maketrans("czy", "ksi")
-_TWICE: Final = re.compile(r"(.)\1+")
-_SECOND_SLIP: Final = 0.08
+_REPEATED_LETTER: Final = re.compile(r"(.)\1+")
+_EXTRA_TYPO_PENALTY: Final = 0.08
 """Extra confidence penalty for each typo after the first, since few people make two."""
 _MISSPELT_LETTERS_MAX: Final = 36
 """Maximum number of letters in a name that is checked for misspellings.
@@ -271,250 +273,291 @@ class Adverts:
 
     def read(self, name: str) -> Found:
         """Return the candidate products and the most likely category for the title `name`."""
-        return Found(self.things(name), *self._guess(name))
+        return Found(self.things(name), *self._guess_category(name))
 
     def things(self, name: str) -> dict[str, float]:
         """Map each product ID that the title `name` may refer to to a confidence, highest first."""
         listed = self._listed
-        said = words(name)
-        key, written = "".join(map(stem, said)), "".join(said)
-        found: dict[int, float] = {}
+        name_words = words(name)
+        key, written = "".join(map(stem, name_words)), "".join(name_words)
+        confidences: dict[int, float] = {}
         for owner in listed.owners(key, written):
-            _add(found, owner.thing, owner.sure)
-        if not found and (spelt := _UMLAUT.sub(r"\1", key)) != key:
+            _add_candidate(confidences, owner.thing, owner.sure)
+        if not confidences and (umlaut_key := _UMLAUT.sub(r"\1", key)) != key:
             written = written.replace("ae", "ä").replace("oe", "ö").replace("ue", "ü")
-            for owner in listed.owners(spelt, written):
-                _add(found, owner.thing, owner.sure)
-        if not found:
-            self._search_unlisted(name, found)
-        top = max(found.values(), default=0.0)
-        for thing, sure in list(found.items()):
-            if sure < top - _CLEARLY:
-                found[thing] = sure * _LESSER
+            for owner in listed.owners(umlaut_key, written):
+                _add_candidate(confidences, owner.thing, owner.sure)
+        if not confidences:
+            self._search_unlisted(name, confidences)
+        top = max(confidences.values(), default=0.0)
+        for thing, confidence in list(confidences.items()):
+            if confidence < top - _CLEAR_LEAD:
+                confidences[thing] = confidence * _RUNNER_UP_FACTOR
             else:
-                for other, likeness in listed.serving(thing).items():
-                    _add(found, other, min(sure - _ALIKE_LESS, likeness))
-        ranked = sorted(found.items(), key=lambda item: -item[1])[:_THINGS_MAX]
-        return {listed.things[thing]: sure for thing, sure in ranked}
+                for related, related_confidence in listed.serving(thing).items():
+                    _add_candidate(
+                        confidences,
+                        related,
+                        min(confidence - _SUBSTITUTE_PENALTY, related_confidence),
+                    )
+        ranked = sorted(confidences.items(), key=lambda item: -item[1])[:_THINGS_MAX]
+        return {listed.things[thing]: confidence for thing, confidence in ranked}
 
-    def _words(self, text: str) -> list[Word]:
+    def _tokenise(self, text: str) -> list[Word]:
         listed = self._listed
-        found: list[Word] = []
+        title_words: list[Word] = []
         # only the head noun (last word) is split: "Aerotwin" before "wipers" is a brand
-        last = True
-        after = ""
+        is_head = True
+        next_word = ""
         for written in reversed(words(text)[:_WORDS_MAX]):
-            short, plain = stem(written), without_accents(written)
-            is_unlisted = bool(short) and short not in listed.vocabulary
-            beside = (
+            word_stem, unaccented = stem(written), without_accents(written)
+            is_unlisted = bool(word_stem) and word_stem not in listed.vocabulary
+            is_filler = (
                 len(written) == 1
-                or plain in self.beside
+                or unaccented in self.beside
                 or any(map(str.isdigit, written))
-                or (is_unlisted and len(written) <= _MARK_LETTERS_MAX and after[:1].isdigit())
+                or (
+                    is_unlisted
+                    and len(written) <= _NUMBER_LABEL_LENGTH_MAX
+                    and next_word[:1].isdigit()
+                )
             )
-            if last and not beside and is_unlisted:
-                found += reversed(self._pieces(short, written))
+            if is_head and not is_filler and is_unlisted:
+                title_words += reversed(self._split_compound(word_stem, written))
             else:
-                found.append(Word(short, written, beside, listed.shares(short)))
-            last, after = last and beside, written
-        return found[::-1]
+                title_words.append(Word(word_stem, written, is_filler, listed.shares(word_stem)))
+            is_head, next_word = is_head and is_filler, written
+        return title_words[::-1]
 
-    def _pieces(self, short: str, written: str) -> list[Word]:
+    def _split_compound(self, word_stem: str, written: str) -> list[Word]:
         """Split a compound into a known word and a lexicon name, or else return it whole."""
         listed = self._listed
-        ends = [
-            at
-            for at in range(3, len(short) - 2)
-            if short[at:] in listed
+        split_points = [
+            split
+            for split in range(3, len(word_stem) - 2)
+            if word_stem[split:] in listed
             and (
-                len(short) - at >= _COMPOSITE_END_MIN
-                or written[at:] in listed.spellings(short[at:])
+                len(word_stem) - split >= _COMPOSITE_END_MIN
+                or written[split:] in listed.spellings(word_stem[split:])
             )
         ]
-        for at in ends:
-            front = short[:at]
-            for known in (front, front.removesuffix("s"), front.removesuffix("n")):
-                if known in listed.vocabulary:
+        for split in split_points:
+            prefix = word_stem[:split]
+            for modifier in (prefix, prefix.removesuffix("s"), prefix.removesuffix("n")):
+                if modifier in listed.vocabulary:
                     return [
-                        Word(known, known, shares=listed.shares(known)),
-                        Word(short[at:], written[at:], shares=listed.shares(short[at:])),
+                        Word(modifier, modifier, shares=listed.shares(modifier)),
+                        Word(
+                            word_stem[split:],
+                            written[split:],
+                            shares=listed.shares(word_stem[split:]),
+                        ),
                     ]
-        return [Word(short, written)]
+        return [Word(word_stem, written)]
 
-    def _search_composite(self, written: str, found: dict[int, float]) -> None:
+    def _search_composite(self, written: str, confidences: dict[int, float]) -> None:
         """Add the products whose name ends an unknown compound: "Lindenblütenhonig" is honey."""
-        short = stem(written)
-        if short in self._listed.vocabulary:
+        word_stem = stem(written)
+        if word_stem in self._listed.vocabulary:
             return
-        for at in range(3, len(written) - _COMPOSITE_END_MIN + 1):
-            if short[at:] in self._listed and self._listed.is_composing(short[at:]):
-                for owner in self._listed.owners(short[at:], written[at:]):
-                    _add(found, owner.thing, owner.sure - _UNKNOWN)
+        for split in range(3, len(written) - _COMPOSITE_END_MIN + 1):
+            if word_stem[split:] in self._listed and self._listed.is_composing(word_stem[split:]):
+                for owner in self._listed.owners(word_stem[split:], written[split:]):
+                    _add_candidate(confidences, owner.thing, owner.sure - _UNKNOWN_MODIFIER_PENALTY)
                 return
 
-    def _search_unlisted(self, name: str, found: dict[int, float]) -> None:
+    def _search_unlisted(self, name: str, confidences: dict[int, float]) -> None:
         name = name.lower()
-        made = self._makers.made(self._words(_MORE.split(_BESIDE.split(name, maxsplit=1)[0])[0]))
-        if made is not None:
-            if made.sure > UNNAMED or made.is_alone:
-                found[made.thing] = made.sure
+        brand_match = self._makers.made(
+            self._tokenise(_CONJUNCTION.split(_PREPOSITION.split(name, maxsplit=1)[0])[0])
+        )
+        if brand_match is not None:
+            if brand_match.sure > UNNAMED or brand_match.is_alone:
+                confidences[brand_match.thing] = brand_match.sure
                 return
-            maker = r"\W+".join(map(re.escape, made.words))
-            name = re.sub(rf"\b{maker}\b", " ", name, count=1)
-        if self._search_purpose(name, found):
+            brand_pattern = r"\W+".join(map(re.escape, brand_match.words))
+            name = re.sub(rf"\b{brand_pattern}\b", " ", name, count=1)
+        if self._search_purpose(name, confidences):
             return
-        self._search_within(name, found)
-        said = words(name)
-        is_named = any(without_accents(word) not in self.beside for word in said)
-        if is_named and sum(map(len, said)) <= _MISSPELT_LETTERS_MAX:
-            self._search_misspelt(said, found)
-        top = max(found.values(), default=0.0)
-        if made is not None and top < made.sure:
-            _add(found, made.thing, made.sure)
-        elif top < _ENOUGH and said:
-            self._search_composite(said[-1], found)
+        self._search_within(name, confidences)
+        name_words = words(name)
+        is_named = any(without_accents(word) not in self.beside for word in name_words)
+        if is_named and sum(map(len, name_words)) <= _MISSPELT_LETTERS_MAX:
+            self._search_misspelt(name_words, confidences)
+        top = max(confidences.values(), default=0.0)
+        if brand_match is not None and top < brand_match.sure:
+            _add_candidate(confidences, brand_match.thing, brand_match.sure)
+        elif top < _STOP_CONFIDENCE and name_words:
+            self._search_composite(name_words[-1], confidences)
 
-    def _search_purpose(self, name: str, found: dict[int, float]) -> bool:
+    def _search_purpose(self, name: str, confidences: dict[int, float]) -> bool:
         """Match "X for Y" as the product "Y X", and return whether there is any candidate.
 
         For example, "leather collar for a medium dog" is a dog collar.
         """
-        thing, *purposes = _PURPOSE.split(name, maxsplit=1)
-        heads = [word for word in self._words(_BESIDE.split(thing)[0]) if not word.beside]
+        product_text, *purposes = _PURPOSE.split(name, maxsplit=1)
+        heads = [
+            word for word in self._tokenise(_PREPOSITION.split(product_text)[0]) if not word.beside
+        ]
         if not purposes or len(heads) != 1:
             return False
         purpose = next(
-            filter(None, map(str.strip, _BESIDE.split(_PARTS.split(purposes[0])[0]))), ""
+            filter(None, map(str.strip, _PREPOSITION.split(_CLAUSE_BREAK.split(purposes[0])[0]))),
+            "",
         )
-        uses = [word for word in self._words(purpose) if not word.beside]
+        uses = [word for word in self._tokenise(purpose) if not word.beside]
         for use in uses[-1:]:
-            for front in (use.stem, without_accents(use.written)):
+            for modifier in (use.stem, without_accents(use.written)):
                 for owner in self._listed.owners(
-                    front + heads[0].stem, use.written + heads[0].written
+                    modifier + heads[0].stem, use.written + heads[0].written
                 ):
-                    _add(found, owner.thing, owner.sure * _PURPOSE_SURE)
-        return bool(found)
+                    _add_candidate(confidences, owner.thing, owner.sure * _PURPOSE_FACTOR)
+        return bool(confidences)
 
-    def _search_within(self, name: str, found: dict[int, float]) -> None:
-        part_factor = 1.0
-        for part in _PARTS.split(name.lower()):
-            factor = part_factor
-            for zone in _BESIDE.split(part):
-                said = self._words(zone)
-                if _does_something(said):
-                    factor *= _IN_A_SENTENCE
-                self._windows(said, factor, found)
-                if max(found.values(), default=0.0) >= _ENOUGH:
+    def _search_within(self, name: str, confidences: dict[int, float]) -> None:
+        clause_factor = 1.0
+        for clause in _CLAUSE_BREAK.split(name.lower()):
+            factor = clause_factor
+            for phrase in _PREPOSITION.split(clause):
+                phrase_words = self._tokenise(phrase)
+                if _describes_service(phrase_words):
+                    factor *= _SERVICE_SENTENCE_FACTOR
+                self._search_windows(phrase_words, factor, confidences)
+                if max(confidences.values(), default=0.0) >= _STOP_CONFIDENCE:
                     return
-                if not all(word.beside for word in said):
-                    factor = part_factor * _LATER_ZONE
-                    part_factor = _LATER_PART
+                if not all(word.beside for word in phrase_words):
+                    factor = clause_factor * _AFTER_PREPOSITION_FACTOR
+                    clause_factor = _LATER_CLAUSE_FACTOR
 
-    def _windows(self, said: list[Word], factor: float, found: dict[int, float]) -> None:
+    def _search_windows(
+        self, phrase_words: list[Word], factor: float, confidences: dict[int, float]
+    ) -> None:
         listed = self._listed
-        for start in range(len(said)):
-            for end in range(len(said), start, -1):
-                inside = said[start:end]
-                key = "".join([word.stem for word in inside])
+        for start in range(len(phrase_words)):
+            for end in range(len(phrase_words), start, -1):
+                window = phrase_words[start:end]
+                key = "".join([word.stem for word in window])
                 if key not in listed:
                     continue
-                is_beside = all(word.beside for word in inside)
-                owners = listed.owners(key, "".join([word.written for word in inside]))
+                is_filler = all(word.beside for word in window)
+                owners = listed.owners(key, "".join([word.written for word in window]))
                 # "iPhone" is also a French name, but French word order would make "iPhone Hülle" an
                 # iPhone.
                 germanic = {owner.thing for owner in owners if owner.language < ROMANCE}
                 for owner in owners:
-                    if is_beside and owner.sure <= UNWRITTEN:
+                    if is_filler and owner.sure <= UNWRITTEN:
                         continue
-                    before, after = said[:start], said[end:]
+                    before, after = phrase_words[:start], phrase_words[end:]
                     if owner.thing not in germanic:
                         before, after = after, before
                     category = listed.category_of[owner.thing]
-                    value = owner.sure * (_ONLY_BESIDE if is_beside else 1.0)
-                    head = inside[-1] if owner.thing in germanic else inside[0]
-                    strayed = 1 - (head.shares[category] if head.shares else 0.0)
-                    value -= self._cost(before, category, strayed) + self._cost(after, None)
-                    _add(found, owner.thing, value * factor)
+                    confidence = owner.sure * (_FILLER_ONLY_FACTOR if is_filler else 1.0)
+                    head = window[-1] if owner.thing in germanic else window[0]
+                    foreign_share = 1 - (head.shares[category] if head.shares else 0.0)
+                    confidence -= self._penalty(before, category, foreign_share) + self._penalty(
+                        after, None
+                    )
+                    _add_candidate(confidences, owner.thing, confidence * factor)
 
     @staticmethod
-    def _cost(others: list[Word], category: int | None, strayed: float = 1.0) -> float:
+    def _penalty(
+        other_words: list[Word], category: int | None, foreign_share: float = 1.0
+    ) -> float:
         cost = 0.0
-        unknown = False
-        first = _UNKNOWN if category is not None else _UNKNOWN_AFTER
-        for word in others:
+        has_unknown = False
+        first_unknown_penalty = (
+            _UNKNOWN_MODIFIER_PENALTY if category is not None else _UNKNOWN_HEAD_PENALTY
+        )
+        for word in other_words:
             if word.beside:
                 continue
             if not word.shares:
-                cost += _UNKNOWN_MORE if unknown else first
-                unknown = True
+                cost += _EXTRA_UNKNOWN_PENALTY if has_unknown else first_unknown_penalty
+                has_unknown = True
             elif category is None:
-                cost += _AFTER
+                cost += _KNOWN_HEAD_PENALTY
             else:
-                cost += _KNOWN + _FOREIGN * (1 - word.shares[category]) * min(
-                    1.0, max(_STRAYING_MIN, _STRAYING * strayed)
-                )
+                cost += _KNOWN_MODIFIER_PENALTY + _FOREIGN_PENALTY * (
+                    1 - word.shares[category]
+                ) * min(1.0, max(_FOREIGN_SCALE_MIN, _FOREIGN_SCALE * foreign_share))
         return cost
 
-    def _search_misspelt(self, said: list[str], found: dict[int, float]) -> None:
-        key, whole = "".join(map(stem, said)), "".join(map(without_accents, said))
-        near = dict.fromkeys(self._listed.near.search(key, _MISSPELT_MAX))
-        if whole != key:
-            near |= dict.fromkeys(self._listed.near.search(whole, _MISSPELT_MAX))
-        for other in near:
-            value = _likeness(key, other)
-            if whole != key:
+    def _search_misspelt(self, name_words: list[str], confidences: dict[int, float]) -> None:
+        key, unstemmed = "".join(map(stem, name_words)), "".join(map(without_accents, name_words))
+        candidates = dict.fromkeys(self._listed.near.search(key, _MISSPELT_MAX))
+        if unstemmed != key:
+            candidates |= dict.fromkeys(self._listed.near.search(unstemmed, _MISSPELT_MAX))
+        for candidate in candidates:
+            confidence = _spelling_confidence(key, candidate)
+            if unstemmed != key:
                 # A typo in the ending changes the stem, so also compare the full spellings.
-                spellings = map(without_accents, self._listed.spellings(other))
-                value = max(value, *(_likeness(whole, spelling) for spelling in spellings))
-            if value > 0.5:
-                for owner in self._listed.owners(other, ""):
-                    _add(found, owner.thing, min(value, 1.0) * owner.sure / UNWRITTEN)
+                spellings = map(without_accents, self._listed.spellings(candidate))
+                confidence = max(
+                    confidence,
+                    *(_spelling_confidence(unstemmed, spelling) for spelling in spellings),
+                )
+            if confidence > 0.5:
+                for owner in self._listed.owners(candidate, ""):
+                    _add_candidate(
+                        confidences, owner.thing, min(confidence, 1.0) * owner.sure / UNWRITTEN
+                    )
 
-    def _guess(self, name: str) -> tuple[str | None, float]:
+    def _guess_category(self, name: str) -> tuple[str | None, float]:
         listed = self._listed
-        said = self._words(name)
+        title_words = self._tokenise(name)
         rows = [
-            listed.counts[at]
-            for word in said
-            if not word.beside and (at := listed.vocabulary.get(word.stem)) is not None
+            listed.counts[word_number]
+            for word in title_words
+            if not word.beside and (word_number := listed.vocabulary.get(word.stem)) is not None
         ]
         if not rows:
             return None, 0.0
         score = sum(np.log((row + 0.3) / (listed.totals + 100)) for row in rows)
-        if _does_something(said):
-            score -= [_UNDONE * (category not in _DONE) for category in listed.categories]
+        if _describes_service(title_words):
+            score -= [
+                _NON_SERVICE_PENALTY * (category not in _SERVICE_CATEGORIES)
+                for category in listed.categories
+            ]
         score = np.exp(score - score.max())
         best = int(score.argmax())
         return listed.categories[best], float(score[best] / score.sum())
 
 
-def _does_something(said: Sequence[Word]) -> bool:
+def _describes_service(title_words: Sequence[Word]) -> bool:
     """Return whether a title offers a service ("I paint") rather than goods ("I sell")."""
-    return bool(said) and said[0].written in _SAYS and _GIVES.isdisjoint(w.written for w in said)
+    return (
+        bool(title_words)
+        and title_words[0].written in _FIRST_PERSON
+        and _TRADE_VERBS.isdisjoint(word.written for word in title_words)
+    )
 
 
-def _add(found: dict[int, float], thing: int, sure: float) -> None:
-    if sure > found.get(thing, 0.3):
-        found[thing] = sure
+def _add_candidate(confidences: dict[int, float], thing: int, confidence: float) -> None:
+    if confidence > confidences.get(thing, 0.3):
+        confidences[thing] = confidence
 
 
-def _likeness(one: str, other: str) -> float:
+def _spelling_confidence(first: str, second: str) -> float:
     """Return the confidence that one name is a misspelling of the other.
 
     Identical names score about 1, and very different names score 0 or less.
     """
-    size = max(len(one), len(other))
-    slips = edits(one, other)
-    value = 1 - slips / size - _SECOND_SLIP * max(0, slips - 1)
-    if one[:1] != other[:1]:
-        value -= 0.1
+    size = max(len(first), len(second))
+    typos = edits(first, second)
+    confidence = 1 - typos / size - _EXTRA_TYPO_PENALTY * max(0, typos - 1)
+    if first[:1] != second[:1]:
+        confidence -= 0.1
     if size < 6:
-        value -= 0.12
-    if sorted(one) == sorted(other):
-        value += 0.08
-    return max(value, _SOUNDS_THE_SAME) if _sound(one) == _sound(other) else value
+        confidence -= 0.12
+    if sorted(first) == sorted(second):
+        confidence += 0.08
+    return (
+        max(confidence, _HOMOPHONE_CONFIDENCE)
+        if _phonetic_key(first) == _phonetic_key(second)
+        else confidence
+    )
 
 
-def _sound(key: str) -> str:
+def _phonetic_key(key: str) -> str:
     """Return a rough phonetic key, which is the same for spellings that sound alike."""
-    return _TWICE.sub(r"\1", key.replace("ph", "f").translate(_SOUNDS))
+    return _REPEATED_LETTER.sub(r"\1", key.replace("ph", "f").translate(_SOUNDS))
