@@ -1,15 +1,19 @@
-"""What a lot is, as its name says: the one rule by which things are the same.
+"""Product types ("kinds"), and the single rule for whether two listings are for the same product.
 
-A kind is one text, so that the book can number it:
+A kind is derived from a listing's name. It is a string, so that the order book can intern it:
 
-    tools/ladder    a thing of the list of names, whatever it was called
-    tools/          a whole category, as somebody asks for who writes "tools"
-    ~dowel jig      a name that the list does not know
-    ~>...           a ride or carriage, see `destinations`
+    tools/ladder    a product in the lexicon, under any of its names
+    tools/          a whole category, as in a request for "tools"
+    ~dowel jig      a name that is not in the lexicon
+    ~>...           a ride or a transport of goods (see `way_kind`)
 
-An offer is what a request asks for if both are the same thing, or things that serve as one another
-by the list; if it lies in the category that is asked for as a whole, or if both names are unknown
-and written alike. The category that somebody chose says something only where the name does not.
+An offer matches a request in any of these cases:
+
+- Both are the same product, or the lexicon lists them as substitutes.
+- The request is for a whole category that includes the offer.
+- Neither name is in the lexicon, and their spellings are similar.
+
+The category that the author chose matters only where the name does not identify the product.
 """
 
 from __future__ import annotations
@@ -30,38 +34,50 @@ from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
 
 ALIKE_REMEMBERED: Final = 16_384
-"""Such names of which the letters are kept at hand, as those of wishes are asked for again."""
+"""Maximum number of kinds whose trigram signatures are cached.
+
+Saved searches query the same names repeatedly.
+"""
 
 KIND_LETTERS_MAX: Final = 64
-"""Letters kept of a name that the list of names does not know: more say nothing new."""
+"""Maximum number of characters of an unrecognised name that are stored in its kind.
 
-# Rides and carriage: who takes somebody, or something, to where they want to go.
+Further characters add no information.
+"""
+
+# Rides and transport of goods.
 #
-# Such a lot is told by its ends and its time, and not by what it is called. Its kind (see
-# `kinds`) says them; the window of an offer lasts until the driver has arrived:
+# These listings are matched by their endpoints and times, not by name, so the kind encodes those
+# values. An offer's window lasts until the driver arrives. Examples:
 #
-#     ~>o seat 881969c9b7fffff 88196953a7fffff 1798221600000 1798224000000    seats there
-#     ~>r room 881969c9b7fffff 88196953a7fffff    a request to bring something there, at any time
-#     ~>                                          a ride that says no destination: it fits none
+#     ~>o seat 881969c9b7fffff 88196953a7fffff 1798221600000 1798224000000    an offer of seats
+#     ~>r room 881969c9b7fffff 88196953a7fffff    a request to transport goods at any time
+#     ~>                                          a ride without a destination: matches nothing
 
 WAY: Final = "~>"
-"""Begins the kind of a lot that goes somewhere."""
+"""Prefix of the kind (product type) of a ride or a transport of goods."""
 _RIDES: Final = frozenset(
     {"rides/lift", "rides/carpool", "rides/seat-in-the-car", "rides/ride-to-another-city"}
 )
-"""Things of the list of names that say nothing without a destination."""
+"""The lexicon products that denote rides, which cannot be matched without a destination."""
 _DETOUR_SHARE: Final = 0.1
-"""Of the driver's way, that he goes further for somebody; besides DEFAULT_RADIUS_M."""
+"""Detour that a driver accepts beyond `DEFAULT_RADIUS_M`, as a fraction of their own distance."""
 _METRES_PER_MS: Final = 0.011
-"""Along the straight line, 40 km/h: much slower in a town, and twice as fast on a motorway."""
+"""Assumed driving speed along the straight line, equal to 40 km/h.
+
+Actual speeds are much lower in a town and twice as high on a motorway.
+"""
 _WAIT_MS: Final = 15 * 60_000
-"""How much sooner or later than planned suits both."""
+"""Tolerance in either direction when comparing the times of a driver and a passenger."""
 _ONWARD_SHARE: Final = 0.5
-"""Of a passenger's way, by which the driver has to come nearer to where he goes himself."""
+"""Minimum fraction of a passenger's journey that must be progress towards the driver's goal."""
 
 
 def way_kind(said: Offer | Request) -> str | None:
-    """Return the kind of a lot that has a destination, None for any other."""
+    """Encode a ride or transport listing's endpoints and times as a kind (product type).
+
+    Returns None if the listing has no destination.
+    """
     if said.carriage is None:
         return None
     side = "o" if isinstance(said, Offer) else "r"
@@ -71,17 +87,24 @@ def way_kind(said: Offer | Request) -> str | None:
 
 
 def without_destination(kind: str) -> str:
-    """Return the kind of a lot without a destination: one that fits nothing, if it is a ride."""
+    """Return the kind to use for a listing that has no destination.
+
+    A ride becomes the bare `WAY` prefix, which matches nothing. Other kinds are returned unchanged.
+    """
     return WAY if kind in _RIDES else kind
 
 
 def is_way(kind: str) -> bool:
-    """Tell whether a kind is of a lot that goes somewhere."""
+    """Return whether a kind (product type) denotes a ride or a transport of goods."""
     return kind.startswith(WAY)
 
 
 def is_taken_along(one: str, other: str) -> bool:
-    """Tell whether of two kinds, in any order, one offers the way that the other asks for."""
+    """Return whether two ride kinds, an offer and a request in either order, are compatible.
+
+    Both must be for seats or both for goods, the requested journey must lie along the offered one,
+    and their times must overlap if both have any.
+    """
     ends = {kind[len(WAY)]: kind.split(" ")[1:] for kind in (one, other) if len(kind) > len(WAY)}
     if ends.keys() != {"o", "r"} or ends["o"][0] != ends["r"][0]:
         return False
@@ -92,7 +115,7 @@ def is_taken_along(one: str, other: str) -> bool:
     offered, asked = ([int(at_ms) for at_ms in ends[side][3:]] for side in "or")
     if not (offered and asked):
         return True
-    # Who sets out between seven and eight passes the next town between half past and half past.
+    # Shift the driver's departure window by the time it takes to reach the pickup point.
     later_ms = drive_ms(start, wanted_start)
     last_ms = max(offered[0], offered[1] - drive_ms(start, goal))
     passes_ms = offered[0] + later_ms - _WAIT_MS, last_ms + later_ms + _WAIT_MS
@@ -100,15 +123,16 @@ def is_taken_along(one: str, other: str) -> bool:
 
 
 def drive_ms(start: int, goal: int) -> int:
-    """Return about how long it takes to drive from one cell to another."""
+    """Estimate the driving time between two cells in milliseconds."""
     return round(distance_m(start, goal) / _METRES_PER_MS)
 
 
 def lies_along(start: int, goal: int, wanted_start: int, wanted_goal: int) -> bool:
-    """Tell whether somebody who drives from `start` to `goal` can take another one's way along.
+    """Return whether a driver from `start` to `goal` can take a passenger on the wanted journey.
 
-    All four are cells. The whole detour may be as long as somebody would go for anything else, and
-    a tenth of the own way; coarse cells add their width. It never leads back.
+    All four arguments are cells. The detour may be up to `DEFAULT_RADIUS_M`, plus a tenth of the
+    driver's own distance, plus the location uncertainty of the cells. The passenger's journey must
+    also lead towards the driver's goal.
     """
     own_m, shared_m = distance_m(start, goal), distance_m(wanted_start, wanted_goal)
     driven_m = distance_m(start, wanted_start) + shared_m + distance_m(wanted_goal, goal)
@@ -121,21 +145,25 @@ def lies_along(start: int, goal: int, wanted_start: int, wanted_goal: int) -> bo
 
 
 UNKNOWN: Final = "~"
-"""Begins the kind of a name that the list does not know."""
+"""Prefix of the kind (product type) of a name that is not in the lexicon."""
 _TOLD_BY: Final = 3
 _CARRIAGE: Final = "carriage"
-"""Room on somebody's way is called after the way or the car, so its category says what it is."""
+"""The category of cargo space offered on a route.
+
+Such listings are named after the route or the vehicle, so the category determines their kind.
+"""
 _LETTER_BITS: Final = 64
 
 
 def kind_of(side: Side, name: str, category: str, names: ThingNames) -> str:
-    """Return the kind of what is called `name`.
+    """Classify a listing's name and return its kind (product type).
 
     Args:
-        side: only a request can ask for a whole category; "tools" on offer are a box of tools.
-        name: as its lister wrote it.
-        category: the one it was put in.
-        names: the list of names.
+        side: the listing's side. Only a request can mean a whole category: an offer of "tools" is a
+            box of tools.
+        name: the name as the author wrote it.
+        category: the category that the author chose.
+        names: the product lexicon.
     """
     if takes_in(_CARRIAGE, category):
         return category + SEPARATOR if side == Side.REQUEST else category
@@ -150,7 +178,7 @@ def kind_of(side: Side, name: str, category: str, names: ThingNames) -> str:
 
 
 def is_name_of(name: str, category: str) -> bool:
-    """Tell whether `name` is what a category of somebody's own is called, by its last part."""
+    """Return whether `name`, once normalised, equals the last segment of `category`."""
     return slug(folded(name)) == folded(category.rpartition(SEPARATOR)[2])
 
 
@@ -164,37 +192,38 @@ def _groups() -> dict[str, frozenset[str]]:
 
 
 def serving_as(kind: str) -> frozenset[str]:
-    """Return the kinds that serve who asks for `kind`: a cordless drill is a drill as well."""
+    """Return `kind` and its substitutes. For example, a cordless drill serves as a drill."""
     return _groups().get(kind, frozenset()) | {kind}
 
 
 def is_unknown(kind: str) -> bool:
-    """Tell whether a kind is a name that the list does not know."""
+    """Return whether a kind (product type) is not from the lexicon. This includes ride kinds."""
     return kind.startswith(UNKNOWN)
 
 
 def is_whole(kind: str) -> bool:
-    """Tell whether a kind is a whole category."""
+    """Return whether a kind (product type) denotes a whole category, as "tools/" does."""
     return kind.endswith(SEPARATOR) and not is_unknown(kind)
 
 
 def wholes_over(kind: str, category: str) -> list[str]:
-    """Return the whole categories that a lot of this kind, put in this category, lies in.
+    """Return the whole-category kinds, such as "tools/", that include a listing.
 
-    In a category of the list lies what is called so. In any other lies what was put there, and so
-    it is with names that the list does not know.
+    Membership of a lexicon category follows from the listing's `kind`. The `category` that its
+    author chose counts only for categories outside the lexicon, and for names that are not in the
+    lexicon.
     """
     if is_way(kind):
-        return []  # who names no destination finds no ride
+        return []  # a request without a destination matches no ride
     chosen = [above for above in ancestors(category) if is_unknown(kind) or not is_listed(above)]
     named = [] if is_unknown(kind) else ancestors(kind)[:-1]
     return [above + SEPARATOR for above in (*chosen, *named)]
 
 
 def is_same(offer: BookLot, request: BookLot) -> bool:
-    """Tell whether an offer is what a request asks for, by their kinds.
+    """Return whether an offer is the product that a request asks for, judging by their kinds.
 
-    A lot whose name was not looked at has none; then its category decides.
+    If either name has not been classified yet, the offer must instead be in the request's category.
     """
     if offer.kind is None or request.kind is None:
         return takes_in(request.category, offer.category)
@@ -202,10 +231,10 @@ def is_same(offer: BookLot, request: BookLot) -> bool:
 
 
 def is_of(kind: str, category: str, asked: str) -> bool:
-    """Tell whether a lot of this kind, put in this category, is what the kind `asked` names."""
+    """Return whether a listing of this `kind` and `category` satisfies the requested kind `asked`."""
     if is_whole(asked):
         wide = asked.removesuffix(SEPARATOR)
-        is_near = takes_in(wide, category) or takes_in(wide, kind)  # mostly not, and soon told
+        is_near = takes_in(wide, category) or takes_in(wide, kind)  # cheap pre-check
         return is_near and asked in wholes_over(kind, category)
     if is_unknown(kind) and is_unknown(asked):
         return alike(kind, asked)
@@ -213,30 +242,39 @@ def is_of(kind: str, category: str, asked: str) -> bool:
 
 
 class AskedCategory(NamedTuple):
-    """What is meant by who writes a category and no name, as in a filter, a rule or a swap."""
+    """A category used on its own as a criterion, as in a search filter, a rule or a swap."""
 
     category: str
     kind: str
-    """The thing that it is called after, as in "food/eggs", or the whole of it."""
+    """The product that the category is named after ("food/eggs"), or else the whole category."""
 
     def takes(self, category: str, kind: str | None) -> bool:
-        """Tell whether a lot is meant: its lister has put it there, or its name says so."""
+        """Return whether a listing belongs here, either by its chosen `category` or by its `kind`."""
         return takes_in(self.category, category) or (
             kind is not None and is_of(kind, category, self.kind)
         )
 
     def names(self, thing: str | None) -> bool:
-        """Tell whether a thing is the very one meant, or lies in the category meant as a whole."""
+        """Return whether the lexicon product `thing` is exactly this kind or is included in it.
+
+        Unlike `takes`, this ignores substitutes and the category that the author chose.
+        """
         return thing is not None and (thing == self.kind or self.kind in wholes_over(thing, thing))
 
 
 Letters = tuple[int, int]
-"""128 bits: which triples of letters an unknown kind has. Two that are alike share half of them."""
+"""A 128-bit signature of the trigrams in a name that is not in the lexicon, as two 64-bit words.
+
+Similar names share at least half of their set bits.
+"""
 
 
 @lru_cache(maxsize=ALIKE_REMEMBERED)
 def letters_of(kind: str | None) -> Letters:
-    """Return the letters of an unknown kind, of which the first bit is always set; 0 of others."""
+    """Return the trigram signature of a kind that is not in the lexicon, or (0, 0) for others.
+
+    The lowest bit of a signature is always set.
+    """
     if kind is None or not is_unknown(kind):
         return 0, 0
     if is_way(kind):
@@ -248,20 +286,23 @@ def letters_of(kind: str | None) -> Letters:
 
 
 def name_of(kind: str) -> str:
-    """Return what a kind is called: the name of the thing, or the unknown name itself."""
+    """Return a kind's readable name: its last path segment, or the unrecognised name itself."""
     if is_unknown(kind):
         return kind.removeprefix(UNKNOWN)
     return kind.removesuffix(SEPARATOR).rpartition(SEPARATOR)[2].replace("-", " ")
 
 
 def triples(name: str) -> set[str]:
-    """Return the groups of three letters; the commonest slip swaps two, so their order is lost."""
+    """Return the trigrams of `name`, each with its letters sorted.
+
+    Letter order is ignored because the most common typo swaps two adjacent letters.
+    """
     spaced = f" {name} "
     return {"".join(sorted(spaced[at : at + _TOLD_BY])) for at in range(len(spaced) - _TOLD_BY + 1)}
 
 
 def alike(one: str, other: str) -> bool:
-    """Tell whether two unknown kinds are written so much alike that the same is meant."""
+    """Return whether two kinds outside the lexicon are spelt similarly enough to match."""
     first, second = letters_of(one), letters_of(other)
     shared = sum((a & b).bit_count() for a, b in zip(first, second, strict=True))
     fewest = min(sum(map(int.bit_count, letters)) for letters in (first, second))
@@ -269,10 +310,11 @@ def alike(one: str, other: str) -> bool:
 
 
 def is_spelt_alike(one: str, other: str) -> bool:
-    """Tell it of two unknown kinds that share half of their letters.
+    """Return whether two kinds outside the lexicon are within the allowed edit distance.
 
-    It is what `ThingNames.same` says of two names that it does not know, without reading them
-    again.
+    This is the test that `ThingNames.same` applies to unrecognised names, without classifying them
+    again. Callers first check that the trigram signatures overlap by half. Ride kinds are compared
+    by route and time instead.
     """
     if is_way(one) or is_way(other):
         return is_way(one) and is_way(other) and is_taken_along(one, other)

@@ -1,13 +1,13 @@
-"""A way through places and time, and what a stop beside it costs.
+"""Routes through space and time, the detours to listings beside them, and commute detection.
 
-Whoever passes by knows its own way exactly, and of a lot the cell that it publishes. So what
-can be said of a stop is how likely it is within the detour that is worth it: the share of the
-points of the lot's cell for which it is. Nothing of this leaves the node.
+A traveller knows their own route (`Way`) exactly, but knows only the published cell of a listing. A
+possible stop therefore has a likelihood: the fraction of the cell's points that can be reached
+within the detour limit. All of this is computed locally and never leaves the node.
 
-A detour leaves the way at one point and comes back at the same or a later one. What it costs is
-the way there and on, as straight distances times a circuity factor, less what is left out of
-the own way, which is never more than the straight distances: a round trip is no shortcut past
-its own far end.
+A detour leaves the route at one point and rejoins it at the same or a later point. Its cost is the
+straight-line distance out and back, multiplied by a circuity factor, minus the skipped part of the
+route. The skipped part may not be longer than those straight-line distances, so a detour cannot cut
+off the far end of a round trip.
 """
 
 from __future__ import annotations
@@ -34,39 +34,48 @@ from passby.protocol.limits import CELL_RESOLUTION_MAX, TOPIC_RESOLUTION
 from passby.protocol.payloads import Window
 
 WISH_CELLS_MAX: Final = 16
-"""Requests that one published wish along a way is made of: a hundred kilometres and more."""
+"""Maximum number of requests, one per topic cell, published for one search along a route.
+
+This covers more than 100 km.
+"""
 
 WAY_POINTS_MAX: Final = 4096
-"""Points of one way, 100 m apart: 400 km; on a longer way they lie farther apart."""
+"""Maximum number of points in a route, which is about 400 km at a spacing of 100 m.
+
+On a longer route the points are farther apart.
+"""
 
 CIRCUITY: Final = 1.3
-"""Roads between two points of a town, by the straight distance between them."""
+"""Assumed ratio of road distance to straight-line distance in a town."""
 STEP_M: Final = 100
-"""Between two points of a way; finer would tell nothing more about cells of 500 m."""
+"""Spacing of a route's points in metres. A finer spacing is pointless with cells of 500 m."""
 REJOIN_MAX_M: Final = 2_000
-"""How far ahead on the way a detour may come back: beyond, it would be another way."""
+"""Maximum length of route, in metres, that a detour may skip. More would be a different route."""
 LIKELY: Final = 0.55
-"""The share of a cell's points from which on a lot in it is called a meeting: on real trips,
-with lots at resolution 8, that finds nine of ten and is wrong about one of twelve."""
+"""Default minimum fraction of a cell's points within the detour limit for a stop to be suggested.
+
+On real trips with listings at resolution 8, this finds nine in ten reachable listings, and one
+suggestion in twelve is wrong.
+"""
 _SAMPLE_LEVELS: Final = 2
-"""A cell is looked at in the centres of its children so many resolutions finer: 49 points."""
+"""Number of H3 resolutions by which a cell is subdivided for sampling, which gives 49 points."""
 _LOOK_RESOLUTION: Final = 7
-"""Surroundings of a way are looked at in steps of such cells, some 2.4 km wide."""
+"""H3 resolution at which the surroundings of a route are scanned. Cells are about 2.4 km wide."""
 _HOUR_MS: Final = 3_600_000
 _NEVER: Final = np.inf
 
 Floats = NDArray[np.float64]
 Fix = tuple[float, float, int]
-"""Latitude and longitude in degrees, Unix milliseconds."""
+"""A GPS fix: latitude and longitude in degrees, and the time in Unix milliseconds."""
 
 
 class Way:
-    """Points of a way in the order of passing, at most STEP_M apart.
+    """A route, as timed points in travel order that are normally at most `STEP_M` apart.
 
     Attributes:
-        at: shape (n, 3), on the unit sphere.
-        at_ms: shape (n,), when each is passed.
-        way_m: shape (n,), metres of road from the first.
+        at: the points on the unit sphere, shape (n, 3).
+        at_ms: the time at which each point is passed, shape (n,).
+        way_m: the road distance of each point from the start, in metres, shape (n,).
     """
 
     def __init__(self, at: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> None:
@@ -79,7 +88,7 @@ class Way:
 
 
 class Stretch(msgspec.Struct, frozen=True):
-    """A cell that a way passes through, and when."""
+    """A cell that a route passes through, and the period during which it does so."""
 
     cell: int
     from_ms: int
@@ -87,12 +96,12 @@ class Stretch(msgspec.Struct, frozen=True):
 
 
 class Meeting(msgspec.Struct, frozen=True):
-    """A stop at a lot beside the way.
+    """A possible stop to visit a listing near a route.
 
     Attributes:
-        likelihood: the share of the cell's points for which the detour is within the limit.
-        detour_s: what it costs from the middling of those points, seconds.
-        passing_ms: when the way is left for it.
+        likelihood: the fraction of the listing cell's points within the detour limit.
+        detour_s: the median detour to those points, in seconds.
+        passing_ms: the time at which the traveller leaves the route for the stop.
     """
 
     likelihood: float
@@ -101,10 +110,10 @@ class Meeting(msgspec.Struct, frozen=True):
 
 
 def recorded(fixes: Iterable[Fix]) -> Way:
-    """Return the way along recorded fixes, in the order of their times.
+    """Build a route from recorded GPS fixes, which are first sorted by time.
 
     Raises:
-        ValueError: fewer than one fix.
+        ValueError: `fixes` is empty.
     """
     kept = sorted(fixes, key=lambda fix: fix[2])
     if not kept:
@@ -116,7 +125,10 @@ def recorded(fixes: Iterable[Fix]) -> Way:
 
 
 def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: float) -> Way:
-    """Return the way from place to place (degrees) at a constant speed, on roads of CIRCUITY."""
+    """Build a route through waypoints (latitude, longitude), travelled at a constant speed.
+
+    Road distances are estimated as `CIRCUITY` times the straight-line distances.
+    """
     at = _on_sphere(np.array(places))
     legs = np.concatenate(([0.0], _arc_m(at[1:], at[:-1]))) * CIRCUITY
     way_m = np.cumsum(legs)
@@ -127,7 +139,10 @@ def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: f
 def ahead(
     place: tuple[float, float], heading_deg: float, speed_km_h: float, from_ms: int, for_s: int
 ) -> Way:
-    """Return the way of someone on the move: straight on, by heading (0 is north) and speed."""
+    """Predict the route of a traveller who continues straight on for `for_s` seconds.
+
+    `place` is the current latitude and longitude in degrees. A heading of 0 is north.
+    """
     reach_m = speed_km_h / 3.6 * for_s / CIRCUITY
     latitude, longitude = np.radians(place)
     angle, heading = reach_m / EARTH_RADIUS_M, np.radians(heading_deg)
@@ -143,7 +158,7 @@ def ahead(
 
 
 def stretches(way: Way, resolution: int) -> list[Stretch]:
-    """Return the cells of `resolution` that the way passes through, in order, with the times."""
+    """Return the cells of `resolution` that a route passes through, in order and with times."""
     found: list[Stretch] = []
     for at, at_ms in zip(way.at, way.at_ms.tolist(), strict=True):
         latitude = float(np.degrees(np.arcsin(np.clip(at[2], -1, 1))))
@@ -157,10 +172,10 @@ def stretches(way: Way, resolution: int) -> list[Stretch]:
 
 
 def topics_along(way: Way, aside_m: int) -> frozenset[int]:
-    """Return the topic cells of all lots that lie within `aside_m` of the way.
+    """Return the topic cells of all listings that could be within `aside_m` metres of a route.
 
-    A few more are among them. Cells within a coarser one stick out over its edge, so the topic
-    in which a point lies need not be that of a lot there.
+    The result may include a few extra cells. H3 cells stick out over the edge of their parent, so a
+    listing's topic is not always the topic cell that contains its position.
     """
     around_m = aside_m + round(reach_of_cell_m(_LOOK_RESOLUTION))
     return frozenset(
@@ -171,24 +186,24 @@ def topics_along(way: Way, aside_m: int) -> frozenset[int]:
 
 
 def farthest_m(limit_s: int, speed_km_h: float) -> int:
-    """Return how far from the way a stop can be at most; what is farther costs more."""
+    """Return the farthest distance from a route, in metres, that a detour of `limit_s` can reach."""
     return round((limit_s * speed_km_h / 3.6 + REJOIN_MAX_M) / (2 * CIRCUITY))
 
 
 def meeting(
     way: Way, cell: int, window: Window | None, limit_s: int, speed_km_h: float
 ) -> Meeting | None:
-    """Return the stop at a lot that publishes `cell`, None where no point of it is in reach.
+    """Evaluate a detour to a listing in `cell`, or return None if no point of it is reachable.
 
     Args:
-        way: the own.
-        cell: where the lot says it is; anywhere in it with the same likelihood.
-        window: when it can be had; None for any time.
-        limit_s: the detour that is worth it, seconds.
-        speed_km_h: on the detour.
+        way: the user's route.
+        cell: the listing's published cell. Every point in it is assumed to be equally likely.
+        window: when the listing can be collected, or None for any time.
+        limit_s: the longest acceptable detour, in seconds.
+        speed_km_h: the travel speed during the detour.
     """
     points = _points_of(cell)
-    # Most lots that are heard of lie far from the way: two looks instead of all of it.
+    # Most listings are far from the route, so reject them with a cheap distance bound first.
     nearest_m = _arc_m(way.at, points[:1]).min() - _arc_m(points, points[:1]).max()
     if nearest_m > farthest_m(limit_s, speed_km_h) + 1:
         return None
@@ -208,9 +223,10 @@ def meeting(
 def meeting_at(
     way: Way, place: tuple[float, float], window: Window | None, speed_km_h: float
 ) -> Meeting | None:
-    """Return the stop at a lot whose exact place (degrees) is known; None if never in time.
+    """Evaluate a detour to a listing whose exact latitude and longitude are known.
 
-    See `meeting`; the likelihood is 1, however long the detour is.
+    Unlike `meeting`, this applies no detour limit, and the likelihood is always 1. Returns None if
+    the place cannot be reached within `window`.
     """
     extra_m, left_at = detours_m(way, place_on_sphere(*place), window, speed_km_h)
     if not np.isfinite(extra_m[0]):
@@ -221,15 +237,17 @@ def meeting_at(
 def detours_m(
     way: Way, points: Floats, window: Window | None, speed_km_h: float
 ) -> tuple[Floats, NDArray[np.intp]]:
-    """Return metres of detour to each point, and the number of the way's point to leave it at.
-
-    Infinite where no detour arrives within the window.
+    """Compute the shortest detour from a route to each of `points`.
 
     Args:
-        way: the own, of n points.
-        points: shape (m, 3), on the unit sphere.
-        window: when one may arrive there; None for any time.
-        speed_km_h: on the detour.
+        way: the user's route.
+        points: the destinations on the unit sphere, shape (m, 3).
+        window: the allowed arrival times, or None for any time.
+        speed_km_h: the travel speed during the detour.
+
+    Returns:
+        For each point, the extra distance in metres and the index of the route point at which to
+        turn off. The distance is infinite if no detour arrives within `window`.
     """
     away_m = _arc_m(way.at[:, None, :], points[None, :, :])
     leaving = away_m * CIRCUITY
@@ -251,10 +269,10 @@ def detours_m(
 
 
 def wishes(way: Way) -> list[Stretch]:
-    """Return what a published wish along the way says: topic cells, and whole hours.
+    """Return the topic cells and times to publish for a request along a route.
 
-    One for each topic cell, WISH_CELLS_MAX at most, in the order of passing. Times are widened
-    to whole hours, so that they do not tell the minute either.
+    There is one stretch per topic cell, in travel order, up to `WISH_CELLS_MAX`. Times are widened
+    to whole hours so that they do not reveal the exact schedule.
     """
     seen: dict[int, Stretch] = {}
     for stretch in stretches(way, TOPIC_RESOLUTION):
@@ -271,7 +289,7 @@ def wishes(way: Way) -> list[Stretch]:
 
 
 def place_on_sphere(latitude: float, longitude: float) -> Floats:
-    """Return one point in degrees as `detours_m` takes points: shape (1, 3)."""
+    """Convert a point in degrees to a unit vector of shape (1, 3), as `detours_m` expects."""
     return _on_sphere(np.array([(latitude, longitude)]))
 
 
@@ -288,7 +306,10 @@ def _on_sphere(degrees: Floats) -> Floats:
 
 
 def _arc_m(one: Floats, other: Floats) -> Floats:
-    """Return metres along the great circle. By difference: a cosine near 1 loses metres."""
+    """Return great-circle distances in metres between unit vectors.
+
+    This uses the chord length, because a cosine close to 1 loses metres of precision.
+    """
     chord = np.sqrt(((one - other) ** 2).sum(axis=-1))
     arc: Floats = 2 * EARTH_RADIUS_M * np.arcsin(np.minimum(chord / 2, 1.0))
     return arc
@@ -299,7 +320,7 @@ def _metres_per_ms(speed_km_h: float) -> float:
 
 
 def _resampled(at: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> Way:
-    """Return the way with points about STEP_M apart, or farther on a way of many."""
+    """Resample a route to points about `STEP_M` apart, or `WAY_POINTS_MAX` points if fewer."""
     whole_m = float(way_m[-1])
     count = min(int(whole_m // STEP_M) + 2, WAY_POINTS_MAX)
     wanted = np.linspace(0.0, whole_m, count)
@@ -310,32 +331,35 @@ def _resampled(at: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> Way:
     return Way(points, when, wanted)
 
 
-# Ways made again and again, learnt from the own tracks.
+# Commutes: recurring routes learnt from the user's own tracks.
 #
-# Trips that begin near each other, end near each other and start at about the same time of day
-# are one habit once there are enough of them. What is kept of a habit is one of its tracks, the
-# one that sets out at the median time: a way that somebody really made.
+# Trips with nearby start points, nearby end points and similar departure times form a commute once
+# there are enough of them. A commute stores the track with the median departure time, so its route
+# is one that the user really travelled.
 
 NEAR_M: Final = 500
-"""Trips whose ends lie so near each other lead to the same place: a car is parked where it can."""
+"""Maximum distance in metres between trip endpoints that count as the same place.
+
+The tolerance allows for parking wherever there is space.
+"""
 ABOUT_MIN: Final = 60
-"""Trips that set out within so many minutes of the habit's first are at the same time of day."""
+"""Maximum difference, in minutes, between a trip's departure time and that of a commute's first."""
 TRIPS_MIN: Final = 3
-"""Twice may be chance."""
+"""Minimum number of similar trips that make a commute. Two could be a coincidence."""
 _DAY_MIN: Final = 24 * 60
 
 Local = Callable[[int], tuple[int, int]]
-"""Returns weekday (Monday is 0) and minute of the day of Unix milliseconds, on the wall clock."""
+"""A function from Unix milliseconds to the local weekday (Monday is 0) and minute of the day."""
 
 
 class Commute(msgspec.Struct, frozen=True):
-    """A habit.
+    """A recurring route, learnt from similar recorded trips.
 
     Attributes:
-        weekdays: on which it was seen, Monday is 0.
-        minute: of the day, local, at which it sets out: the median.
-        trips: how many made it.
-        track: one of them; its times are that trip's own.
+        weekdays: the weekdays on which the trips took place. Monday is 0.
+        minute: the median departure time, in minutes after local midnight.
+        trips: the number of trips.
+        track: the fixes of one representative trip, with their original timestamps.
     """
 
     weekdays: tuple[int, ...]
@@ -345,11 +369,11 @@ class Commute(msgspec.Struct, frozen=True):
 
 
 def learn(trips: Sequence[Sequence[Fix]], local: Local) -> list[Commute]:
-    """Return the habits in `trips`, those of the most trips first.
+    """Group similar trips into commutes, and return these with the most frequent first.
 
     Args:
-        trips: the fixes of each, in order of time.
-        local: tells the wall clock's time.
+        trips: the GPS fixes of each trip, in chronological order.
+        local: converts a timestamp to the local weekday and minute of the day.
     """
     habits: list[list[Sequence[Fix]]] = []
     for trip in sorted((trip for trip in trips if trip), key=lambda trip: trip[0][2]):
@@ -364,7 +388,7 @@ def learn(trips: Sequence[Sequence[Fix]], local: Local) -> list[Commute]:
 
 
 def is_same_way(one: Commute, other: Commute, local: Local) -> bool:
-    """Tell whether two habits, learnt at different times, are one."""
+    """Return whether two commutes have nearly the same endpoints and departure time."""
     return _alike(one.track, other.track, local)
 
 
@@ -386,7 +410,7 @@ def _commute(habit: Sequence[Sequence[Fix]], local: Local) -> Commute:
     first_min = local(habit[0][0][2])[1]
 
     def late_min(trip: Sequence[Fix]) -> int:
-        """Return minutes after the habit's first trip, before it below 0, across midnight too."""
+        """Return a trip's departure in signed minutes after the first trip's, modulo a day."""
         ahead = (local(trip[0][2])[1] - first_min) % _DAY_MIN
         return ahead - _DAY_MIN if ahead > _DAY_MIN // 2 else ahead
 

@@ -1,9 +1,11 @@
-"""How good a match is, in points out of a thousand, and why.
+"""The score of a match, out of 1000 points, and its explanation.
 
-Hard rules have already said that the two fit; this says which of several to show first.
-Everything is integer arithmetic on whole metres, seconds and minor units, so that two nodes
-with the same view and the same trust arrive at the same points. Each part falls off as
-half / (half + x): never quite to nothing, and the same for everyone at the same x.
+The hard rules in `match` decide whether two listings match. The score decides which match is shown
+first. It uses integer arithmetic on whole metres, seconds and minor units, so two nodes with the
+same listings and trust values compute the same score.
+
+Distance, time and price without a limit count by the curve half / (half + x). It decays towards
+zero without a cut-off, and gives the same points for the same x in every search.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from passby.protocol.i18n import gettext_plural
 
 
 class ScorePart(StrEnum):
-    """What the points are given for."""
+    """A component of a match's score."""
 
     SURPLUS = "surplus"
     DISTANCE = "distance"
@@ -33,31 +35,32 @@ WEIGHTS: Final[dict[ScorePart, int]] = {
     ScorePart.TRUST: 150,
     ScorePart.FRESHNESS: 100,
 }
-"""The most points of each part; a thousand together."""
+"""The maximum points for each score component. They add up to 1000."""
 DISTANCE_HALF_M: Final = 1_000
-"""At this distance half the points for it are left."""
+"""Distance in metres at which a match earns half of the points for distance."""
 PRICE_HALF_MINOR: Final = 2_000
-"""At this price half the points for it are left to who has named no limit: twenty euros."""
+"""Price at which a match earns half of the price points if the request has no limit: 20 euros."""
 EXPIRY_HALF_S: Final = 14 * 24 * 3600
-"""With this long to go half the points for using goods before they spoil are left."""
+"""Remaining shelf life at which a match earns half of the points for using up perishable goods."""
 FRESHNESS_HALF_S: Final = 24 * 3600
-"""At this age half the points for being new are left."""
+"""Age of a listing at which a match earns half of the points for freshness."""
 TRUST_SCALE: Final = 1_000
-"""Trust comes as a number from 0 to 1 and counts in thousandths."""
+"""Fixed-point scale of trust: a value from 0 to 1 is scored in thousandths."""
 
 _PARTS: Final = tuple(ScorePart)
 _DAY_S: Final = 24 * 3600
 
 
 class Features(NamedTuple):
-    """What a match is judged by.
+    """The inputs from which a match's score is computed.
 
     Attributes:
-        total_minor, limit_minor: what it costs, and the most that would be paid.
-        distance_m: between the two cells.
-        left_s: until best-before, None where there is none.
-        trust: in the other side's author, 0 to `TRUST_SCALE`.
-        age_s: of the other side's lot.
+        total_minor: the total price, in minor units.
+        limit_minor: the most that the requester would pay, in minor units.
+        distance_m: the distance between the two listings' cells.
+        left_s: the time until the offer's best-before date, or None if it has none.
+        trust: the trust in the other side's author, from 0 to `TRUST_SCALE`.
+        age_s: the age of the other side's listing.
     """
 
     total_minor: int
@@ -69,7 +72,15 @@ class Features(NamedTuple):
 
 
 class ScoreReason(NamedTuple):
-    """One part of a score: what was seen, what it could give, what it gave, and in words."""
+    """The explanation of one component of a match's score.
+
+    Attributes:
+        part: the component.
+        value: the measured input, in minor units, metres, seconds or thousandths of trust.
+        weight: the maximum points for this component.
+        points: the points earned.
+        words: a translated description for the user.
+    """
 
     part: ScorePart
     value: int
@@ -79,17 +90,17 @@ class ScoreReason(NamedTuple):
 
 
 def trust_in_thousandths(trust: float) -> int:
-    """Return `trust` as `Features` has it; what lies outside 0 to 1 is brought inside."""
+    """Clamp `trust` to the range 0 to 1, and convert it to whole thousandths."""
     return int(min(max(trust, 0.0), 1.0) * TRUST_SCALE)
 
 
 def points_of(part: ScorePart, features: Features) -> int:
-    """Return the points that `features` earn for `part`, 0 to its weight."""
+    """Return the points that a match earns for one score component, from 0 to its weight."""
     weight = WEIGHTS[part]
     match part:
         case ScorePart.SURPLUS:
             limit = features.limit_minor
-            if limit >= ANY_PRICE_MINOR:  # no limit was named: less is still better
+            if limit >= ANY_PRICE_MINOR:  # without a price limit, cheaper still scores higher
                 return weight * PRICE_HALF_MINOR // (PRICE_HALF_MINOR + features.total_minor)
             return weight * (limit - features.total_minor) // limit if limit else 0
         case ScorePart.DISTANCE:
@@ -106,12 +117,12 @@ def points_of(part: ScorePart, features: Features) -> int:
 
 
 def score(features: Features) -> int:
-    """Return the points of all parts together, 0 to 1000."""
+    """Return a match's total score, from 0 to 1000."""
     return sum([points_of(part, features) for part in _PARTS])
 
 
 def explain(features: Features) -> list[ScoreReason]:
-    """Return a reason for each part, in their order; their points add up to the score."""
+    """Return one explanation per score component. Their points add up to the total score."""
     reasons = []
     for part in ScorePart:
         value, words = _told(part, features)
@@ -120,7 +131,7 @@ def explain(features: Features) -> list[ScoreReason]:
 
 
 def _told(part: ScorePart, features: Features) -> tuple[int, str]:
-    """Return the value of `part` (minor units, metres, seconds or thousandths) and its words."""
+    """Return a score component's input value (see `ScoreReason`) and a translated description."""
     match part:
         case ScorePart.SURPLUS:
             surplus = features.limit_minor - features.total_minor

@@ -1,8 +1,9 @@
-"""From what somebody types to a place: "Haarlem", "Neustadt near Kassel", "1012 AB".
+"""Offline geocoding of text such as "Haarlem", "Neustadt near Kassel" or "1012 AB".
 
-What is near home comes first, then the larger. Where two places are as likely, nobody guesses: the
-refusal names both. Names in other languages, accents, letter case and small typos make no
-difference.
+Candidates are ranked by their closeness to the user's location and by their population. If two
+places are about equally likely, `find_place` does not guess, but raises an error that names both.
+The search accepts names in other languages and tolerates differences in accents and case, as well
+as small typos.
 """
 
 from __future__ import annotations
@@ -33,12 +34,16 @@ from passby.protocol.i18n import current_language
 from passby.protocol.i18n import gettext as _
 
 PLACE_NAME_MAX: Final = 120
-"""Letters of a typed place that are read; the longest name, and a town beside it."""
+"""Maximum number of characters of a place query that are used.
 
-# Postcodes: "1012 AB", "D-10999", "SW1A 1AA".
+This is enough for the longest place name plus a nearby town.
+"""
+
+# Postcodes, such as "1012 AB", "D-10999" and "SW1A 1AA".
 #
-# Countries count differently, and of some codes only the first half is in the files. A code that
-# is missing takes the nearest by its digits, and the place says so.
+# Formats differ between countries, and for some countries the data has only the first half of each
+# code. An unknown numeric code resolves to the numerically closest known code, with a note saying
+# so.
 
 _CODE: Final = re.compile(
     r"(?:(?P<land>[A-Z]{1,2})(?: ?- ?| (?=\d{4})))?"
@@ -55,23 +60,23 @@ _CAR_SIGNS: Final = {
     "A": "AT", "B": "BE", "D": "DE", "E": "ES", "F": "FR", "H": "HU", "I": "IT", "L": "LU",
     "N": "NO", "P": "PT", "S": "SE", "V": "VA",
 }  # fmt: skip
-"""Countries whose letter on cars is not their code of two letters."""
+"""Maps one-letter vehicle registration codes, used as postcode prefixes, to ISO country codes."""
 _BRITISH: Final = re.compile(r"[A-Z]{1,2}\d[A-Z\d]?\d[A-Z]{2}")
 _FORMS: Final = (
     (re.compile(r"\d{4}[A-Z]{2}"), "NL"),
     (_BRITISH, "GB"),
     (re.compile(r"[A-Z]\d[A-Z]\d[A-Z]\d"), "CA"),
 )
-"""Codes that can be of one country only."""
+"""Postcode formats that are unique to one country, each paired with that country's code."""
 
 
 def is_postcode(text: str) -> bool:
-    """Return whether `text` has the form of a postcode of any country."""
+    """Return whether `text` looks like a postcode of any country."""
     return _CODE.fullmatch(text.strip().upper()) is not None
 
 
 def code_and_rest(text: str) -> tuple[str, str] | None:
-    """Return the postcode and the town or country beside it, as in "04229 Leipzig"."""
+    """Split text such as "04229 Leipzig" into a postcode and a town or country, or return None."""
     for form in (_CODE_FIRST, _CODE_LAST):
         if (found := form.fullmatch(text.strip())) and is_postcode(found["code"]):
             return found["code"], found["rest"].strip(" ,")
@@ -79,7 +84,7 @@ def code_and_rest(text: str) -> tuple[str, str] | None:
 
 
 def countries_with(text: str) -> list[str]:
-    """Return all countries that have exactly this postcode."""
+    """Return the codes of all countries whose data has exactly the postcode `text`."""
     found = _CODE.fullmatch(text.strip().upper())
     assert found is not None
     code = _bare(found["code"])
@@ -88,7 +93,11 @@ def countries_with(text: str) -> list[str]:
 
 
 def countries_of(text: str, home: Point | None) -> list[str]:
-    """Return the countries in which a postcode is looked for; none where nothing says it."""
+    """Return the codes of the countries in which to look up the postcode `text`.
+
+    A country prefix decides first, then a format unique to one country, then the user's location
+    `home`. The list is empty if none of these applies.
+    """
     found = _CODE.fullmatch(text.strip().upper())
     assert found is not None
     if land := found["land"]:
@@ -99,7 +108,11 @@ def countries_of(text: str, home: Point | None) -> list[str]:
 
 
 def place_of_code(text: str, country: str) -> Place | None:
-    """Return the place of a postcode in a country; None where its codes look otherwise."""
+    """Look up the postcode `text` in a country, or return None if it cannot be resolved.
+
+    A full-length numeric code that is not in the data resolves to the numerically closest one, and
+    the result's `note` says so.
+    """
     found = _CODE.fullmatch(text.strip().upper())
     assert found is not None
     rows = text_of(f"{country}-codes").decode().splitlines()
@@ -109,9 +122,9 @@ def place_of_code(text: str, country: str) -> Place | None:
     digits = code.rstrip(_LETTERS)
     tries = [code, country + code, digits, found["code"].replace(" ", "-").partition("-")[0]]
     if country == "GB" and _BRITISH.fullmatch(code):
-        tries = [code[:-3]]  # N1 1AA lies in N1, and not in N11
+        tries = [code[:-3]]  # N1 1AA is in district N1, not N11
     if not known.isdecimal():
-        # Some are kept by their first part only: SW for SW1A 1AA.
+        # Some countries' data has only a prefix of each code, such as SW for SW1A 1AA.
         tries += [code[:size] for size in range(len(code) - 1, 0, -1)]
     for one in tries:
         at = _first_from(rows, one)
@@ -145,9 +158,9 @@ def _place(row: str, text: str, country: str, note: str = "") -> Place:
     return Place(f"{code}, {town.name}" if town else code, *at, 0, country, note)
 
 
-# Countries by their names in the languages that people here write, and how a page names them.
-# A line of `countries.txt` has the code, the English and the German name; then others: Dutch,
-# French, Spanish, and what people say. There may be more lines for one country.
+# Country names, for parsing and display. A line of `countries.txt` has a country code, the English
+# name, the German name and then any other names (Dutch, French, Spanish or colloquial). A country
+# may have several lines.
 
 
 @lru_cache(maxsize=1)
@@ -165,36 +178,43 @@ def _codes() -> dict[str, str]:
 
 
 def country_called(text: str) -> str:
-    """Return the code of the country with that name; "" if there is none."""
+    """Return the two-letter code of the country named `text`, or "" if there is none."""
     return _codes().get(fold(text), "")
 
 
 def country_name(code: str) -> str:
-    """Return what a country is called in the language that is spoken now."""
+    """Return a country's name in German if that is the current language, or else in English."""
     names = _names().get(code, [code])
     return names[min(len(names) - 1, current_language().startswith("de"))]
 
 
 LIKELIER: Final = 5
-"""So many times likelier than the next, a place is taken without asking."""
+"""Factor by which a place must be likelier than its rivals to be chosen without asking the user."""
 _ONE_PLACE_KM: Final = 4
-"""A town and its centre, which both have its name, are one answer."""
+"""Distance within which two results count as one place, such as a town and its centre."""
 _PEOPLE_AT_LEAST: Final = 1_000
-"""Counted for every place, since the smallest have no number."""
+"""Population added to every place for ranking, because the smallest places have no figure."""
 _NEAR_KM: Final = 5
-"""Within that, nearer does not make likelier."""
+"""Kilometres added to every distance for ranking, so that very short distances rank alike."""
 _SURE_WEIGHT: Final = 1.0
-"""What 160,000 people have at 400 km: no place abroad comes before such a one."""
+"""Ranking weight above which a domestic place is accepted without searching other countries.
+
+This is the weight of a town of 160,000 people at a distance of 400 km.
+"""
 _SHORT_LETTERS: Final = 3
 _SHORT_WEIGHT: Final = 0.01
-"""So short a name, as "car", some far town has in some language; a capital weighs more."""
+"""Ranking weight that a place must exceed to match a name of up to `_SHORT_LETTERS` letters.
+
+Almost any short word, such as "car", names a distant town in some language. A capital exceeds this
+weight.
+"""
 _KNOWN_FROM_PEOPLE: Final = 50_000
-"""Inhabitants of a town by which another is told from its like."""
+"""Minimum population of a reference town in a disambiguation such as "Neustadt near Kassel"."""
 _SLIPS_FROM_LETTERS: Final = 5
-"""A shorter name with another letter is another name."""
+"""Minimum name length for typo correction. In shorter names, one letter makes a different name."""
 _TWO_SLIPS_FROM_LETTERS: Final = 8
 _ALIKE_MAX: Final = 64
-"""Names that are compared letter by letter."""
+"""Maximum number of fuzzy search candidates that are compared by edit distance."""
 _BESIDE: Final = re.compile(
     r"\s+(?:near|by|bei|nahe|bij|près de|cerca de|vicino a|in)\s+|\s*,\s*", re.IGNORECASE
 )
@@ -202,35 +222,41 @@ _SURNAME: Final = re.compile(
     r"(?:a|am|an|aan|auf|bei|b|by|bij|d|de|del|della|den|der|di|do|en|i|im|in|la|le|les|lez|near|"
     r"nad|o|ob|on|op|sous|sul|sur|the|under|upon|v d|vor) .+"
 )
-"""What follows a name to tell it from its like: Neustadt *an der Donau*."""
+"""Matches a suffix that distinguishes places of the same name, as in "Neustadt an der Donau"."""
 _SAINTS: Final = ("sankt ", "saint ", "sint ")
 _CODE_NEAR_KM: Final = 60
-"""A postcode and the town beside it are that close, or one of them is wrong."""
+"""Maximum distance between a postcode and the town typed with it. Beyond it, one of them is wrong.
+"""
 _TOWN_FROM_PEOPLE: Final = 5_000
-"""Smaller ones are meant only by who writes their whole name, and well."""
+"""Minimum population of a place that is matched despite two typos or unrecognised extra words."""
 _WORDS_MAX: Final = 8
-"""Of an address; each run of them is looked up."""
+"""Maximum number of words of an address to consider, because every run of them is looked up."""
 
 
 class NoSuchPlaceError(UsageError):
-    """Nothing that passby knows is called so."""
+    """Raised when the text matches no known place."""
 
 
 class _Around(NamedTuple):
-    """From where a name is understood, and how much what is near counts before what is large."""
+    """The reference point from which place names are ranked.
+
+    Attributes:
+        at: the location, or None to rank by population alone.
+        pull: the exponent of the distance. Higher values favour near places over large ones.
+    """
 
     at: Point | None
     pull: int = 2
 
     def weight(self, place: Place) -> float:
-        """Return how likely a place is meant, much as gravity has it."""
+        """Return a place's ranking weight by a gravity model: population over distance**pull."""
         people = place.people + _PEOPLE_AT_LEAST
         if self.at is None:
             return people
         return people / (apart_km(place.at, self.at) + _NEAR_KM) ** self.pull
 
     def likeliest(self, places: Iterable[Place]) -> list[Place]:
-        """Return the places without repetition, the likeliest first."""
+        """Return `places` without duplicates, most likely first."""
         return sorted(dict.fromkeys(places), key=lambda place: -self.weight(place))
 
     def tables(self) -> list[PlaceTable]:
@@ -238,15 +264,17 @@ class _Around(NamedTuple):
 
 
 def find_place(text: str, home: Point | None) -> Place:
-    """Return the place that somebody near `home` means.
+    """Resolve `text` to the one place that a user near `home` most likely means.
 
     Args:
-        text: a town, a quarter or a postcode; "near", "in" or a comma may add another place.
-        home: degrees; None where nobody knows.
+        text: a town, district or postcode. It may be qualified with another place after "near",
+            "in" or a comma.
+        home: the user's latitude and longitude in degrees, or None if unknown.
 
     Raises:
-        NoSuchPlaceError: there is none.
-        UsageError: several are as likely, and the hint names two; or a postcode of any country.
+        NoSuchPlaceError: no place matches.
+        UsageError: several places are about equally likely (the hint names two), or the postcode
+            exists in several countries.
     """
     found, around = _search(text, home)
     if not found and is_postcode(text):
@@ -275,12 +303,12 @@ def find_place(text: str, home: Point | None) -> Place:
 
 
 def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -> list[Place]:
-    """Return the places that `text` may mean, the likeliest first.
+    """Return the places that `text` may refer to, most likely first.
 
     Args:
-        text: as `find_place` takes it.
-        home: degrees; None where nobody knows.
-        most: how many at most.
+        text: a town, district or postcode, as for `find_place`.
+        home: the user's latitude and longitude in degrees, or None if unknown.
+        most: the maximum number of results.
     """
     found = _search(text, home)[0]
     if not found and is_postcode(text):
@@ -309,25 +337,28 @@ def _search(text: str, home: Point | None) -> tuple[list[Place], _Around]:
             near = _Around(centres[0].at, pull=5)
             if found := _named(name, near):
                 return found, near
-    # Who types at home slips more often than he means a village abroad.
+    # If the user's location is known, a typo is more likely than a village abroad.
     ways = [_spelt_alike, _villages] if home else [_villages, _spelt_alike]
     ways.append(_with_unknown)
     return next((found for way in ways if (found := way(text, around))), []), around
 
 
 def _country(text: str) -> str:
-    """Return the code of a country that is written as such, or by name; "" if it is none."""
+    """Return the country code for `text`, which is a code or a country name, or "" if neither."""
     return text if re.fullmatch("[A-Z]{2}", text) else country_called(text)
 
 
 def _of_code_anywhere(code: str) -> list[Place]:
-    """Return the places of a postcode in all countries that have exactly this one."""
+    """Return the places with exactly this postcode in any country."""
     places = (place_of_code(code, country) for country in countries_with(code))
     return [place for place in places if place]
 
 
 def _of_code_beside(code: str, beside: str, around: _Around) -> list[Place]:
-    """Return the place of a postcode that stands beside a town or a country."""
+    """Resolve a postcode that is qualified by the town or country `beside`.
+
+    Falls back to the matching towns if the postcode is not near any of them.
+    """
     if country := country_called(beside):
         place = place_of_code(code, country)
         return [place] if place else []
@@ -340,7 +371,7 @@ def _of_code_beside(code: str, beside: str, around: _Around) -> list[Place]:
 
 
 def _with_unknown(text: str, around: _Around) -> list[Place]:
-    """Return the town in "Leipzig Plagwitz", where nobody knows the rest, and say so."""
+    """Find a town in partly unknown text such as "Leipzig Plagwitz", noting the ignored words."""
     words = re.split(r"[\s,/-]+", text)[:_WORDS_MAX]
     for size in range(len(words) - 1, 0, -1):
         found = []
@@ -359,11 +390,11 @@ def _with_unknown(text: str, around: _Around) -> list[Place]:
     return []
 
 
-# --- by name -----------------------------------------------------------------------------
+# --- Lookup by name ----------------------------------------------------------------------
 
 
 def _named(text: str, around: _Around) -> list[Place]:
-    """Return the places with that name, from as few tables as can tell."""
+    """Return the places named `text`, searching abroad only if no domestic match is strong."""
     near = around.tables()
     found = _in_tables(text, near)
     if not any(around.weight(place) > _SURE_WEIGHT for place in found):
@@ -371,21 +402,24 @@ def _named(text: str, around: _Around) -> list[Place]:
         if len(fold(text)) <= _SHORT_LETTERS:
             found = [place for place in found if around.weight(place) > _SHORT_WEIGHT]
     if not found:
-        # "Zuidoost" for Amsterdam-Zuidoost: only those who live near call a place so.
+        # "Zuidoost" for Amsterdam-Zuidoost: only people nearby use such a partial name.
         parts = _in_tables(text, near, within=True)
         found = [place for place in parts if around.weight(place) > _SURE_WEIGHT]
     return around.likeliest(found)
 
 
 def _villages(text: str, around: _Around) -> list[Place]:
-    """Return the places of any size with that name, anywhere."""
+    """Return the places of any size named `text`, searching the tables of all countries."""
     spelt = _spellings(text)
     tables = (one for one in map(PlaceTable, all_countries()) if any(map(one.lines_with, spelt)))
     return around.likeliest(_in_tables(text, list(tables)))
 
 
 def _in_tables(text: str, tables: Sequence[PlaceTable], *, within: bool = False) -> list[Place]:
-    """Return the places that are called so; with `within`, those whose name has it as a part."""
+    """Return the places in `tables` that are named `text`.
+
+    With `within`, only primary names are searched, and `text` may be just part of a name.
+    """
     for words in _spellings(text):
         found = []
         for one in tables:
@@ -396,7 +430,7 @@ def _in_tables(text: str, tables: Sequence[PlaceTable], *, within: bool = False)
                     continue
                 place = one.place(number)
                 if called is not None and not fold(place.name).startswith(words):
-                    # Somebody who types Munich as "München" reads it so.
+                    # A user who types "München" should see that name, not "Munich".
                     place = place._replace(name=text if text[:1].isupper() else called)
                 found.append(place)
         if found:
@@ -405,7 +439,7 @@ def _in_tables(text: str, tables: Sequence[PlaceTable], *, within: bool = False)
 
 
 def _is_called(name: str, words: str) -> bool:
-    """Return whether a name is `words`, or that and what tells it from its like."""
+    """Return whether `name` is the folded `words`, ignoring a suffix such as "an der Donau"."""
     folded = fold(name)
     if folded == words or fold(name.partition("(")[0]) == words:
         return True
@@ -413,7 +447,7 @@ def _is_called(name: str, words: str) -> bool:
 
 
 def _spellings(text: str) -> list[str]:
-    """Return the folded forms in which a name may stand in a table, the typed one first."""
+    """Return the folded spellings to look up for a name, starting with the one as typed."""
     words = fold(text)
     if not words:
         return []
@@ -426,8 +460,8 @@ def _spellings(text: str) -> list[str]:
 
 
 def _spelt_alike(text: str, around: _Around) -> list[Place]:
-    """Return the places whose name differs from `text` by a slip or two."""
-    # numpy takes long to import, and most people type well.
+    """Return the places whose name differs from `text` by one or two typos."""
+    # Imported lazily, because NumPy is slow to import and most queries have no typos.
     from passby.geo.lexicon.stemming import NearNames, edits
 
     key = fold(text).replace(" ", "")
@@ -443,21 +477,22 @@ def _spelt_alike(text: str, around: _Around) -> list[Place]:
         return []
     same = (lines[name] for count, name in alike if count == best)
     places = (one.place(number) for found in same for one, number in found)
-    # With two slips a quarter that nobody knows would be some hamlet: Plagwitz is not Lawitz.
+    # With two typos allowed, an unknown district would match some hamlet (Plagwitz would become
+    # Lawitz), so require a town.
     least = _TOWN_FROM_PEOPLE if best > 1 else 0
     return around.likeliest(place for place in places if place.people >= least)
 
 
-# --- told apart --------------------------------------------------------------------------
+# --- Disambiguation ----------------------------------------------------------------------
 
 
 def told_apart(places: Sequence[Place]) -> list[str]:
-    """Return for each place words that find it, and none of the others."""
+    """Return a search text for each of `places` that distinguishes it from the others."""
     return [_told_apart(place, places) for place in places]
 
 
 def _told_apart(place: Place, others: Sequence[Place]) -> str:
-    """Return words that find `place` and none of the others."""
+    """Return the name of `place`, qualified by country or nearby town if `others` share it."""
     alike = [other for other in others if _is_called(other.name, fold(place.name))]
     if len(alike) == 1:
         return place.name

@@ -1,4 +1,7 @@
-"""From a cell to the name of a town or quarter, so that nobody has to read cells or degrees."""
+"""The bundled place tables, and offline reverse geocoding from a cell to a place name.
+
+Users see the names of towns and districts instead of H3 cells or coordinates.
+"""
 
 from __future__ import annotations
 
@@ -17,22 +20,24 @@ from passby.geo.limits import PLACES_REMEMBERED
 from passby.protocol.text_folding import folded
 
 SQUARES_REMEMBERED: Final = 32
-"""Squares of one degree whose places are kept at hand; a node's offers lie in a few."""
+"""Maximum number of one-degree squares whose places are cached. A node's offers span only a few."""
 
 COUNTRIES_REMEMBERED: Final = 4
-"""Countries whose places are kept at hand, 2 MB at most each: home's, and those that are typed."""
+"""Maximum number of cached country tables, of up to 2 MB each.
 
-# The files of towns and postcodes: read on demand, each only when it is searched.
+This is enough for the user's own country and those named in searches.
+"""
+
+# The tables of towns and postcodes. Each is loaded only when it is searched.
 #
-# `scripts/make_places.py` says what is in them. A line is looked for in a folded copy of the
-# text, where letter case, accents and punctuation make no difference, and read from the text
-# itself.
+# `scripts/make_places.py` describes their contents. A search runs on a folded copy of the text,
+# without case, accents and punctuation, and then reads the matching line from the original.
 
 Point = tuple[float, float]
-"""Latitude and longitude in degrees."""
+"""A location as (latitude, longitude) in degrees."""
 
 WORLD: Final = "world"
-"""The table of the larger towns of all countries."""
+"""Name of the place table that has the larger towns of all countries."""
 _KM_PER_DEG: Final = 111.2
 
 _OTHER_LETTERS: Final = re.compile(rb"[\xc2-\xf4][\x80-\xbf]+")
@@ -41,12 +46,12 @@ _DROPPED: Final = b"'.()`\""
 
 
 class Place(NamedTuple):
-    """A town, a quarter, the area of a postcode or a landmark, and where it is.
+    """A named location: a town, a district, a postcode area or a landmark.
 
     Attributes:
-        people: its inhabitants; 0 where nobody has counted them.
-        country: two capital letters; empty for a landmark.
-        note: what a reader should know of how it was found; mostly empty.
+        people: the population, or 0 if unknown.
+        country: the two-letter country code, or empty for a landmark.
+        note: a remark for the user about an inexact match. Usually empty.
     """
 
     name: str
@@ -58,39 +63,42 @@ class Place(NamedTuple):
 
     @property
     def at(self) -> Point:
-        """Latitude and longitude in degrees."""
+        """The location as (latitude, longitude) in degrees."""
         return self.latitude, self.longitude
 
 
 class PlaceTable:
-    """The places of a country, or the larger ones of the world."""
+    """A searchable table of the places of one country, or of the world's larger towns."""
 
     def __init__(self, name: str) -> None:
         self._country = "" if name == WORLD else name
         text = text_of(name)
         self._lines = text.split(b"\n")
         self.folded = b"\n" + _folded(text)
-        """Each line begins after a line break, and each name after a tab, a break or ";"."""
+        """The table's text without case, accents or punctuation, for searching.
+
+        Every line is preceded by a line break, and every name by a line break, a tab or ";".
+        """
 
     def __iter__(self) -> Iterator[Place]:
         return (self.place(number) for number in range(len(self._lines) - 1))
 
     def place(self, number: int) -> Place:
-        """Return the place on a line, counted from 0."""
+        """Return the place on line `number` of the table, counting from 0."""
         parts = self._lines[number].decode().split("\t")
         country = self._country or parts[4]
         return Place(parts[0], float(parts[1]), float(parts[2]), int(parts[3]), country)
 
     def names(self, number: int) -> list[str]:
-        """Return all names of the place on a line, the usual one first."""
+        """Return all names of the place on line `number`, starting with its primary name."""
         parts = self._lines[number].decode().split("\t")
         others = parts[4 if self._country else 5 :]
         return [parts[0], *(others[0].split(";") if others else ())]
 
     def usual_names(self) -> Iterator[tuple[int, str]]:
-        """Yield each place's line and its usual name, folded and without blanks.
+        """Yield each place's line number and primary name, folded and without spaces.
 
-        Names in other alphabets are left out.
+        Names in non-Latin scripts are skipped.
         """
         for number, line in enumerate(self.folded[1:].split(b"\n")):
             name = line.partition(b"\t")[0].replace(b" ", b"")
@@ -98,7 +106,7 @@ class PlaceTable:
                 yield number, name.decode()
 
     def lines_with(self, words: str) -> list[int]:
-        """Return the lines on which folded `words` stand in a name, with no letter beside them."""
+        """Return the numbers of the lines that contain the folded `words` as whole words."""
         wanted, number, counted = words.encode(), -1, 0
         found: list[int] = []
         at = self.folded.find(wanted)
@@ -114,19 +122,19 @@ class PlaceTable:
 
 
 def text_of(name: str) -> bytes:
-    """Return the text of a table; an empty one if there is none."""
+    """Return the decompressed text of the bundled table `name`, or b"" if it does not exist."""
     file = files("passby.geo.places").joinpath("data", f"{name}.tsv.gz")
     return gzip.decompress(file.read_bytes()) if file.is_file() else b""
 
 
 @lru_cache(maxsize=COUNTRIES_REMEMBERED)
 def table(name: str) -> PlaceTable:
-    """Return the table of a country (two capital letters), or `WORLD`."""
+    """Return the cached place table for a two-letter country code, or for `WORLD`."""
     return PlaceTable(name)
 
 
 def fold(text: str) -> str:
-    """Return a name as it is compared: without case, accents and punctuation."""
+    """Normalise a place name for comparison by removing case, accents and punctuation."""
     return " ".join(_folded(folded(text).encode(errors="replace")).decode().split())
 
 
@@ -139,7 +147,8 @@ def _folded(text: bytes) -> bytes:
             known[letter] = _plain_letter(letter.decode())
         return known[letter]
 
-    # Letter by letter: Unicode's own functions take ten times as long on a whole country.
+    # Fold each distinct letter once: Unicode normalisation of a whole country's table takes ten
+    # times as long.
     return _OTHER_LETTERS.sub(plain, text).translate(_SPLITS, _DROPPED).lower()
 
 
@@ -149,27 +158,28 @@ def _plain_letter(letter: str) -> bytes:
     return "".join(part for part in folded(letter) if part.isalnum()).encode()
 
 
-# --- where -------------------------------------------------------------------------------
+# --- Lookup by location ------------------------------------------------------------------
 
 
 @lru_cache(maxsize=1)
 def _squares() -> dict[bytes, list[str]]:
     rows = (line.split(b"\t") for line in text_of("countries").splitlines())
-    once = lru_cache(maxsize=None)(lambda named: named.decode().split(","))  # most are alike
+    # most rows are identical
+    once = lru_cache(maxsize=None)(lambda named: named.decode().split(","))
     return {b"\t".join(row[:2]): once(row[2]) for row in rows}
 
 
 def all_countries() -> list[str]:
-    """Return all countries that have places."""
+    """Return the sorted codes of all countries for which there is place data."""
     return sorted({country for found in _squares().values() for country in found})
 
 
 def countries_at(at: Point, around: int = 0) -> list[str]:
-    """Return the countries with places in the one-degree square around a point.
+    """Return the countries that have places in the one-degree square containing a point.
 
     Args:
-        at: degrees.
-        around: how many squares to look at on each side of it.
+        at: latitude and longitude in degrees.
+        around: the number of neighbouring squares to include in each direction.
     """
     latitude, longitude = (math.floor(degrees) for degrees in at)
     found: dict[str, None] = {}
@@ -181,26 +191,27 @@ def countries_at(at: Point, around: int = 0) -> list[str]:
 
 
 def home_countries(at: Point) -> list[str]:
-    """Return the countries of a point; at sea, those of the coast."""
+    """Return the countries in a point's one-degree square or, at sea, on the nearby coast."""
     return countries_at(at) or countries_at(at, 1) or countries_at(at, 3)
 
 
 def apart_km(one: Point, other: Point) -> float:
-    """Return the kilometres between two points, exact enough to say which is nearer."""
+    """Return the approximate distance between two points in kilometres, suitable for ranking."""
     east = (one[1] - other[1] + 180) % 360 - 180
     east *= math.cos(math.radians((one[0] + other[0]) / 2))
     return _KM_PER_DEG * math.hypot(one[0] - other[0], east)
 
 
 _LOOK_KM: Final = (8, 40, 150)
-"""How far around a cell names are looked for: in a town, in the country, in a desert."""
+"""Successive search radii for the nearest place, suited to a town, the countryside and a desert."""
 
 
 @lru_cache(maxsize=PLACES_REMEMBERED)
 def place_near(cell: int) -> str:
-    """Return the name of the town or quarter nearest to `cell`; empty where nobody lives.
+    """Return the name of the town or district nearest to `cell`, or "" in an uninhabited area.
 
-    For a cell wider than offers are usually told by, it is the largest town in it.
+    For a cell coarser than `PUBLISHED_RESOLUTION`, returns the most populous place in it, if there
+    is one.
     """
     wide_km = reach_of_cell_m(resolution_of(cell)) / 1000
     at = centre_of(cell)
@@ -213,7 +224,7 @@ def place_near(cell: int) -> str:
 
 
 def nearest_place(at: Point) -> Place | None:
-    """Return the town or quarter nearest to a point in degrees; None where nobody lives."""
+    """Return the town or district nearest to a point, or None if there is none within 150 km."""
     for reach_km in _LOOK_KM:
         if found := _places_within(at, reach_km):
             return min(found, key=lambda place: apart_km(place.at, at))
@@ -221,7 +232,11 @@ def nearest_place(at: Point) -> Place | None:
 
 
 def town_around(at: Point) -> Place | None:
-    """Return the town that people at a point (degrees) call theirs; None where nobody lives."""
+    """Return the town that residents at a point would call their own, or None if none is near.
+
+    Places are ranked by population over squared distance, so a large town wins over a slightly
+    nearer village.
+    """
     for reach_km in _LOOK_KM[1:]:
         if found := _places_within(at, reach_km):
             return max(found, key=lambda town: town.people / (apart_km(town.at, at) + 2) ** 2)
@@ -229,10 +244,10 @@ def town_around(at: Point) -> Place | None:
 
 
 def known_around(at: Point, reach_km: float) -> list[Place]:
-    """Return by what people know where they are around a point in degrees.
+    """Return the places within `reach_km` of a point that can serve as labels on a map.
 
-    Towns and quarters come first, the largest before the others; then postcodes, but for those that
-    share their point: it is only the middle of their town.
+    Towns and districts come first, largest first, followed by postcodes. Postcodes that share their
+    coordinates are omitted, because such coordinates are only the centre of their town.
     """
     codes = [
         Place(code, float(latitude), float(longitude), 0, country)
@@ -263,8 +278,8 @@ def _places_within(at: Point, reach_km: float) -> list[Place]:
 
 @lru_cache(maxsize=SQUARES_REMEMBERED)
 def _in_square(south: int, west: int) -> list[Place]:
-    """Return the places of a one-degree square, named by its corner."""
-    # Only lines whose degrees begin fittingly are taken apart: a country has up to 20,000.
+    """Return the places in the one-degree square with this south-west corner."""
+    # Parse only lines whose whole degrees match, because a country has up to 20,000 lines.
     line = re.compile(
         rf"^([^\t\n]+)\t({_whole(south)}\.\d+)\t({_whole(west)}\.\d+)\t(\d+)", re.MULTILINE
     )
@@ -276,5 +291,5 @@ def _in_square(south: int, west: int) -> list[Place]:
 
 
 def _whole(least: int) -> str:
-    """Return what stands before the point in numbers from `least` up to the next whole one."""
+    """Return the text before the decimal point of numbers between `least` and `least + 1`."""
     return str(least) if least >= 0 else "-0" if least == -1 else str(least + 1)
