@@ -67,9 +67,9 @@ _METRES_PER_MS: Final = 0.011
 
 Actual speeds are much lower in a town and twice as high on a motorway.
 """
-_WAIT_MS: Final = 15 * 60_000
+_TIME_TOLERANCE_MS: Final = 15 * 60_000
 """Tolerance in either direction when comparing the times of a driver and a passenger."""
-_ONWARD_SHARE: Final = 0.5
+_PROGRESS_SHARE_MIN: Final = 0.5
 """Minimum fraction of a passenger's journey that must be progress towards the driver's goal."""
 
 
@@ -81,9 +81,9 @@ def way_kind(said: Offer | Request) -> str | None:
     if said.carriage is None:
         return None
     side = "o" if isinstance(said, Offer) else "r"
-    what = "seat" if said.unit is Unit.SEAT else "room"
-    when = f" {said.window.from_ms} {said.window.until_ms}" if said.window else ""
-    return f"{WAY}{side} {what} {said.cell:x} {said.carriage.to:x}{when}"
+    space_type = "seat" if said.unit is Unit.SEAT else "room"
+    times = f" {said.window.from_ms} {said.window.until_ms}" if said.window else ""
+    return f"{WAY}{side} {space_type} {said.cell:x} {said.carriage.to:x}{times}"
 
 
 def without_destination(kind: str) -> str:
@@ -105,21 +105,26 @@ def is_taken_along(one: str, other: str) -> bool:
     Both must be for seats or both for goods, the requested journey must lie along the offered one,
     and their times must overlap if both have any.
     """
-    ends = {kind[len(WAY)]: kind.split(" ")[1:] for kind in (one, other) if len(kind) > len(WAY)}
-    if ends.keys() != {"o", "r"} or ends["o"][0] != ends["r"][0]:
+    fields_by_side = {
+        kind[len(WAY)]: kind.split(" ")[1:] for kind in (one, other) if len(kind) > len(WAY)
+    }
+    if fields_by_side.keys() != {"o", "r"} or fields_by_side["o"][0] != fields_by_side["r"][0]:
         return False
-    start, goal = (int(cell, 16) for cell in ends["o"][1:3])
-    wanted_start, wanted_goal = (int(cell, 16) for cell in ends["r"][1:3])
+    start, goal = (int(cell, 16) for cell in fields_by_side["o"][1:3])
+    wanted_start, wanted_goal = (int(cell, 16) for cell in fields_by_side["r"][1:3])
     if not lies_along(start, goal, wanted_start, wanted_goal):
         return False
-    offered, asked = ([int(at_ms) for at_ms in ends[side][3:]] for side in "or")
-    if not (offered and asked):
+    offered, requested = ([int(at_ms) for at_ms in fields_by_side[side][3:]] for side in "or")
+    if not (offered and requested):
         return True
     # Shift the driver's departure window by the time it takes to reach the pickup point.
-    later_ms = drive_ms(start, wanted_start)
-    last_ms = max(offered[0], offered[1] - drive_ms(start, goal))
-    passes_ms = offered[0] + later_ms - _WAIT_MS, last_ms + later_ms + _WAIT_MS
-    return passes_ms[0] <= asked[1] and asked[0] <= passes_ms[1]
+    to_pickup_ms = drive_ms(start, wanted_start)
+    last_departure_ms = max(offered[0], offered[1] - drive_ms(start, goal))
+    pickup_window_ms = (
+        offered[0] + to_pickup_ms - _TIME_TOLERANCE_MS,
+        last_departure_ms + to_pickup_ms + _TIME_TOLERANCE_MS,
+    )
+    return pickup_window_ms[0] <= requested[1] and requested[0] <= pickup_window_ms[1]
 
 
 def drive_ms(start: int, goal: int) -> int:
@@ -134,19 +139,19 @@ def lies_along(start: int, goal: int, wanted_start: int, wanted_goal: int) -> bo
     driver's own distance, plus the location uncertainty of the cells. The passenger's journey must
     also lead towards the driver's goal.
     """
-    own_m, shared_m = distance_m(start, goal), distance_m(wanted_start, wanted_goal)
+    direct_m, shared_m = distance_m(start, goal), distance_m(wanted_start, wanted_goal)
     driven_m = distance_m(start, wanted_start) + shared_m + distance_m(wanted_goal, goal)
     spread = sum(map(spread_m, (start, goal, wanted_start, wanted_goal)))
-    onward_m = distance_m(wanted_start, goal) - distance_m(wanted_goal, goal)
+    progress_m = distance_m(wanted_start, goal) - distance_m(wanted_goal, goal)
     return (
-        driven_m - own_m <= DEFAULT_RADIUS_M + _DETOUR_SHARE * own_m + spread
-        and onward_m + spread >= _ONWARD_SHARE * shared_m
+        driven_m - direct_m <= DEFAULT_RADIUS_M + _DETOUR_SHARE * direct_m + spread
+        and progress_m + spread >= _PROGRESS_SHARE_MIN * shared_m
     )
 
 
 UNKNOWN: Final = "~"
 """Prefix of the kind (product type) of a name that is not in the lexicon."""
-_TOLD_BY: Final = 3
+_TRIGRAM_LENGTH: Final = 3
 _CARRIAGE: Final = "carriage"
 """The category of cargo space offered on a route.
 
@@ -167,8 +172,8 @@ def kind_of(side: Side, name: str, category: str, names: ThingNames) -> str:
     """
     if takes_in(_CARRIAGE, category):
         return category + SEPARATOR if side == Side.REQUEST else category
-    if side == Side.REQUEST and (whole := names.whole_category(name)) is not None:
-        return whole + SEPARATOR
+    if side == Side.REQUEST and (whole_category := names.whole_category(name)) is not None:
+        return whole_category + SEPARATOR
     meaning = names.meaning(name)
     if side == Side.REQUEST and meaning.likeness < SURE and is_name_of(name, category):
         return category + SEPARATOR
@@ -183,17 +188,17 @@ def is_name_of(name: str, category: str) -> bool:
 
 
 @cache
-def _groups() -> dict[str, frozenset[str]]:
-    found: dict[str, frozenset[str]] = {}
+def _substitute_groups() -> dict[str, frozenset[str]]:
+    substitutes: dict[str, frozenset[str]] = {}
     for things in alike_things():
         group = frozenset(things)
-        found |= {thing: found.get(thing, frozenset()) | group for thing in group}
-    return found
+        substitutes |= {thing: substitutes.get(thing, frozenset()) | group for thing in group}
+    return substitutes
 
 
 def serving_as(kind: str) -> frozenset[str]:
     """Return `kind` and its substitutes. For example, a cordless drill serves as a drill."""
-    return _groups().get(kind, frozenset()) | {kind}
+    return _substitute_groups().get(kind, frozenset()) | {kind}
 
 
 def is_unknown(kind: str) -> bool:
@@ -215,9 +220,11 @@ def wholes_over(kind: str, category: str) -> list[str]:
     """
     if is_way(kind):
         return []  # a request without a destination matches no ride
-    chosen = [above for above in ancestors(category) if is_unknown(kind) or not is_listed(above)]
-    named = [] if is_unknown(kind) else ancestors(kind)[:-1]
-    return [above + SEPARATOR for above in (*chosen, *named)]
+    by_category = [
+        ancestor for ancestor in ancestors(category) if is_unknown(kind) or not is_listed(ancestor)
+    ]
+    by_name = [] if is_unknown(kind) else ancestors(kind)[:-1]
+    return [ancestor + SEPARATOR for ancestor in (*by_category, *by_name)]
 
 
 def is_same(offer: BookLot, request: BookLot) -> bool:
@@ -233,9 +240,11 @@ def is_same(offer: BookLot, request: BookLot) -> bool:
 def is_of(kind: str, category: str, asked: str) -> bool:
     """Return whether a listing of this `kind` and `category` satisfies the requested kind `asked`."""
     if is_whole(asked):
-        wide = asked.removesuffix(SEPARATOR)
-        is_near = takes_in(wide, category) or takes_in(wide, kind)  # cheap pre-check
-        return is_near and asked in wholes_over(kind, category)
+        asked_category = asked.removesuffix(SEPARATOR)
+        is_candidate = takes_in(asked_category, category) or takes_in(
+            asked_category, kind
+        )  # cheap pre-check
+        return is_candidate and asked in wholes_over(kind, category)
     if is_unknown(kind) and is_unknown(asked):
         return alike(kind, asked)
     return kind in serving_as(asked)
@@ -297,8 +306,11 @@ def triples(name: str) -> set[str]:
 
     Letter order is ignored because the most common typo swaps two adjacent letters.
     """
-    spaced = f" {name} "
-    return {"".join(sorted(spaced[at : at + _TOLD_BY])) for at in range(len(spaced) - _TOLD_BY + 1)}
+    padded = f" {name} "
+    return {
+        "".join(sorted(padded[start : start + _TRIGRAM_LENGTH]))
+        for start in range(len(padded) - _TRIGRAM_LENGTH + 1)
+    }
 
 
 def alike(one: str, other: str) -> bool:
@@ -319,5 +331,5 @@ def is_spelt_alike(one: str, other: str) -> bool:
     if is_way(one) or is_way(other):
         return is_way(one) and is_way(other) and is_taken_along(one, other)
     size = max(len(one), len(other)) - len(UNKNOWN)
-    most = (1 - SAME) * size
-    return abs(len(one) - len(other)) <= most and edits(one, other) <= most
+    max_edits = (1 - SAME) * size
+    return abs(len(one) - len(other)) <= max_edits and edits(one, other) <= max_edits

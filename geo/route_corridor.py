@@ -59,10 +59,10 @@ suggestion in twelve is wrong.
 """
 _SAMPLE_LEVELS: Final = 2
 """Number of H3 resolutions by which a cell is subdivided for sampling, which gives 49 points."""
-_LOOK_RESOLUTION: Final = 7
+_SCAN_RESOLUTION: Final = 7
 """H3 resolution at which the surroundings of a route are scanned. Cells are about 2.4 km wide."""
 _HOUR_MS: Final = 3_600_000
-_NEVER: Final = np.inf
+_UNREACHABLE: Final = np.inf
 
 Floats = NDArray[np.float64]
 Fix = tuple[float, float, int]
@@ -115,13 +115,15 @@ def recorded(fixes: Iterable[Fix]) -> Way:
     Raises:
         ValueError: `fixes` is empty.
     """
-    kept = sorted(fixes, key=lambda fix: fix[2])
-    if not kept:
+    sorted_fixes = sorted(fixes, key=lambda fix: fix[2])
+    if not sorted_fixes:
         raise ValueError("a way without a point")
-    at = _on_sphere(np.array([(latitude, longitude) for latitude, longitude, _ in kept]))
-    at_ms = np.array([at_ms for *_, at_ms in kept], np.int64)
-    steps = np.concatenate(([0.0], _arc_m(at[1:], at[:-1])))
-    return _resampled(at, at_ms, np.cumsum(steps))
+    points = _on_sphere(
+        np.array([(latitude, longitude) for latitude, longitude, _ in sorted_fixes])
+    )
+    at_ms = np.array([at_ms for *_, at_ms in sorted_fixes], np.int64)
+    steps = np.concatenate(([0.0], _arc_m(points[1:], points[:-1])))
+    return _resampled(points, at_ms, np.cumsum(steps))
 
 
 def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: float) -> Way:
@@ -129,11 +131,11 @@ def planned(places: Sequence[tuple[float, float]], depart_ms: int, speed_km_h: f
 
     Road distances are estimated as `CIRCUITY` times the straight-line distances.
     """
-    at = _on_sphere(np.array(places))
-    legs = np.concatenate(([0.0], _arc_m(at[1:], at[:-1]))) * CIRCUITY
+    points = _on_sphere(np.array(places))
+    legs = np.concatenate(([0.0], _arc_m(points[1:], points[:-1]))) * CIRCUITY
     way_m = np.cumsum(legs)
     at_ms = depart_ms + np.round(way_m / _metres_per_ms(speed_km_h)).astype(np.int64)
-    return _resampled(at, at_ms, way_m)
+    return _resampled(points, at_ms, way_m)
 
 
 def ahead(
@@ -146,29 +148,29 @@ def ahead(
     reach_m = speed_km_h / 3.6 * for_s / CIRCUITY
     latitude, longitude = np.radians(place)
     angle, heading = reach_m / EARTH_RADIUS_M, np.radians(heading_deg)
-    there = np.arcsin(
+    end_latitude = np.arcsin(
         np.sin(latitude) * np.cos(angle) + np.cos(latitude) * np.sin(angle) * np.cos(heading)
     )
-    across = longitude + np.arctan2(
+    end_longitude = longitude + np.arctan2(
         np.sin(heading) * np.sin(angle) * np.cos(latitude),
-        np.cos(angle) - np.sin(latitude) * np.sin(there),
+        np.cos(angle) - np.sin(latitude) * np.sin(end_latitude),
     )
-    end = (float(np.degrees(there)), float((np.degrees(across) + 540) % 360 - 180))
+    end = (float(np.degrees(end_latitude)), float((np.degrees(end_longitude) + 540) % 360 - 180))
     return planned([place, end], from_ms, speed_km_h)
 
 
 def stretches(way: Way, resolution: int) -> list[Stretch]:
     """Return the cells of `resolution` that a route passes through, in order and with times."""
-    found: list[Stretch] = []
-    for at, at_ms in zip(way.at, way.at_ms.tolist(), strict=True):
-        latitude = float(np.degrees(np.arcsin(np.clip(at[2], -1, 1))))
-        longitude = float(np.degrees(np.arctan2(at[1], at[0])))
+    result: list[Stretch] = []
+    for point, at_ms in zip(way.at, way.at_ms.tolist(), strict=True):
+        latitude = float(np.degrees(np.arcsin(np.clip(point[2], -1, 1))))
+        longitude = float(np.degrees(np.arctan2(point[1], point[0])))
         cell = cell_at(latitude, longitude, resolution)
-        if found and found[-1].cell == cell:
-            found[-1] = msgspec.structs.replace(found[-1], until_ms=at_ms)
+        if result and result[-1].cell == cell:
+            result[-1] = msgspec.structs.replace(result[-1], until_ms=at_ms)
         else:
-            found.append(Stretch(cell, at_ms, at_ms))
-    return found
+            result.append(Stretch(cell, at_ms, at_ms))
+    return result
 
 
 def topics_along(way: Way, aside_m: int) -> frozenset[int]:
@@ -177,10 +179,10 @@ def topics_along(way: Way, aside_m: int) -> frozenset[int]:
     The result may include a few extra cells. H3 cells stick out over the edge of their parent, so a
     listing's topic is not always the topic cell that contains its position.
     """
-    around_m = aside_m + round(reach_of_cell_m(_LOOK_RESOLUTION))
+    around_m = aside_m + round(reach_of_cell_m(_SCAN_RESOLUTION))
     return frozenset(
         topic_cell(near)
-        for cell in {stretch.cell for stretch in stretches(way, _LOOK_RESOLUTION)}
+        for cell in {stretch.cell for stretch in stretches(way, _SCAN_RESOLUTION)}
         for near in cover(cell, around_m) or (cell,)
     )
 
@@ -202,21 +204,21 @@ def meeting(
         limit_s: the longest acceptable detour, in seconds.
         speed_km_h: the travel speed during the detour.
     """
-    points = _points_of(cell)
+    points = _sample_points(cell)
     # Most listings are far from the route, so reject them with a cheap distance bound first.
     nearest_m = _arc_m(way.at, points[:1]).min() - _arc_m(points, points[:1]).max()
     if nearest_m > farthest_m(limit_s, speed_km_h) + 1:
         return None
-    extra_m, left_at = detours_m(way, points, window, speed_km_h)
+    extra_m, exit_indices = detours_m(way, points, window, speed_km_h)
     cost_s = extra_m / (speed_km_h / 3.6)
-    near = np.flatnonzero(cost_s <= limit_s)
-    if not len(near):
+    reachable = np.flatnonzero(cost_s <= limit_s)
+    if not len(reachable):
         return None
-    middle = near[np.argsort(cost_s[near], kind="stable")[len(near) // 2]]
+    median = reachable[np.argsort(cost_s[reachable], kind="stable")[len(reachable) // 2]]
     return Meeting(
-        likelihood=len(near) / len(cost_s),
-        detour_s=round(float(cost_s[middle])),
-        passing_ms=int(way.at_ms[left_at[middle]]),
+        likelihood=len(reachable) / len(cost_s),
+        detour_s=round(float(cost_s[median])),
+        passing_ms=int(way.at_ms[exit_indices[median]]),
     )
 
 
@@ -228,10 +230,12 @@ def meeting_at(
     Unlike `meeting`, this applies no detour limit, and the likelihood is always 1. Returns None if
     the place cannot be reached within `window`.
     """
-    extra_m, left_at = detours_m(way, place_on_sphere(*place), window, speed_km_h)
+    extra_m, exit_indices = detours_m(way, place_on_sphere(*place), window, speed_km_h)
     if not np.isfinite(extra_m[0]):
         return None
-    return Meeting(1.0, round(float(extra_m[0]) / (speed_km_h / 3.6)), int(way.at_ms[left_at[0]]))
+    return Meeting(
+        1.0, round(float(extra_m[0]) / (speed_km_h / 3.6)), int(way.at_ms[exit_indices[0]])
+    )
 
 
 def detours_m(
@@ -250,22 +254,26 @@ def detours_m(
         turn off. The distance is infinite if no detour arrives within `window`.
     """
     away_m = _arc_m(way.at[:, None, :], points[None, :, :])
-    leaving = away_m * CIRCUITY
+    outbound_m = away_m * CIRCUITY
     if window is not None:
-        arrives_ms = way.at_ms[:, None] + leaving / _metres_per_ms(speed_km_h)
+        arrives_ms = way.at_ms[:, None] + outbound_m / _metres_per_ms(speed_km_h)
         in_time = (arrives_ms >= window.from_ms) & (arrives_ms <= window.until_ms)
-        leaving = np.where(in_time, leaving, _NEVER)
-    best = leaving + away_m * CIRCUITY
+        outbound_m = np.where(in_time, outbound_m, _UNREACHABLE)
+    shortest_m = outbound_m + away_m * CIRCUITY
     for ahead_by in range(1, min(REJOIN_MAX_M // (STEP_M // 2), len(way))):
-        left_out = (way.way_m[ahead_by:] - way.way_m[:-ahead_by])[:, None]
-        if left_out.min() > REJOIN_MAX_M:
+        skipped_m = (way.way_m[ahead_by:] - way.way_m[:-ahead_by])[:, None]
+        if skipped_m.min() > REJOIN_MAX_M:
             break
-        straight = away_m[:-ahead_by] + away_m[ahead_by:]
-        extra = leaving[:-ahead_by] + away_m[ahead_by:] * CIRCUITY - left_out
-        fits = (left_out <= straight) & (left_out <= REJOIN_MAX_M)
-        np.minimum(best[:-ahead_by], np.where(fits, extra, _NEVER), out=best[:-ahead_by])
-    left_at = np.argmin(best, axis=0)
-    return best[left_at, np.arange(len(points))], left_at
+        straight_m = away_m[:-ahead_by] + away_m[ahead_by:]
+        detour_m = outbound_m[:-ahead_by] + away_m[ahead_by:] * CIRCUITY - skipped_m
+        is_allowed = (skipped_m <= straight_m) & (skipped_m <= REJOIN_MAX_M)
+        np.minimum(
+            shortest_m[:-ahead_by],
+            np.where(is_allowed, detour_m, _UNREACHABLE),
+            out=shortest_m[:-ahead_by],
+        )
+    exit_indices = np.argmin(shortest_m, axis=0)
+    return shortest_m[exit_indices, np.arange(len(points))], exit_indices
 
 
 def wishes(way: Way) -> list[Stretch]:
@@ -274,17 +282,17 @@ def wishes(way: Way) -> list[Stretch]:
     There is one stretch per topic cell, in travel order, up to `WISH_CELLS_MAX`. Times are widened
     to whole hours so that they do not reveal the exact schedule.
     """
-    seen: dict[int, Stretch] = {}
+    by_cell: dict[int, Stretch] = {}
     for stretch in stretches(way, TOPIC_RESOLUTION):
-        first = seen.get(stretch.cell, stretch)
-        seen[stretch.cell] = Stretch(stretch.cell, first.from_ms, stretch.until_ms)
+        first = by_cell.get(stretch.cell, stretch)
+        by_cell[stretch.cell] = Stretch(stretch.cell, first.from_ms, stretch.until_ms)
     return [
         Stretch(
-            one.cell,
-            one.from_ms // _HOUR_MS * _HOUR_MS,
-            (one.until_ms // _HOUR_MS + 1) * _HOUR_MS,
+            stretch.cell,
+            stretch.from_ms // _HOUR_MS * _HOUR_MS,
+            (stretch.until_ms // _HOUR_MS + 1) * _HOUR_MS,
         )
-        for one in list(seen.values())[:WISH_CELLS_MAX]
+        for stretch in list(by_cell.values())[:WISH_CELLS_MAX]
     ]
 
 
@@ -294,23 +302,26 @@ def place_on_sphere(latitude: float, longitude: float) -> Floats:
 
 
 @lru_cache(maxsize=4096)
-def _points_of(cell: int) -> Floats:
+def _sample_points(cell: int) -> Floats:
     finer = min(resolution_of(cell) + _SAMPLE_LEVELS, CELL_RESOLUTION_MAX)
-    return _on_sphere(np.array([centre_of(at) for at in h3.cell_to_children(cell, finer)]))
+    return _on_sphere(np.array([centre_of(child) for child in h3.cell_to_children(cell, finer)]))
 
 
 def _on_sphere(degrees: Floats) -> Floats:
     latitude, longitude = np.radians(degrees[:, 0]), np.radians(degrees[:, 1])
-    ring = np.cos(latitude)
-    return np.stack((ring * np.cos(longitude), ring * np.sin(longitude), np.sin(latitude)), axis=1)
+    cos_latitude = np.cos(latitude)
+    return np.stack(
+        (cos_latitude * np.cos(longitude), cos_latitude * np.sin(longitude), np.sin(latitude)),
+        axis=1,
+    )
 
 
-def _arc_m(one: Floats, other: Floats) -> Floats:
+def _arc_m(first: Floats, second: Floats) -> Floats:
     """Return great-circle distances in metres between unit vectors.
 
     This uses the chord length, because a cosine close to 1 loses metres of precision.
     """
-    chord = np.sqrt(((one - other) ** 2).sum(axis=-1))
+    chord = np.sqrt(((first - second) ** 2).sum(axis=-1))
     arc: Floats = 2 * EARTH_RADIUS_M * np.arcsin(np.minimum(chord / 2, 1.0))
     return arc
 
@@ -319,16 +330,16 @@ def _metres_per_ms(speed_km_h: float) -> float:
     return speed_km_h / 3600
 
 
-def _resampled(at: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> Way:
+def _resampled(route_points: Floats, at_ms: NDArray[np.int64], way_m: Floats) -> Way:
     """Resample a route to points about `STEP_M` apart, or `WAY_POINTS_MAX` points if fewer."""
-    whole_m = float(way_m[-1])
-    count = min(int(whole_m // STEP_M) + 2, WAY_POINTS_MAX)
-    wanted = np.linspace(0.0, whole_m, count)
-    axes = [np.interp(wanted, way_m, at[:, axis]) for axis in range(3)]
+    total_m = float(way_m[-1])
+    count = min(int(total_m // STEP_M) + 2, WAY_POINTS_MAX)
+    sample_m = np.linspace(0.0, total_m, count)
+    axes = [np.interp(sample_m, way_m, route_points[:, axis]) for axis in range(3)]
     points = np.stack(axes, axis=1)
     points /= np.linalg.norm(points, axis=1, keepdims=True)
-    when = np.round(np.interp(wanted, way_m, at_ms)).astype(np.int64)
-    return Way(points, when, wanted)
+    sample_ms = np.round(np.interp(sample_m, way_m, at_ms)).astype(np.int64)
+    return Way(points, sample_ms, sample_m)
 
 
 # Commutes: recurring routes learnt from the user's own tracks.
@@ -375,45 +386,47 @@ def learn(trips: Sequence[Sequence[Fix]], local: Local) -> list[Commute]:
         trips: the GPS fixes of each trip, in chronological order.
         local: converts a timestamp to the local weekday and minute of the day.
     """
-    habits: list[list[Sequence[Fix]]] = []
+    clusters: list[list[Sequence[Fix]]] = []
     for trip in sorted((trip for trip in trips if trip), key=lambda trip: trip[0][2]):
-        for habit in habits:
-            if _alike(habit[0], trip, local):
-                habit.append(trip)
+        for cluster in clusters:
+            if _are_similar_trips(cluster[0], trip, local):
+                cluster.append(trip)
                 break
         else:
-            habits.append([trip])
-    found = [_commute(habit, local) for habit in habits if len(habit) >= TRIPS_MIN]
-    return sorted(found, key=lambda commute: (-commute.trips, commute.minute, commute.track[0]))
+            clusters.append([trip])
+    commutes = [_make_commute(cluster, local) for cluster in clusters if len(cluster) >= TRIPS_MIN]
+    return sorted(commutes, key=lambda commute: (-commute.trips, commute.minute, commute.track[0]))
 
 
 def is_same_way(one: Commute, other: Commute, local: Local) -> bool:
     """Return whether two commutes have nearly the same endpoints and departure time."""
-    return _alike(one.track, other.track, local)
+    return _are_similar_trips(one.track, other.track, local)
 
 
-def _alike(one: Sequence[Fix], other: Sequence[Fix], local: Local) -> bool:
-    apart_min = abs(local(one[0][2])[1] - local(other[0][2])[1])
+def _are_similar_trips(first: Sequence[Fix], second: Sequence[Fix], local: Local) -> bool:
+    apart_min = abs(local(first[0][2])[1] - local(second[0][2])[1])
     return (
         min(apart_min, _DAY_MIN - apart_min) <= ABOUT_MIN
-        and _apart_m(one[0], other[0]) <= NEAR_M
-        and _apart_m(one[-1], other[-1]) <= NEAR_M
+        and _apart_m(first[0], second[0]) <= NEAR_M
+        and _apart_m(first[-1], second[-1]) <= NEAR_M
     )
 
 
-def _apart_m(one: Fix, other: Fix) -> float:
-    metres: float = h3.great_circle_distance(one[:2], other[:2], "m")
+def _apart_m(first: Fix, second: Fix) -> float:
+    metres: float = h3.great_circle_distance(first[:2], second[:2], "m")
     return metres
 
 
-def _commute(habit: Sequence[Sequence[Fix]], local: Local) -> Commute:
-    first_min = local(habit[0][0][2])[1]
+def _make_commute(cluster: Sequence[Sequence[Fix]], local: Local) -> Commute:
+    first_min = local(cluster[0][0][2])[1]
 
-    def late_min(trip: Sequence[Fix]) -> int:
+    def offset_min(trip: Sequence[Fix]) -> int:
         """Return a trip's departure in signed minutes after the first trip's, modulo a day."""
-        ahead = (local(trip[0][2])[1] - first_min) % _DAY_MIN
-        return ahead - _DAY_MIN if ahead > _DAY_MIN // 2 else ahead
+        minutes = (local(trip[0][2])[1] - first_min) % _DAY_MIN
+        return minutes - _DAY_MIN if minutes > _DAY_MIN // 2 else minutes
 
-    middle = sorted(habit, key=lambda trip: (late_min(trip), trip[0][2]))[len(habit) // 2]
-    days = sorted({local(trip[0][2])[0] for trip in habit})
-    return Commute(tuple(days), local(middle[0][2])[1], len(habit), tuple(middle))
+    median_trip = sorted(cluster, key=lambda trip: (offset_min(trip), trip[0][2]))[
+        len(cluster) // 2
+    ]
+    days = sorted({local(trip[0][2])[0] for trip in cluster})
+    return Commute(tuple(days), local(median_trip[0][2])[1], len(cluster), tuple(median_trip))

@@ -135,26 +135,26 @@ def _told(part: ScorePart, features: Features) -> tuple[int, str]:
     match part:
         case ScorePart.SURPLUS:
             surplus = features.limit_minor - features.total_minor
-            return surplus, _told_surplus(features)
+            return surplus, _describe_surplus(features)
         case ScorePart.DISTANCE:
-            return features.distance_m, _told_distance(features.distance_m)
+            return features.distance_m, _describe_distance(features.distance_m)
         case ScorePart.EXPIRY:
             left_s = features.left_s
             if left_s is None:
                 return 0, _("does not spoil")
-            return left_s, _("best before {span} from now", span=_span(left_s))
+            return left_s, _("best before {span} from now", span=_format_duration(left_s))
         case ScorePart.TRUST:
             trust = features.trust
             if trust == 0:
                 return 0, _("nobody you trust has traded with them")
             return trust, _("trusted {percent} %", percent=trust * 100 // TRUST_SCALE)
         case ScorePart.FRESHNESS:
-            return features.age_s, _("listed {span} ago", span=_span(features.age_s))
+            return features.age_s, _("listed {span} ago", span=_format_duration(features.age_s))
         case _:
             assert_never(part)
 
 
-def _told_surplus(features: Features) -> str:
+def _describe_surplus(features: Features) -> str:
     if features.total_minor == 0:
         return _("free of charge")
     if features.limit_minor >= ANY_PRICE_MINOR:
@@ -163,7 +163,7 @@ def _told_surplus(features: Features) -> str:
     return _("{percent} % below the limit" if percent else "just within the limit", percent=percent)
 
 
-def _told_distance(distance_m: int) -> str:
+def _describe_distance(distance_m: int) -> str:
     if distance_m == 0:
         return _("in the same cell")
     if distance_m < 1000:
@@ -171,7 +171,7 @@ def _told_distance(distance_m: int) -> str:
     return _("{distance} away", distance=f"{distance_m // 1000}.{distance_m % 1000 // 100} km")
 
 
-def _span(seconds: int) -> str:
+def _format_duration(seconds: int) -> str:
     if seconds >= _DAY_S:
         return gettext_plural(seconds // _DAY_S, "{number} day", "{number} days")
     if seconds >= 3600:

@@ -49,20 +49,20 @@ _CODE: Final = re.compile(
     r"(?:(?P<land>[A-Z]{1,2})(?: ?- ?| (?=\d{4})))?"
     r"(?P<code>(?=.*\d)[A-Z]{0,3}\d[A-Z\d]*(?:[ -][A-Z\d]{2,5})?)"
 )
-_WRITTEN: Final = (
+_TYPED_CODE: Final = (
     r"(?P<code>(?:[A-Za-z]{1,2}-)?[A-Za-z]{0,2}\d[\dA-Za-z]*(?: (?:[A-Z]{2}|\d[A-Za-z\d]*))?)"
 )
 _REST: Final = r"(?P<rest>[^\W\d]{3}[^\d]*)"
-_CODE_FIRST: Final = re.compile(rf"{_WRITTEN}[\s,]+{_REST}")
-_CODE_LAST: Final = re.compile(rf"{_REST}[\s,]+{_WRITTEN}")
+_CODE_FIRST: Final = re.compile(rf"{_TYPED_CODE}[\s,]+{_REST}")
+_CODE_LAST: Final = re.compile(rf"{_REST}[\s,]+{_TYPED_CODE}")
 _LETTERS: Final = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
-_CAR_SIGNS: Final = {
+_VEHICLE_CODES: Final = {
     "A": "AT", "B": "BE", "D": "DE", "E": "ES", "F": "FR", "H": "HU", "I": "IT", "L": "LU",
     "N": "NO", "P": "PT", "S": "SE", "V": "VA",
 }  # fmt: skip
 """Maps one-letter vehicle registration codes, used as postcode prefixes, to ISO country codes."""
 _BRITISH: Final = re.compile(r"[A-Z]{1,2}\d[A-Z\d]?\d[A-Z]{2}")
-_FORMS: Final = (
+_UNIQUE_FORMATS: Final = (
     (re.compile(r"\d{4}[A-Z]{2}"), "NL"),
     (_BRITISH, "GB"),
     (re.compile(r"[A-Z]\d[A-Z]\d[A-Z]\d"), "CA"),
@@ -77,17 +77,17 @@ def is_postcode(text: str) -> bool:
 
 def code_and_rest(text: str) -> tuple[str, str] | None:
     """Split text such as "04229 Leipzig" into a postcode and a town or country, or return None."""
-    for form in (_CODE_FIRST, _CODE_LAST):
-        if (found := form.fullmatch(text.strip())) and is_postcode(found["code"]):
-            return found["code"], found["rest"].strip(" ,")
+    for pattern in (_CODE_FIRST, _CODE_LAST):
+        if (parsed := pattern.fullmatch(text.strip())) and is_postcode(parsed["code"]):
+            return parsed["code"], parsed["rest"].strip(" ,")
     return None
 
 
 def countries_with(text: str) -> list[str]:
     """Return the codes of all countries whose data has exactly the postcode `text`."""
-    found = _CODE.fullmatch(text.strip().upper())
-    assert found is not None
-    code = _bare(found["code"])
+    parsed = _CODE.fullmatch(text.strip().upper())
+    assert parsed is not None
+    code = _strip_separators(parsed["code"])
     rows = ((country, text_of(f"{country}-codes").decode()) for country in all_countries())
     return [country for country, text in rows if f"\n{code}\t" in text]
 
@@ -98,13 +98,13 @@ def countries_of(text: str, home: Point | None) -> list[str]:
     A country prefix decides first, then a format unique to one country, then the user's location
     `home`. The list is empty if none of these applies.
     """
-    found = _CODE.fullmatch(text.strip().upper())
-    assert found is not None
-    if land := found["land"]:
-        return [_CAR_SIGNS.get(land, land)]
-    code = _bare(found["code"])
-    of_form = [country for form, country in _FORMS if form.fullmatch(code)]
-    return of_form or ([] if home is None else home_countries(home))
+    parsed = _CODE.fullmatch(text.strip().upper())
+    assert parsed is not None
+    if prefix := parsed["land"]:
+        return [_VEHICLE_CODES.get(prefix, prefix)]
+    code = _strip_separators(parsed["code"])
+    by_format = [country for pattern, country in _UNIQUE_FORMATS if pattern.fullmatch(code)]
+    return by_format or ([] if home is None else home_countries(home))
 
 
 def place_of_code(text: str, country: str) -> Place | None:
@@ -113,49 +113,57 @@ def place_of_code(text: str, country: str) -> Place | None:
     A full-length numeric code that is not in the data resolves to the numerically closest one, and
     the result's `note` says so.
     """
-    found = _CODE.fullmatch(text.strip().upper())
-    assert found is not None
+    parsed = _CODE.fullmatch(text.strip().upper())
+    assert parsed is not None
     rows = text_of(f"{country}-codes").decode().splitlines()
     if not rows:
         return None
-    code, known = _bare(found["code"]), _bare(rows[0].partition("\t")[0])
+    code, sample_code = (
+        _strip_separators(parsed["code"]),
+        _strip_separators(rows[0].partition("\t")[0]),
+    )
     digits = code.rstrip(_LETTERS)
-    tries = [code, country + code, digits, found["code"].replace(" ", "-").partition("-")[0]]
+    candidates = [code, country + code, digits, parsed["code"].replace(" ", "-").partition("-")[0]]
     if country == "GB" and _BRITISH.fullmatch(code):
-        tries = [code[:-3]]  # N1 1AA is in district N1, not N11
-    if not known.isdecimal():
+        candidates = [code[:-3]]  # N1 1AA is in district N1, not N11
+    if not sample_code.isdecimal():
         # Some countries' data has only a prefix of each code, such as SW for SW1A 1AA.
-        tries += [code[:size] for size in range(len(code) - 1, 0, -1)]
-    for one in tries:
-        at = _first_from(rows, one)
-        if at < len(rows) and _bare(rows[at].partition("\t")[0]) == one:
-            return _place(rows[at], text, country)
-    if not (known.isdecimal() and digits.isdecimal() and len(digits) <= len(known)):
+        candidates += [code[:size] for size in range(len(code) - 1, 0, -1)]
+    for candidate in candidates:
+        index = _bisect_code(rows, candidate)
+        if index < len(rows) and _strip_separators(rows[index].partition("\t")[0]) == candidate:
+            return _postcode_place(rows[index], text, country)
+    if not (sample_code.isdecimal() and digits.isdecimal() and len(digits) <= len(sample_code)):
         return None
-    at = _first_from(rows, digits)
-    if at < len(rows) and len(digits) < len(known):
-        is_begun = len(digits) > 2 and _bare(rows[at]).startswith(digits)
-        return _place(rows[at], text, country) if is_begun else None
-    beside = rows[max(0, at - 1) : at + 1]
-    row = min(beside, key=lambda one: abs(int(_bare(one.partition("\t")[0])) - int(digits)))
+    index = _bisect_code(rows, digits)
+    if index < len(rows) and len(digits) < len(sample_code):
+        is_prefix = len(digits) > 2 and _strip_separators(rows[index]).startswith(digits)
+        return _postcode_place(rows[index], text, country) if is_prefix else None
+    neighbours = rows[max(0, index - 1) : index + 1]
+    row = min(
+        neighbours,
+        key=lambda neighbour: abs(
+            int(_strip_separators(neighbour.partition("\t")[0])) - int(digits)
+        ),
+    )
     nearest = row.partition("\t")[0]
     note = _("{code} is not in the list; {nearest} is the nearest.", code=digits, nearest=nearest)
-    return _place(row, text, country, note)
+    return _postcode_place(row, text, country, note)
 
 
-def _bare(code: str) -> str:
+def _strip_separators(code: str) -> str:
     return code.replace(" ", "").replace("-", "")
 
 
-def _first_from(rows: list[str], code: str) -> int:
-    return bisect_left(rows, code, key=lambda row: _bare(row.partition("\t")[0]))
+def _bisect_code(rows: list[str], code: str) -> int:
+    return bisect_left(rows, code, key=lambda row: _strip_separators(row.partition("\t")[0]))
 
 
-def _place(row: str, text: str, country: str, note: str = "") -> Place:
+def _postcode_place(row: str, text: str, country: str, note: str = "") -> Place:
     _, latitude, longitude = row.split("\t")
-    at = float(latitude), float(longitude)
-    town, code = nearest_place(at), text.strip().upper()
-    return Place(f"{code}, {town.name}" if town else code, *at, 0, country, note)
+    point = float(latitude), float(longitude)
+    town, code = nearest_place(point), text.strip().upper()
+    return Place(f"{code}, {town.name}" if town else code, *point, 0, country, note)
 
 
 # Country names, for parsing and display. A line of `countries.txt` has a country code, the English
@@ -164,39 +172,39 @@ def _place(row: str, text: str, country: str, note: str = "") -> Place:
 
 
 @lru_cache(maxsize=1)
-def _names() -> dict[str, list[str]]:
-    found: dict[str, list[str]] = {}
+def _country_names() -> dict[str, list[str]]:
+    names: dict[str, list[str]] = {}
     text = files("passby.geo.places").joinpath("countries.txt").read_text("utf-8")
     for line in text.splitlines():
-        found.setdefault(line[:2], []).extend(line[3:].split(";"))
-    return found
+        names.setdefault(line[:2], []).extend(line[3:].split(";"))
+    return names
 
 
 @lru_cache(maxsize=1)
-def _codes() -> dict[str, str]:
-    return {fold(name): code for code, names in _names().items() for name in names}
+def _country_codes() -> dict[str, str]:
+    return {fold(name): code for code, names in _country_names().items() for name in names}
 
 
 def country_called(text: str) -> str:
     """Return the two-letter code of the country named `text`, or "" if there is none."""
-    return _codes().get(fold(text), "")
+    return _country_codes().get(fold(text), "")
 
 
 def country_name(code: str) -> str:
     """Return a country's name in German if that is the current language, or else in English."""
-    names = _names().get(code, [code])
+    names = _country_names().get(code, [code])
     return names[min(len(names) - 1, current_language().startswith("de"))]
 
 
 LIKELIER: Final = 5
 """Factor by which a place must be likelier than its rivals to be chosen without asking the user."""
-_ONE_PLACE_KM: Final = 4
+_SAME_PLACE_KM: Final = 4
 """Distance within which two results count as one place, such as a town and its centre."""
-_PEOPLE_AT_LEAST: Final = 1_000
+_POPULATION_OFFSET: Final = 1_000
 """Population added to every place for ranking, because the smallest places have no figure."""
-_NEAR_KM: Final = 5
+_DISTANCE_OFFSET_KM: Final = 5
 """Kilometres added to every distance for ranking, so that very short distances rank alike."""
-_SURE_WEIGHT: Final = 1.0
+_CONFIDENT_WEIGHT: Final = 1.0
 """Ranking weight above which a domestic place is accepted without searching other countries.
 
 This is the weight of a town of 160,000 people at a distance of 400 km.
@@ -208,17 +216,17 @@ _SHORT_WEIGHT: Final = 0.01
 Almost any short word, such as "car", names a distant town in some language. A capital exceeds this
 weight.
 """
-_KNOWN_FROM_PEOPLE: Final = 50_000
+_REFERENCE_POPULATION_MIN: Final = 50_000
 """Minimum population of a reference town in a disambiguation such as "Neustadt near Kassel"."""
-_SLIPS_FROM_LETTERS: Final = 5
+_ONE_TYPO_LENGTH_MIN: Final = 5
 """Minimum name length for typo correction. In shorter names, one letter makes a different name."""
-_TWO_SLIPS_FROM_LETTERS: Final = 8
-_ALIKE_MAX: Final = 64
+_TWO_TYPOS_LENGTH_MIN: Final = 8
+_FUZZY_CANDIDATES_MAX: Final = 64
 """Maximum number of fuzzy search candidates that are compared by edit distance."""
-_BESIDE: Final = re.compile(
+_QUALIFIER_SEPARATOR: Final = re.compile(
     r"\s+(?:near|by|bei|nahe|bij|près de|cerca de|vicino a|in)\s+|\s*,\s*", re.IGNORECASE
 )
-_SURNAME: Final = re.compile(
+_NAME_SUFFIX: Final = re.compile(
     r"(?:a|am|an|aan|auf|bei|b|by|bij|d|de|del|della|den|der|di|do|en|i|im|in|la|le|les|lez|near|"
     r"nad|o|ob|on|op|sous|sul|sur|the|under|upon|v d|vor) .+"
 )
@@ -227,7 +235,7 @@ _SAINTS: Final = ("sankt ", "saint ", "sint ")
 _CODE_NEAR_KM: Final = 60
 """Maximum distance between a postcode and the town typed with it. Beyond it, one of them is wrong.
 """
-_TOWN_FROM_PEOPLE: Final = 5_000
+_TOWN_POPULATION_MIN: Final = 5_000
 """Minimum population of a place that is matched despite two typos or unrecognised extra words."""
 _WORDS_MAX: Final = 8
 """Maximum number of words of an address to consider, because every run of them is looked up."""
@@ -237,7 +245,7 @@ class NoSuchPlaceError(UsageError):
     """Raised when the text matches no known place."""
 
 
-class _Around(NamedTuple):
+class _Origin(NamedTuple):
     """The reference point from which place names are ranked.
 
     Attributes:
@@ -250,10 +258,10 @@ class _Around(NamedTuple):
 
     def weight(self, place: Place) -> float:
         """Return a place's ranking weight by a gravity model: population over distance**pull."""
-        people = place.people + _PEOPLE_AT_LEAST
+        people = place.people + _POPULATION_OFFSET
         if self.at is None:
             return people
-        return people / (apart_km(place.at, self.at) + _NEAR_KM) ** self.pull
+        return people / (apart_km(place.at, self.at) + _DISTANCE_OFFSET_KM) ** self.pull
 
     def likeliest(self, places: Iterable[Place]) -> list[Place]:
         """Return `places` without duplicates, most likely first."""
@@ -276,28 +284,28 @@ def find_place(text: str, home: Point | None) -> Place:
         UsageError: several places are about equally likely (the hint names two), or the postcode
             exists in several countries.
     """
-    found, around = _search(text, home)
-    if not found and is_postcode(text):
-        found = _of_code_anywhere(text)
-        if len(found) > 1:
+    places, around = _search(text, home)
+    if not places and is_postcode(text):
+        places = _find_postcode_anywhere(text)
+        if len(places) > 1:
             raise UsageError(
                 _("In which country is {code}?", code=text.strip()),
                 _("Write the country or the town beside it, as in 10999 Berlin."),
             )
-    if not found:
+    if not places:
         raise NoSuchPlaceError(
             _("{name} is no place that passby knows.", name=repr(text.strip())),
             _("Write a larger town near it, a postcode, or degrees, as in 52.375,4.884."),
         )
-    first = found[0]
-    for other in found[1:]:
+    first = places[0]
+    for other in places[1:]:
         if around.weight(other) * LIKELIER <= around.weight(first):
             break
-        if apart_km(first.at, other.at) > _ONE_PLACE_KM:
-            one, two = (_told_apart(place, found) for place in (first, other))
+        if apart_km(first.at, other.at) > _SAME_PLACE_KM:
+            first_label, other_label = (_disambiguate(place, places) for place in (first, other))
             raise UsageError(
                 _("Which {name}?", name=text.strip()),
-                _('Write "{one}" or "{other}".', one=one, other=two),
+                _('Write "{one}" or "{other}".', one=first_label, other=other_label),
             )
     return first
 
@@ -310,37 +318,41 @@ def search_places(text: str, home: Point | None, most: int = PLACES_FOUND_MAX) -
         home: the user's latitude and longitude in degrees, or None if unknown.
         most: the maximum number of results.
     """
-    found = _search(text, home)[0]
-    if not found and is_postcode(text):
-        found = _of_code_anywhere(text)
-    return found[:most]
+    places = _search(text, home)[0]
+    if not places and is_postcode(text):
+        places = _find_postcode_anywhere(text)
+    return places[:most]
 
 
-def _search(text: str, home: Point | None) -> tuple[list[Place], _Around]:
-    text, around = " ".join(text.split())[:PLACE_NAME_MAX], _Around(home)
+def _search(text: str, home: Point | None) -> tuple[list[Place], _Origin]:
+    text, around = " ".join(text.split())[:PLACE_NAME_MAX], _Origin(home)
     if len(fold(text)) < 2:
         return [], around
     if parts := code_and_rest(text):
-        if found := _of_code_beside(*parts, around):
+        if found := _find_qualified_postcode(*parts, around):
             return found, around
     elif is_postcode(text):
         places = (place_of_code(text, country) for country in countries_of(text, around.at))
         return around.likeliest(place for place in places if place), around
-    if found := _named(text, around):
+    if found := _find_by_name(text, around):
         return found, around
-    for split in reversed(list(_BESIDE.finditer(text))):
-        name, beside = text[: split.start()], text[split.end() :]
-        if country := _country(beside):
-            if found := around.likeliest(_in_tables(name, [table(country)])):
+    for split in reversed(list(_QUALIFIER_SEPARATOR.finditer(text))):
+        name, qualifier = text[: split.start()], text[split.end() :]
+        if country := _country(qualifier):
+            if found := around.likeliest(_find_in_tables(name, [table(country)])):
                 return found, around
-        elif fold(name) and (centres := _search(beside, home)[0]):
-            near = _Around(centres[0].at, pull=5)
-            if found := _named(name, near):
+        elif fold(name) and (centres := _search(qualifier, home)[0]):
+            near = _Origin(centres[0].at, pull=5)
+            if found := _find_by_name(name, near):
                 return found, near
     # If the user's location is known, a typo is more likely than a village abroad.
-    ways = [_spelt_alike, _villages] if home else [_villages, _spelt_alike]
-    ways.append(_with_unknown)
-    return next((found for way in ways if (found := way(text, around))), []), around
+    fallbacks = (
+        [_find_misspelt, _find_in_all_countries]
+        if home
+        else [_find_in_all_countries, _find_misspelt]
+    )
+    fallbacks.append(_find_by_some_words)
+    return next((found for fallback in fallbacks if (found := fallback(text, around))), []), around
 
 
 def _country(text: str) -> str:
@@ -348,13 +360,13 @@ def _country(text: str) -> str:
     return text if re.fullmatch("[A-Z]{2}", text) else country_called(text)
 
 
-def _of_code_anywhere(code: str) -> list[Place]:
+def _find_postcode_anywhere(code: str) -> list[Place]:
     """Return the places with exactly this postcode in any country."""
     places = (place_of_code(code, country) for country in countries_with(code))
     return [place for place in places if place]
 
 
-def _of_code_beside(code: str, beside: str, around: _Around) -> list[Place]:
+def _find_qualified_postcode(code: str, beside: str, origin: _Origin) -> list[Place]:
     """Resolve a postcode that is qualified by the town or country `beside`.
 
     Falls back to the matching towns if the postcode is not near any of them.
@@ -362,7 +374,7 @@ def _of_code_beside(code: str, beside: str, around: _Around) -> list[Place]:
     if country := country_called(beside):
         place = place_of_code(code, country)
         return [place] if place else []
-    towns = _named(beside, around)[:PLACES_FOUND_MAX]
+    towns = _find_by_name(beside, origin)[:PLACES_FOUND_MAX]
     for town in towns:
         place = place_of_code(code, town.country)
         if place and apart_km(place.at, town.at) < _CODE_NEAR_KM:
@@ -370,80 +382,88 @@ def _of_code_beside(code: str, beside: str, around: _Around) -> list[Place]:
     return towns
 
 
-def _with_unknown(text: str, around: _Around) -> list[Place]:
+def _find_by_some_words(text: str, around: _Origin) -> list[Place]:
     """Find a town in partly unknown text such as "Leipzig Plagwitz", noting the ignored words."""
     words = re.split(r"[\s,/-]+", text)[:_WORDS_MAX]
     for size in range(len(words) - 1, 0, -1):
-        found = []
+        places = []
         for start in range(len(words) - size + 1):
             name = " ".join(words[start : start + size])
             if len(fold(name)) <= _SHORT_LETTERS or not name[0].isupper():
                 continue
             rest = " ".join((*words[:start], *words[start + size :]))
             if country := _country(rest):
-                return around.likeliest(_in_tables(name, [table(country)]))
+                return around.likeliest(_find_in_tables(name, [table(country)]))
             note = _("{place} is taken; {rest} is not known.", place=name, rest=rest)
-            towns = (town for town in _named(name, around) if town.people >= _TOWN_FROM_PEOPLE)
-            found += [town._replace(note=note) for town in towns]
-        if found:
-            return around.likeliest(found)
+            towns = (
+                town for town in _find_by_name(name, around) if town.people >= _TOWN_POPULATION_MIN
+            )
+            places += [town._replace(note=note) for town in towns]
+        if places:
+            return around.likeliest(places)
     return []
 
 
 # --- Lookup by name ----------------------------------------------------------------------
 
 
-def _named(text: str, around: _Around) -> list[Place]:
+def _find_by_name(text: str, around: _Origin) -> list[Place]:
     """Return the places named `text`, searching abroad only if no domestic match is strong."""
-    near = around.tables()
-    found = _in_tables(text, near)
-    if not any(around.weight(place) > _SURE_WEIGHT for place in found):
-        found += _in_tables(text, [table(WORLD)])
+    home_tables = around.tables()
+    places = _find_in_tables(text, home_tables)
+    if not any(around.weight(place) > _CONFIDENT_WEIGHT for place in places):
+        places += _find_in_tables(text, [table(WORLD)])
         if len(fold(text)) <= _SHORT_LETTERS:
-            found = [place for place in found if around.weight(place) > _SHORT_WEIGHT]
-    if not found:
+            places = [place for place in places if around.weight(place) > _SHORT_WEIGHT]
+    if not places:
         # "Zuidoost" for Amsterdam-Zuidoost: only people nearby use such a partial name.
-        parts = _in_tables(text, near, within=True)
-        found = [place for place in parts if around.weight(place) > _SURE_WEIGHT]
-    return around.likeliest(found)
+        partial_matches = _find_in_tables(text, home_tables, within=True)
+        places = [place for place in partial_matches if around.weight(place) > _CONFIDENT_WEIGHT]
+    return around.likeliest(places)
 
 
-def _villages(text: str, around: _Around) -> list[Place]:
+def _find_in_all_countries(text: str, around: _Origin) -> list[Place]:
     """Return the places of any size named `text`, searching the tables of all countries."""
-    spelt = _spellings(text)
-    tables = (one for one in map(PlaceTable, all_countries()) if any(map(one.lines_with, spelt)))
-    return around.likeliest(_in_tables(text, list(tables)))
+    spellings = _spellings(text)
+    tables = (
+        country_table
+        for country_table in map(PlaceTable, all_countries())
+        if any(map(country_table.lines_with, spellings))
+    )
+    return around.likeliest(_find_in_tables(text, list(tables)))
 
 
-def _in_tables(text: str, tables: Sequence[PlaceTable], *, within: bool = False) -> list[Place]:
+def _find_in_tables(
+    text: str, tables: Sequence[PlaceTable], *, within: bool = False
+) -> list[Place]:
     """Return the places in `tables` that are named `text`.
 
     With `within`, only primary names are searched, and `text` may be just part of a name.
     """
     for words in _spellings(text):
-        found = []
-        for one in tables:
-            for number in one.lines_with(words):
-                names = one.names(number)[: 1 if within else None]
-                called = next((name for name in names if _is_called(name, words)), None)
-                if called is None and not (within and words in fold(names[0])):
+        places = []
+        for place_table in tables:
+            for number in place_table.lines_with(words):
+                names = place_table.names(number)[: 1 if within else None]
+                matched_name = next((name for name in names if _name_matches(name, words)), None)
+                if matched_name is None and not (within and words in fold(names[0])):
                     continue
-                place = one.place(number)
-                if called is not None and not fold(place.name).startswith(words):
+                place = place_table.place(number)
+                if matched_name is not None and not fold(place.name).startswith(words):
                     # A user who types "München" should see that name, not "Munich".
-                    place = place._replace(name=text if text[:1].isupper() else called)
-                found.append(place)
-        if found:
-            return found
+                    place = place._replace(name=text if text[:1].isupper() else matched_name)
+                places.append(place)
+        if places:
+            return places
     return []
 
 
-def _is_called(name: str, words: str) -> bool:
+def _name_matches(name: str, words: str) -> bool:
     """Return whether `name` is the folded `words`, ignoring a suffix such as "an der Donau"."""
     folded = fold(name)
     if folded == words or fold(name.partition("(")[0]) == words:
         return True
-    return folded.startswith(words + " ") and bool(_SURNAME.fullmatch(folded[len(words) + 1 :]))
+    return folded.startswith(words + " ") and bool(_NAME_SUFFIX.fullmatch(folded[len(words) + 1 :]))
 
 
 def _spellings(text: str) -> list[str]:
@@ -451,36 +471,39 @@ def _spellings(text: str) -> list[str]:
     words = fold(text)
     if not words:
         return []
-    found = [words]
+    spellings = [words]
     if words.startswith("st "):
-        found += [saint + words[3:] for saint in _SAINTS]
-    if (short := re.sub("(?<=[aou])e", "", words)) != words:
-        found.append(short)
-    return found
+        spellings += [saint + words[3:] for saint in _SAINTS]
+    if (without_umlaut_e := re.sub("(?<=[aou])e", "", words)) != words:
+        spellings.append(without_umlaut_e)
+    return spellings
 
 
-def _spelt_alike(text: str, around: _Around) -> list[Place]:
+def _find_misspelt(text: str, around: _Origin) -> list[Place]:
     """Return the places whose name differs from `text` by one or two typos."""
     # Imported lazily, because NumPy is slow to import and most queries have no typos.
     from passby.geo.lexicon.stemming import NearNames, edits
 
     key = fold(text).replace(" ", "")
-    if not key.isascii() or len(key) < _SLIPS_FROM_LETTERS:
+    if not key.isascii() or len(key) < _ONE_TYPO_LENGTH_MIN:
         return []
     lines: dict[str, list[tuple[PlaceTable, int]]] = {}
-    for one in (*around.tables(), table(WORLD)):
-        for number, name in one.usual_names():
-            lines.setdefault(name, []).append((one, number))
-    alike = [(edits(key, name), name) for name in NearNames(list(lines)).search(key, _ALIKE_MAX)]
-    best = min(alike, default=(len(key), ""))[0]
-    if best > (1 if len(key) < _TWO_SLIPS_FROM_LETTERS else 2):
+    for place_table in (*around.tables(), table(WORLD)):
+        for number, name in place_table.usual_names():
+            lines.setdefault(name, []).append((place_table, number))
+    candidates = [
+        (edits(key, name), name)
+        for name in NearNames(list(lines)).search(key, _FUZZY_CANDIDATES_MAX)
+    ]
+    fewest_typos = min(candidates, default=(len(key), ""))[0]
+    if fewest_typos > (1 if len(key) < _TWO_TYPOS_LENGTH_MIN else 2):
         return []
-    same = (lines[name] for count, name in alike if count == best)
-    places = (one.place(number) for found in same for one, number in found)
+    closest = (lines[name] for typos, name in candidates if typos == fewest_typos)
+    places = (place_table.place(number) for entries in closest for place_table, number in entries)
     # With two typos allowed, an unknown district would match some hamlet (Plagwitz would become
     # Lawitz), so require a town.
-    least = _TOWN_FROM_PEOPLE if best > 1 else 0
-    return around.likeliest(place for place in places if place.people >= least)
+    min_population = _TOWN_POPULATION_MIN if fewest_typos > 1 else 0
+    return around.likeliest(place for place in places if place.people >= min_population)
 
 
 # --- Disambiguation ----------------------------------------------------------------------
@@ -488,19 +511,19 @@ def _spelt_alike(text: str, around: _Around) -> list[Place]:
 
 def told_apart(places: Sequence[Place]) -> list[str]:
     """Return a search text for each of `places` that distinguishes it from the others."""
-    return [_told_apart(place, places) for place in places]
+    return [_disambiguate(place, places) for place in places]
 
 
-def _told_apart(place: Place, others: Sequence[Place]) -> str:
+def _disambiguate(place: Place, others: Sequence[Place]) -> str:
     """Return the name of `place`, qualified by country or nearby town if `others` share it."""
-    alike = [other for other in others if _is_called(other.name, fold(place.name))]
-    if len(alike) == 1:
+    namesakes = [other for other in others if _name_matches(other.name, fold(place.name))]
+    if len(namesakes) == 1:
         return place.name
-    if sum(other.country == place.country for other in alike) == 1:
+    if sum(other.country == place.country for other in namesakes) == 1:
         return f"{place.name}, {country_name(place.country)}"
-    towns = (town for town in table(place.country) if town.people >= _KNOWN_FROM_PEOPLE)
-    known = [town for town in towns if fold(place.name) not in fold(town.name)]
-    if not known:
+    towns = (town for town in table(place.country) if town.people >= _REFERENCE_POPULATION_MIN)
+    reference_towns = [town for town in towns if fold(place.name) not in fold(town.name)]
+    if not reference_towns:
         return f"{place.name}, {country_name(place.country)}"
-    beside = _Around(place.at).likeliest(known)[0]
-    return _("{place} near {town}", place=place.name, town=beside.name)
+    reference_town = _Origin(place.at).likeliest(reference_towns)[0]
+    return _("{place} near {town}", place=place.name, town=reference_town.name)

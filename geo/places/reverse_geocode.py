@@ -40,8 +40,8 @@ WORLD: Final = "world"
 """Name of the place table that has the larger towns of all countries."""
 _KM_PER_DEG: Final = 111.2
 
-_OTHER_LETTERS: Final = re.compile(rb"[\xc2-\xf4][\x80-\xbf]+")
-_SPLITS: Final = bytes.maketrans(b"-/_", b"   ")
+_NON_ASCII_LETTER: Final = re.compile(rb"[\xc2-\xf4][\x80-\xbf]+")
+_SEPARATORS_TO_SPACES: Final = bytes.maketrans(b"-/_", b"   ")
 _DROPPED: Final = b"'.()`\""
 
 
@@ -74,7 +74,7 @@ class PlaceTable:
         self._country = "" if name == WORLD else name
         text = text_of(name)
         self._lines = text.split(b"\n")
-        self.folded = b"\n" + _folded(text)
+        self.folded = b"\n" + _fold_bytes(text)
         """The table's text without case, accents or punctuation, for searching.
 
         Every line is preceded by a line break, and every name by a line break, a tab or ";".
@@ -107,18 +107,18 @@ class PlaceTable:
 
     def lines_with(self, words: str) -> list[int]:
         """Return the numbers of the lines that contain the folded `words` as whole words."""
-        wanted, number, counted = words.encode(), -1, 0
-        found: list[int] = []
-        at = self.folded.find(wanted)
-        while at >= 0:
-            end = at + len(wanted)
-            if self.folded[at - 1] in b"\n\t; " and self.folded[end : end + 1] in b"\t; \n":
-                number += self.folded.count(b"\n", counted, at)
-                counted = at
-                if not found or found[-1] != number:
-                    found.append(number)
-            at = self.folded.find(wanted, end)
-        return found
+        needle, number, counted_to = words.encode(), -1, 0
+        line_numbers: list[int] = []
+        position = self.folded.find(needle)
+        while position >= 0:
+            end = position + len(needle)
+            if self.folded[position - 1] in b"\n\t; " and self.folded[end : end + 1] in b"\t; \n":
+                number += self.folded.count(b"\n", counted_to, position)
+                counted_to = position
+                if not line_numbers or line_numbers[-1] != number:
+                    line_numbers.append(number)
+            position = self.folded.find(needle, end)
+        return line_numbers
 
 
 def text_of(name: str) -> bytes:
@@ -135,21 +135,23 @@ def table(name: str) -> PlaceTable:
 
 def fold(text: str) -> str:
     """Normalise a place name for comparison by removing case, accents and punctuation."""
-    return " ".join(_folded(folded(text).encode(errors="replace")).decode().split())
+    return " ".join(_fold_bytes(folded(text).encode(errors="replace")).decode().split())
 
 
-def _folded(text: bytes) -> bytes:
-    known: dict[bytes, bytes] = {}
+def _fold_bytes(text: bytes) -> bytes:
+    folded_letters: dict[bytes, bytes] = {}
 
-    def plain(found: re.Match[bytes]) -> bytes:
-        letter = found[0]
-        if letter not in known:
-            known[letter] = _plain_letter(letter.decode())
-        return known[letter]
+    def fold_letter(letter_match: re.Match[bytes]) -> bytes:
+        letter = letter_match[0]
+        if letter not in folded_letters:
+            folded_letters[letter] = _plain_letter(letter.decode())
+        return folded_letters[letter]
 
     # Fold each distinct letter once: Unicode normalisation of a whole country's table takes ten
     # times as long.
-    return _OTHER_LETTERS.sub(plain, text).translate(_SPLITS, _DROPPED).lower()
+    return (
+        _NON_ASCII_LETTER.sub(fold_letter, text).translate(_SEPARATORS_TO_SPACES, _DROPPED).lower()
+    )
 
 
 def _plain_letter(letter: str) -> bytes:
@@ -162,16 +164,18 @@ def _plain_letter(letter: str) -> bytes:
 
 
 @lru_cache(maxsize=1)
-def _squares() -> dict[bytes, list[str]]:
+def _countries_by_square() -> dict[bytes, list[str]]:
     rows = (line.split(b"\t") for line in text_of("countries").splitlines())
     # most rows are identical
-    once = lru_cache(maxsize=None)(lambda named: named.decode().split(","))
-    return {b"\t".join(row[:2]): once(row[2]) for row in rows}
+    parse_countries = lru_cache(maxsize=None)(lambda field: field.decode().split(","))
+    return {b"\t".join(row[:2]): parse_countries(row[2]) for row in rows}
 
 
 def all_countries() -> list[str]:
     """Return the sorted codes of all countries for which there is place data."""
-    return sorted({country for found in _squares().values() for country in found})
+    return sorted(
+        {country for countries in _countries_by_square().values() for country in countries}
+    )
 
 
 def countries_at(at: Point, around: int = 0) -> list[str]:
@@ -182,12 +186,12 @@ def countries_at(at: Point, around: int = 0) -> list[str]:
         around: the number of neighbouring squares to include in each direction.
     """
     latitude, longitude = (math.floor(degrees) for degrees in at)
-    found: dict[str, None] = {}
+    countries: dict[str, None] = {}
     for north in range(latitude - around, latitude + around + 1):
         for east in range(longitude - around, longitude + around + 1):
             square = f"{north}\t{(east + 180) % 360 - 180}".encode()
-            found.update(dict.fromkeys(_squares().get(square, ())))
-    return list(found)
+            countries.update(dict.fromkeys(_countries_by_square().get(square, ())))
+    return list(countries)
 
 
 def home_countries(at: Point) -> list[str]:
@@ -202,7 +206,7 @@ def apart_km(one: Point, other: Point) -> float:
     return _KM_PER_DEG * math.hypot(one[0] - other[0], east)
 
 
-_LOOK_KM: Final = (8, 40, 150)
+_SEARCH_RADII_KM: Final = (8, 40, 150)
 """Successive search radii for the nearest place, suited to a town, the countryside and a desert."""
 
 
@@ -213,21 +217,21 @@ def place_near(cell: int) -> str:
     For a cell coarser than `PUBLISHED_RESOLUTION`, returns the most populous place in it, if there
     is one.
     """
-    wide_km = reach_of_cell_m(resolution_of(cell)) / 1000
-    at = centre_of(cell)
+    cell_radius_km = reach_of_cell_m(resolution_of(cell)) / 1000
+    centre = centre_of(cell)
     if resolution_of(cell) < PUBLISHED_RESOLUTION:
-        within = [place for place in _places_within(at, wide_km) if place.people]
+        within = [place for place in _places_within(centre, cell_radius_km) if place.people]
         if within:
             return max(within, key=lambda place: place.people).name
-    found = nearest_place(at)
-    return "" if found is None else found.name
+    nearest = nearest_place(centre)
+    return "" if nearest is None else nearest.name
 
 
 def nearest_place(at: Point) -> Place | None:
     """Return the town or district nearest to a point, or None if there is none within 150 km."""
-    for reach_km in _LOOK_KM:
-        if found := _places_within(at, reach_km):
-            return min(found, key=lambda place: apart_km(place.at, at))
+    for reach_km in _SEARCH_RADII_KM:
+        if places := _places_within(at, reach_km):
+            return min(places, key=lambda place: apart_km(place.at, at))
     return None
 
 
@@ -237,9 +241,9 @@ def town_around(at: Point) -> Place | None:
     Places are ranked by population over squared distance, so a large town wins over a slightly
     nearer village.
     """
-    for reach_km in _LOOK_KM[1:]:
-        if found := _places_within(at, reach_km):
-            return max(found, key=lambda town: town.people / (apart_km(town.at, at) + 2) ** 2)
+    for reach_km in _SEARCH_RADII_KM[1:]:
+        if places := _places_within(at, reach_km):
+            return max(places, key=lambda town: town.people / (apart_km(town.at, at) + 2) ** 2)
     return None
 
 
@@ -257,31 +261,36 @@ def known_around(at: Point, reach_km: float) -> list[Place]:
         )
         if abs(float(latitude) - at[0]) * _KM_PER_DEG <= reach_km
     ]
-    sharing = Counter(code.at for code in codes)
+    codes_per_point = Counter(code.at for code in codes)
     return [
         *sorted(_places_within(at, reach_km), key=lambda place: -place.people),
-        *(one for one in codes if sharing[one.at] == 1 and apart_km(one.at, at) <= reach_km),
+        *(
+            postcode
+            for postcode in codes
+            if codes_per_point[postcode.at] == 1 and apart_km(postcode.at, at) <= reach_km
+        ),
     ]
 
 
-def _places_within(at: Point, reach_km: float) -> list[Place]:
+def _places_within(point: Point, reach_km: float) -> list[Place]:
     north = reach_km / _KM_PER_DEG
-    east = min(180.0, north / max(0.01, math.cos(math.radians(at[0]))))
+    east = min(180.0, north / max(0.01, math.cos(math.radians(point[0]))))
     return [
         place
-        for latitude in range(math.floor(at[0] - north), math.floor(at[0] + north) + 1)
-        for longitude in range(math.floor(at[1] - east), math.floor(at[1] + east) + 1)
-        for place in _in_square(latitude, (longitude + 180) % 360 - 180)
-        if apart_km(place.at, at) <= reach_km
+        for latitude in range(math.floor(point[0] - north), math.floor(point[0] + north) + 1)
+        for longitude in range(math.floor(point[1] - east), math.floor(point[1] + east) + 1)
+        for place in _places_in_square(latitude, (longitude + 180) % 360 - 180)
+        if apart_km(place.at, point) <= reach_km
     ]
 
 
 @lru_cache(maxsize=SQUARES_REMEMBERED)
-def _in_square(south: int, west: int) -> list[Place]:
+def _places_in_square(south: int, west: int) -> list[Place]:
     """Return the places in the one-degree square with this south-west corner."""
     # Parse only lines whose whole degrees match, because a country has up to 20,000 lines.
     line = re.compile(
-        rf"^([^\t\n]+)\t({_whole(south)}\.\d+)\t({_whole(west)}\.\d+)\t(\d+)", re.MULTILINE
+        rf"^([^\t\n]+)\t({_integer_part(south)}\.\d+)\t({_integer_part(west)}\.\d+)\t(\d+)",
+        re.MULTILINE,
     )
     return [
         Place(name, float(latitude), float(longitude), int(people), country)
@@ -290,6 +299,6 @@ def _in_square(south: int, west: int) -> list[Place]:
     ]
 
 
-def _whole(least: int) -> str:
+def _integer_part(least: int) -> str:
     """Return the text before the decimal point of numbers between `least` and `least + 1`."""
     return str(least) if least >= 0 else "-0" if least == -1 else str(least + 1)
