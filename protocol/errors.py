@@ -1,8 +1,8 @@
-"""The few errors, and whose fault each is.
+"""Exception hierarchy and exit codes.
 
-A `LocalError` is for the person at this node: its text says what is wrong and what to do
-next. A `RemoteError` is a peer's doing: nothing but a `RemoteError` may come out of code
-that reads bytes from a peer. Any other exception is a bug in passby.
+A `LocalError` is shown to the user, and states what is wrong and what to do next. A `RemoteError`
+is caused by a peer, and is the only exception that code parsing a peer's input may raise. Any other
+exception is a bug in passby.
 """
 
 from __future__ import annotations
@@ -14,39 +14,43 @@ from passby.protocol.i18n import gettext as _
 
 
 class Exit(IntEnum):
-    """Exit codes of the command line, carried by the error that causes them."""
+    """Exit codes of the command line. Each `LocalError` carries one."""
 
     DONE = 0
     FAILED = 1
     USAGE = 2
     NOT_RUNNING = 3
     NO_QUORUM = 3
-    """Out of reach as well: too few witnesses have cosigned. An audit's 3 means the like."""
+    """Too few witnesses have cosigned.
+
+    Shares code 3 with NOT_RUNNING, because both mean that something is unreachable. `passby audit`
+    uses 3 in a similar sense.
+    """
     REFUSED = 4
     AUDIT_USAGE = 64
-    """An audit's 2 means that local data are corrupt, so its misuse has another code."""
+    """Usage error in `passby audit`, which reserves exit code 2 for corrupt local data."""
     IO = 74
     BAD_CONFIG = 78
 
 
 class PassbyError(Exception):
-    """Whatever passby raises on purpose."""
+    """Base class of the exceptions that passby raises deliberately."""
 
 
 class LocalError(PassbyError):
-    """Something the person at this node can mend.
+    """An error that is shown to the user, who can usually fix it.
 
     Args:
-        message: what is wrong, in one sentence.
-        hint: what to do next, in one sentence; empty when the message says it.
-        exit_code: what the command line exits with.
+        message: one sentence that states the problem.
+        hint: one sentence that suggests the next step, or "" if the message makes it clear.
+        exit_code: the exit code of the command line, or None for the class's default.
     """
 
     exit_code: Exit = Exit.FAILED
 
     def __init__(self, message: str, hint: str = "", exit_code: Exit | None = None) -> None:
         super().__init__(message)
-        # Said here, since an answer may have it as one of its values, too.
+        # Translate here, because the message may also be used as a value in a response.
         self.message = _(message)
         self.hint = _(hint)
         if exit_code is not None:
@@ -54,24 +58,25 @@ class LocalError(PassbyError):
 
 
 class UsageError(LocalError):
-    """A value that cannot be read as what was asked for."""
+    """The user's input is invalid or cannot be parsed."""
 
     exit_code = Exit.USAGE
 
 
 class RefusedError(LocalError):
-    """A step that a rule forbids: out of turn, more than is left, too late."""
+    """A rule forbids the action, for example because it is out of turn or exceeds the stock."""
 
     exit_code = Exit.REFUSED
 
 
 class ChangedError(RefusedError):
-    """Something is no longer as the person saw it when they said yes, and nothing was sent.
+    """The terms have changed since the user approved them, so nothing was sent.
 
     Args:
-        message: what has changed.
-        hint: what to do next.
-        now: how it is now, as the local API takes what was seen; for a new yes.
+        message: a description of the change.
+        hint: the suggested next step.
+        now: the current terms, in the format of the local API's `seen` parameter, so that the user
+            can approve them in a new request.
     """
 
     def __init__(self, message: str, hint: str, now: list[dict[str, Any]]) -> None:
@@ -80,25 +85,25 @@ class ChangedError(RefusedError):
 
 
 class NotRunningError(LocalError):
-    """The daemon is not there to answer."""
+    """The daemon is not running or cannot be reached."""
 
     exit_code = Exit.NOT_RUNNING
 
 
 class ConfigError(LocalError):
-    """The home folder or its configuration cannot be used as it is."""
+    """The data directory or its configuration is unusable."""
 
     exit_code = Exit.BAD_CONFIG
 
 
 class DamagedError(LocalError):
-    """The local database or a local file is not what was written."""
+    """The local database or a local file is corrupt."""
 
     exit_code = Exit.IO
 
 
 class Code(StrEnum):
-    """Why bytes from a peer were refused."""
+    """Reason for a `RemoteError`: why a peer's input was rejected, or GONE if it disconnected."""
 
     TOO_LARGE = "too-large"
     MALFORMED = "malformed"
@@ -116,12 +121,13 @@ class Code(StrEnum):
 
 
 class RemoteError(PassbyError):
-    """A peer sent what no honest peer sends, or went away.
+    """A peer violated the protocol or disconnected.
 
     Args:
-        code: the kind of fault.
-        detail: one clause for the log.
-        penalty: what the peer's score loses; 0 where an honest peer may be at fault.
+        code: the category of the error.
+        detail: a short description for the log.
+        penalty: the points to deduct from the peer's score. Use 0 if an honest peer could have
+            caused the error.
     """
 
     def __init__(self, code: Code, detail: str, penalty: int = 10) -> None:

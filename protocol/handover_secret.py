@@ -1,9 +1,12 @@
-"""Hand-over secrets: what the receiver tells the giver with the goods in hand.
+"""Handover secrets, which the receiver of goods reveals to the giver as proof of delivery.
 
-The receiver commits to one secret for each party that may hand goods to it; a giver reveals
-it in the handover, and so proves custody though the receiver is offline. Each hash names
-giver and holder: with one secret for all, a second giver could "deliver" without goods.
-People say four BIP-39 words; argon2id makes guessing them from the hash a matter of years.
+The receiver publishes the hash of one secret for each party that may hand goods to it. The giver
+includes the secret in its handover entry, which proves the transfer even if the receiver is
+offline. Each hash covers the keys of the giver and of the receiver (the `holder`). With a single
+shared secret, a second giver could claim a delivery that never happened.
+
+Users exchange a handover code of four BIP-39 words, from which the secret is derived. Argon2id
+makes a brute-force search for the code take years.
 """
 
 from __future__ import annotations
@@ -27,20 +30,23 @@ _KNOWN: Final = frozenset(_LIST)
 
 
 def secret_hash(propose: bytes, giver: bytes, holder: bytes, secret: bytes) -> bytes:
-    """Return SHA-256(0x04 ‖ propose id ‖ giver key ‖ holder key ‖ secret)."""
+    """Return the published hash of a handover secret.
+
+    The hash is SHA-256(0x04 ‖ proposal id ‖ giver's key ‖ receiver's key ‖ secret).
+    """
     return hashlib.sha256(b"\x04" + propose + giver + holder + secret).digest()
 
 
 def code_from(entropy: bytes) -> str:
-    """Return four words from 44 of the bits in eight bytes of entropy."""
+    """Return a four-word handover code made from 44 bits of the first 8 bytes of `entropy`."""
     number = int.from_bytes(entropy[:8], "big")
     return " ".join(_LIST[number >> 11 * place & 2047] for place in range(CODE_WORDS))
 
 
 def _whole(typed: str) -> str:
-    """Return the word that begins so, or `typed` if there are several or none.
+    """Expand a unique prefix to its BIP-39 word, or else return `typed` in lower case.
 
-    No two words of the list have the same first four letters (BIP-39, "Wordlist").
+    The first four letters identify every word in the list (BIP-39, "Wordlist").
     """
     word = typed.lower()
     found = [word] if word in _KNOWN else [one for one in _LIST if one.startswith(word)]
@@ -48,15 +54,22 @@ def _whole(typed: str) -> str:
 
 
 def is_code(words: Sequence[str], wrong_max: int = 0) -> bool:
-    """Tell whether words can be a spoken code, of which so many may be misheard."""
+    """Return whether `words` look like a four-word handover code.
+
+    Up to `wrong_max` of them may be neither a BIP-39 word nor a unique prefix of one.
+    """
     wrong = sum(_whole(word) not in _KNOWN for word in words)
     return len(words) == CODE_WORDS and wrong <= wrong_max
 
 
 def stretch(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
-    """Return the 16-byte secret of a spoken code; takes about 60 ms and 64 MiB.
+    """Derive the 16-byte handover secret from a four-word code with Argon2id.
 
-    The first letters of each word will do, as many as it takes to know it: four at most.
+    Takes about 60 ms and 64 MiB. Each word may be shortened to a unique prefix, for which four
+    letters are always enough.
+
+    Raises:
+        UsageError: the code contains an unknown word or does not have four words.
     """
     words = [_whole(word) for word in re.findall(r"\w+", unicodedata.normalize("NFC", code))]
     unknown = [word for word in words if word not in _KNOWN]

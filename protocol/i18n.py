@@ -1,9 +1,9 @@
-"""Texts for people: a template with values, said in the language of whoever asks.
+"""Translation of user-facing messages with gettext catalogues.
 
-Code writes English. Whoever answers a person (the command line, the API, the pages) names the
-catalogue once, with `use_catalogue`; all that is said below it, errors too, comes in that language.
-A
-task started meanwhile goes on in it.
+Messages are written in English in the code. Each front end (command line, API, web UI) selects a
+catalogue with `use_catalogue`, and all messages created inside that block, including errors, are
+translated with it. The catalogue is stored in a context variable, so tasks started inside the block
+inherit it.
 """
 
 from __future__ import annotations
@@ -15,16 +15,16 @@ from typing import Protocol
 
 
 class Catalogue(Protocol):
-    """What is asked of a language; `gettext`'s translations are ones."""
+    """Interface of a translation catalogue, which the standard `gettext` classes implement."""
 
     def info(self) -> dict[str, str]:
-        """Return what it says of itself; "language" is its tag."""
+        """Return the catalogue's metadata. The "language" key holds its language tag."""
 
     def gettext(self, message: str) -> str:
-        """Return the text in the language, or as it is where the catalogue lacks it."""
+        """Return the translation of `message`, or `message` itself if there is none."""
 
     def ngettext(self, msgid1: str, msgid2: str, n: int) -> str:
-        """Return the form for that number."""
+        """Return the translated singular or plural form that fits the count `n`."""
 
 
 _spoken: ContextVar[Catalogue | None] = ContextVar("spoken", default=None)
@@ -32,7 +32,7 @@ _spoken: ContextVar[Catalogue | None] = ContextVar("spoken", default=None)
 
 @contextmanager
 def use_catalogue(catalogue: Catalogue | None) -> Iterator[None]:
-    """Say everything in this language inside the block; None is English."""
+    """Translate all messages with `catalogue` inside the block. None selects English."""
     before = _spoken.set(catalogue)
     try:
         yield
@@ -41,25 +41,28 @@ def use_catalogue(catalogue: Catalogue | None) -> Iterator[None]:
 
 
 def current_language() -> str:
-    """Return the tag of the language in which things are said now: "en", "de"."""
+    """Return the tag of the language that messages are translated into, such as "en" or "de"."""
     catalogue = _spoken.get()
     return "en" if catalogue is None else catalogue.info().get("language", "en")
 
 
 def gettext(template: str, /, **values: object) -> str:
-    """Return a text with its values, written as `str.format` takes them.
+    """Translate `template` into the current language and fill it in with `str.format`.
 
-    A template without values is left as it is, braces too. Catalogues know texts by their
-    template, so it is a literal, and never glued from parts.
+    Without `values`, the text is not formatted, so braces stay as they are. The template is the
+    lookup key in the catalogue, so it must be a string literal and not be built from parts.
     """
     catalogue = _spoken.get()
-    # Under "" a catalogue keeps what it says of itself.
+    # The empty string is the key of the catalogue's metadata.
     said = catalogue.gettext(template) if catalogue and template else template
     return said.format(**values) if values else said
 
 
 def gettext_plural(number: int, one: str, many: str, /, **values: object) -> str:
-    """Return the text for one, or for any other number; `{number}` stands for it in both."""
+    """Translate and format the singular (`one`) or plural (`many`) template for `number`.
+
+    In both templates, `{number}` is replaced by the count with thousands separators.
+    """
     catalogue = _spoken.get()
     if catalogue is None:
         said = one if number == 1 else many

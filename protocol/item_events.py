@@ -1,22 +1,26 @@
-"""The life of a thing: a linked log at its owner's home, and what it amounts to.
+"""Item histories: the hash-linked log of an item's events, and the state derived from it.
 
     event   = msgpack [prev b32 | nil, at_ms, kind text, amount uint, refs [b32, ...], detail b32]
     id      = SHA-256(09 ‖ event)
-    detail  = SHA-256(02 ‖ salt b16 ‖ payload), a `Product` or a `Detail` of `protocol.product`
-    step    = uvarint n ‖ event[n] ‖ uvarint m ‖ (salt b16 ‖ payload)[m]        m 0: it is withheld
+    detail  = SHA-256(02 ‖ salt b16 ‖ payload)        payload: a `Product` or a `Detail`
+    step    = uvarint n ‖ event[n] ‖ uvarint m ‖ (salt b16 ‖ payload)[m]        m = 0 if withheld
 
-Nothing here is signed. The owner publishes the id of the last event, the head, in an entry of the
-ledger, which says: all before it was so by then. Who gets the thing goes on behind that head. So
-one log has many owners, and where part of an amount went to somebody, it has branches: each is the
-life of a thing of its own, with the same beginning.
+The log is stored on the owner's node, and its events are not signed. Instead, the owner publishes
+the id of the latest event (the head) in a signed ledger entry, which commits to all earlier events.
+The next owner continues the log from that head, so one log can span many owners. If only part of a
+quantity is passed on, the log branches, and each branch is a separate item with the same early
+history.
 
-    made, registered             a thing begins
-    received, split_off          it goes on with somebody else, or in another bottle; where that is
-                                 not all there was, it is a new thing from here on
-    merged                       more of the same was put to it, which makes it a new thing, too
-    used, wasted, recycled,      so much of it is gone
-    split, merged_into, handed_on
-    opened, measured, repaired, part_in, part_out, lost, found, described       all of it stays
+The kinds of event have these effects:
+
+- made, registered: start the history.
+- received, split_off: continue it with a new owner or in another container. Taking only part of the
+  quantity creates a new item.
+- merged: adds more of the same product, which also creates a new item.
+- used, wasted, recycled, split, merged_into, handed_on: reduce the quantity.
+- opened, measured, repaired, part_in, part_out, lost, found, described: leave it unchanged.
+
+`protocol.product_description` defines the payloads. See docs/reference/protocol/items.md.
 """
 
 from __future__ import annotations
@@ -53,7 +57,7 @@ _Hash = Annotated[bytes, Meta(min_length=HASH_BYTES, max_length=HASH_BYTES)]
 
 
 class Happened(StrEnum):
-    """What can happen to a thing."""
+    """Kind of an event in an item's history."""
 
     MADE = "made"
     REGISTERED = "registered"
@@ -77,9 +81,9 @@ class Happened(StrEnum):
 
 
 BEGINNINGS: Final = frozenset({Happened.MADE, Happened.REGISTERED})
-"""Nothing stands before them."""
+"""Event kinds that start an item's history and cannot occur later in it."""
 ONWARD: Final = frozenset({Happened.RECEIVED, Happened.SPLIT_OFF})
-"""From here on it is somebody else's, or in another bottle."""
+"""Event kinds that continue an item's history with a new owner or in another container."""
 LEAVING: Final = frozenset(
     {
         Happened.USED,
@@ -90,13 +94,13 @@ LEAVING: Final = frozenset(
         Happened.HANDED_ON,
     }
 )
-"""So much of it is gone afterwards."""
+"""Event kinds that reduce an item's quantity by the event's amount."""
 DESCRIBING: Final = BEGINNINGS | {Happened.DESCRIBED}
-"""Their detail is a `Product`."""
+"""Event kinds whose payload is a `Product` description instead of a `Detail`."""
 
 
 class LifeEvent(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """One thing that happened, as it is linked."""
+    """One event in an item's hash-linked history, in wire order. `detail` is the payload hash."""
 
     prev: _Hash | None
     at_ms: Annotated[int, Meta(ge=0, le=AT_MS_MAX)]
@@ -107,7 +111,7 @@ class LifeEvent(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fie
 
 
 class LifeStep(msgspec.Struct, frozen=True):
-    """An event with its id, and with its words where they are shown."""
+    """An item event together with its id and, unless withheld, its payload and salt."""
 
     event: LifeEvent
     id: bytes
@@ -116,7 +120,7 @@ class LifeStep(msgspec.Struct, frozen=True):
 
     @property
     def said(self) -> Product | Detail | None:
-        """What is said of it; None where that is withheld."""
+        """The event's decoded payload, or None if the payload is withheld."""
         if self.payload is None:
             return None
         if self.event.kind in DESCRIBING:
@@ -124,25 +128,26 @@ class LifeStep(msgspec.Struct, frozen=True):
         return decode_detail(self.payload, Detail)
 
     def withheld(self) -> LifeStep:
-        """Return the step without its words."""
+        """Return a copy of this step without its payload and salt."""
         return LifeStep(self.event, self.id)
 
 
 class Life(msgspec.Struct, frozen=True, kw_only=True):
-    """What the steps of a life amount to.
+    """The current state of an item, computed from the events in its history.
 
     Attributes:
-        thing: its id: of the event with which it began to be a thing of its own.
-        head: the id of the last event.
-        product: the latest description; None where it is withheld.
-        amount: what is there, in the product's unit.
-        whole: what there was when it began to be a thing of its own.
-        owners: how many have had it, with the one who has it now.
-        opened_ms: when it was opened first.
-        is_lost: nobody knows where it is.
-        came_by: the hand-over that brought it; None where it was made or already there.
-        is_mixed: more was put to it since.
-        last, last_ms: what happened last, and when.
+        thing: the item's id, which is the id of the event that created it as a separate item.
+        head: the id of the latest event.
+        product: the latest description that is not withheld, or None if there is none.
+        amount: the remaining quantity, in the product's unit.
+        whole: the quantity when it became a separate item.
+        owners: the number of owners, including the current one. A merge resets it to 1.
+        opened_ms: when the item was first opened, or None if it is unopened.
+        is_lost: whether the item is lost and has not been found since.
+        came_by: the id of the handover entry that last delivered the item, or None if it was made
+            or registered by its owner.
+        is_mixed: whether more was merged into the item since it was last received.
+        last, last_ms: the kind and time of the latest event.
     """
 
     thing: bytes
@@ -160,12 +165,19 @@ class Life(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def origin(self) -> bytes | None:
-        """The hand-over on which its owner's title rests; None for what began with its owner."""
+        """The id of the handover entry that proves the current owner's title to the item.
+
+        None if the owner made or registered the item, or has merged more into it.
+        """
         return None if self.is_mixed else self.came_by
 
     @property
     def best_before_ms(self) -> int | None:
-        """Until when it is good: as made, or as long as it may be open; None if nobody says."""
+        """The item's effective best-before time, or None if it is unknown.
+
+        This is the earlier of the product's best-before date and the end of its shelf life after
+        opening.
+        """
         if self.product is None:
             return None
         ends = [self.product.best_before_ms]
@@ -179,7 +191,7 @@ _decode: Final = msgspec.msgpack.Decoder(LifeEvent).decode
 
 
 def event_id(event: bytes) -> bytes:
-    """Return SHA-256(09 ‖ event)."""
+    """Return the id of an encoded item event, SHA-256(09 ‖ event)."""
     return sha256(b"\x09" + event).digest()
 
 
@@ -193,16 +205,16 @@ def next_step(
     amount: int = 0,
     refs: Sequence[bytes] = (),
 ) -> LifeStep:
-    """Return a step that follows the event `prev`.
+    """Create the next event in an item's history, together with its payload.
 
     Args:
-        prev: the head of the life; None begins one.
-        at_ms: when it happened, Unix milliseconds.
-        kind: what happened.
-        said: a `Product` for those in DESCRIBING, else a `Detail`.
-        salt: 16 random bytes, never used before: they make the id of a new thing its own.
-        amount: how much of it this is about, in the product's unit.
-        refs: entries and things that this names.
+        prev: the id of the latest event, or None to start a new history.
+        at_ms: the time of the event, in Unix milliseconds.
+        kind: the kind of event.
+        said: the payload, a `Product` for the kinds in DESCRIBING and a `Detail` otherwise.
+        salt: 16 fresh random bytes, which also make the id of a new item unique.
+        amount: the quantity affected, in the product's unit.
+        refs: the ids of related ledger entries and items.
     """
     payload = encode_detail(said)
     event = LifeEvent(prev, at_ms, kind, amount, tuple(refs), payload_hash(salt, payload))
@@ -210,7 +222,7 @@ def next_step(
 
 
 def encode_steps(steps: Iterable[LifeStep]) -> bytes:
-    """Return steps as they are kept and travel, one behind the other."""
+    """Encode item events with their payloads, in the format used for storage and transfer."""
     parts: list[bytes] = []
     for step in steps:
         event = _encode(step.event)
@@ -220,7 +232,13 @@ def encode_steps(steps: Iterable[LifeStep]) -> bytes:
 
 
 def read_steps(data: bytes, most: int = LIFE_STEPS_MAX) -> list[LifeStep]:
-    """Return the steps that fill `data`; `live` judges how they follow each other."""
+    """Parse `data` as at most `most` item events, checking each payload against its hash.
+
+    Does not check the links between events. `live` does that.
+
+    Raises:
+        RemoteError: an event is invalid or truncated, or there are too many.
+    """
     steps: list[LifeStep] = []
     at = 0
     while at < len(data):
@@ -250,7 +268,12 @@ def _read_step(raw: bytes, shown: bytes) -> LifeStep:
 
 
 def live(steps: Iterable[LifeStep], life: Life | None = None) -> Life:
-    """Return what steps amount to, going on from `life`."""
+    """Replay item events and return the item's state, starting from `life` if it is given.
+
+    Raises:
+        RemoteError: the history has no valid first event, a link is broken, or an amount is
+            impossible.
+    """
     for step in steps:
         life = _begun(step) if life is None else _went_on(life, step)
     if life is None:
@@ -278,7 +301,7 @@ def _went_on(life: Life, step: LifeStep) -> Life:
     kind, amount = event.kind, life.amount
     if event.prev != life.head or kind in BEGINNINGS:
         raise RemoteError(Code.BAD_LINK, "an event that does not follow the one before")
-    # All of it went to somebody: whoever has it now goes on before that, never behind it.
+    # Nothing is left. A new owner continues from the event before the transfer, never after it.
     if amount == 0:
         raise RemoteError(Code.OUT_OF_ORDER, "something happened to what is gone")
     thing, whole = life.thing, life.whole
@@ -293,12 +316,13 @@ def _went_on(life: Life, step: LifeStep) -> Life:
         amount += event.amount
         if event.amount < 1 or amount > AMOUNT_MAX:
             raise RemoteError(Code.BAD_FIELD, "more was put to it than can be counted, or nothing")
-        # Else whoever has handed some on could seem to hand on more than there ever was.
+        # A merge creates a new item. Otherwise an owner who had already passed some on could appear
+        # to pass on more than ever existed.
         thing, whole = step.id, amount
     elif event.amount:
         raise RemoteError(Code.BAD_FIELD, "an amount where all of it stays")
     opened = event.at_ms if kind is Happened.OPENED else None
-    # What was mixed is nobody's but the one's who has mixed it: no hand-over has brought so much.
+    # A mixture starts over with its current owner, because no handover delivered that quantity.
     is_mixed = kind is Happened.MERGED or (life.is_mixed and kind is not Happened.RECEIVED)
     owners = 1 if kind is Happened.MERGED else life.owners + (kind is Happened.RECEIVED)
     return Life(
@@ -318,19 +342,21 @@ def _went_on(life: Life, step: LifeStep) -> Life:
 
 
 def signed_work(key: SigningKey, thing: bytes, at_ms: int, text: str) -> Signed:
-    """Return a stranger's word for what they did to a thing, for its owner to write down.
+    """Sign a third party's attestation of work on an item, such as a repair.
+
+    The owner records the result in the item's history.
 
     Args:
-        key: of the device of whoever did it.
-        thing: the thing's id.
-        at_ms: when, Unix milliseconds; the event must have the same date.
-        text: what was done, as the event says it.
+        key: the device key of the person who did the work.
+        thing: the item's id.
+        at_ms: the time of the work in Unix milliseconds, which must equal the event's time.
+        text: a description of the work, which must equal the event's text.
     """
     return Signed(key.public, key.sign(_work(thing, at_ms, text)))
 
 
 def is_signed(detail: Detail, thing: bytes, at_ms: int) -> bool:
-    """Tell whether a stranger's word for what was done to a thing is really theirs."""
+    """Return whether `detail` has a valid third-party signature for this item and time."""
     signed = detail.signed
     return signed is not None and verify(
         signed.by, signed.signature + _work(thing, at_ms, detail.text or "")

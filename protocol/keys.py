@@ -1,9 +1,12 @@
-"""Ed25519 keys: the person's offline root, and the key of each device.
+"""Ed25519 root keys, device keys and the certificates that link them.
 
-A person is a root key that lives as words on paper; each device has its own key and its own
-chain. The root says so in a certificate, a small signed format of its own, so that a second
-device, a seal or a heal needs no change to the entry. Verification is libsodium's alone:
-libraries disagree on the edge cases of Ed25519, and two honest nodes must not.
+A person is identified by a root key, which is kept offline as a recovery phrase. Each of their
+devices has its own key and its own chain, and the root key signs a certificate for it. Certificates
+have their own small signed format, so adding a device, revoking one or resolving a fork needs no
+change to the entry format.
+
+Only libsodium verifies signatures. Libraries disagree on the edge cases of Ed25519, and honest
+nodes must all reach the same verdict. See docs/reference/protocol/keys.md.
 """
 
 from __future__ import annotations
@@ -38,7 +41,7 @@ _WORDS = Mnemonic("english")
 
 
 class SigningKey:
-    """A private Ed25519 key made from a 32-byte seed."""
+    """An Ed25519 key pair derived from a 32-byte seed. `public` is the public key."""
 
     __slots__ = ("_secret", "public")
 
@@ -46,14 +49,14 @@ class SigningKey:
         self.public, self._secret = crypto_sign_seed_keypair(seed)
 
     def sign(self, message: bytes) -> bytes:
-        """Return the 64-byte signature of `message`."""
+        """Return the 64-byte detached signature of `message`."""
         return crypto_sign(message, self._secret)[:SIGNATURE_BYTES]
 
     def unseal(self, sealed: bytes) -> bytes | None:
-        """Return what was sealed to this key (libsodium's sealed box), None if nothing was.
+        """Decrypt a libsodium sealed box addressed to this key, or return None if that fails.
 
-        The box is made to the X25519 form of the public key, so that whoever knows a person's
-        root can seal to it; it needs no second key among the backup words.
+        The box must be encrypted to the X25519 form of the public key. Anyone who knows a person's
+        public root key can therefore encrypt to it, and the recovery phrase needs no second key.
         """
         secret = crypto_sign_ed25519_sk_to_curve25519(self._secret)
         public = crypto_sign_ed25519_pk_to_curve25519(self.public)
@@ -68,15 +71,16 @@ class SigningKey:
 
 @lru_cache(maxsize=POINTS_REMEMBERED)
 def is_point(public: bytes) -> bool:
-    """Tell whether `public` is a canonical curve point of the prime-order group.
+    """Return whether `public` is a valid Ed25519 key: a canonical point of prime order.
 
-    Remembered: it costs two thirds of a signature, and few authors say most of what is heard.
+    Cached, because the check costs two thirds of a signature verification and most entries come
+    from a few authors.
     """
     return len(public) == KEY_BYTES and crypto_core_ed25519_is_valid_point(public)
 
 
 def verify(public: bytes, signed: bytes) -> bool:
-    """Tell whether `signed` (signature ‖ message) verifies under `public`, by libsodium."""
+    """Return whether `signed` (signature ‖ message) is valid under the Ed25519 key `public`."""
     try:
         crypto_sign_open(signed, public)
     except (BadSignatureError, ValueError):
@@ -85,12 +89,16 @@ def verify(public: bytes, signed: bytes) -> bool:
 
 
 def root_words(entropy: bytes) -> str:
-    """Return the 24 BIP-39 words of 32 bytes of entropy."""
+    """Return the 24-word BIP-39 recovery phrase that encodes 32 bytes of entropy."""
     return _WORDS.to_mnemonic(entropy)
 
 
 def root_from_words(words: str) -> SigningKey:
-    """Return the person's root key."""
+    """Derive the user's root key from the recovery phrase, ignoring case and extra whitespace.
+
+    Raises:
+        UsageError: `words` is not a valid BIP-39 phrase.
+    """
     text = " ".join(words.split()).lower()
     if not _WORDS.check(text):
         raise UsageError(
@@ -102,9 +110,9 @@ def root_from_words(words: str) -> SigningKey:
 
 @dataclass(frozen=True, slots=True)
 class Certificate:
-    """A root's word that a device key is its own.
+    """A statement, signed by a root key, that a device key belongs to the root key's owner.
 
-    On the wire: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [1, root b32, device b32, at_ms].
+    Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [1, root b32, device b32, at_ms].
     """
 
     root: bytes
@@ -114,13 +122,17 @@ class Certificate:
 
     @classmethod
     def issue(cls, root: SigningKey, device: bytes, at_ms: int) -> Self:
-        """Sign a certificate for `device`."""
+        """Sign a certificate for the device key `device` with the root key."""
         message = STATEMENT_PREFIX + encode([CERTIFICATE, root.public, device, at_ms])
         return cls(root.public, device, at_ms, root.sign(message) + message)
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
-        """Read and verify a certificate."""
+        """Parse a device certificate and verify its signature.
+
+        Raises:
+            RemoteError: the certificate is malformed, or a key or the signature is invalid.
+        """
         if raw[SIGNATURE_BYTES : SIGNATURE_BYTES + 4] != STATEMENT_PREFIX:
             raise RemoteError(Code.MALFORMED, "not a root statement")
         value = decode(raw[SIGNATURE_BYTES + 4 :], STATEMENT_MAX)
@@ -142,5 +154,8 @@ class Certificate:
 
 
 def certificate_commitment(salt: bytes, certificate: bytes) -> bytes:
-    """Return the genesis fact, SHA-256(0x05 ‖ salt16 ‖ certificate)."""
+    """Return the hash with which a chain's genesis entry commits to its device certificate.
+
+    The hash is SHA-256(0x05 ‖ salt16 ‖ certificate).
+    """
     return hashlib.sha256(b"\x05" + salt + certificate).digest()

@@ -1,7 +1,8 @@
-"""What peers must agree on, or would refuse each other for; each bound with its reason.
+"""Protocol limits that all peers must agree on, each with its rationale.
 
-What one node decides for itself stands in the `limits` of the package or room that keeps to it.
-Sizes are bytes where no unit is named.
+Peers that used different values would reject each other's messages. Limits that a node can choose
+for itself are in the `limits` module of the package that enforces them. Sizes are in bytes unless
+another unit is given.
 """
 
 from __future__ import annotations
@@ -10,253 +11,425 @@ from typing import Final
 
 # --- entries --------------------------------------------------------------------------
 BODY_MAX: Final = 1024
-"""The largest body in use, a confirm of six lots, is under 650 bytes."""
+"""Maximum size of an entry body in bytes.
+
+The largest body in use, a confirm for six offers, is under 650 bytes.
+"""
 REFS_MAX: Final = 8
-"""A confirm names its propose and at most six reserves; one is spare."""
+"""Maximum number of other entries that one entry may reference.
+
+A confirm references its proposal and up to six reserves, which leaves one spare.
+"""
 FACTS_MAX: Final = 24
-"""A propose of six lots carries 2 + 3 x 6 facts."""
+"""Maximum number of facts (type-specific signed values) in an entry.
+
+A proposal for six offers has 2 + 3 x 6 facts.
+"""
 LOTS_PER_PROPOSE_MAX: Final = 6
-"""Keeps a confirm under BODY_MAX and a trade readable."""
+"""Maximum number of offers in one trade. Keeps a confirm under BODY_MAX and the trade readable."""
 SEQ_MAX: Final = 2**32 - 1
-"""A chain's sequence number travels in four bytes in head announcements."""
+"""Highest sequence number in a chain. Head announcements encode it in four bytes."""
 AT_MS_MAX: Final = 2**48
-"""The year 10889: a bound that keeps sums of times inside 64 bits."""
+"""Highest timestamp in Unix milliseconds (the year 10889). Keeps sums of times within 64 bits."""
 AMOUNT_MAX: Final = 2**53 - 1
-"""The largest integer that every JSON reader keeps exact."""
+"""Highest quantity or price: the largest integer that every JSON parser represents exactly."""
 
 # --- payloads -------------------------------------------------------------------------
 PAYLOAD_MAX: Final = 4096
-"""Text, terms and a finer cell; pictures are fetched on demand, not chained."""
+"""Maximum size of an entry's payload in bytes.
+
+Enough for text, terms and a precise H3 cell. Photos are fetched on demand and are not stored in the
+chain.
+"""
 TEXT_MAX: Final = 1500
-"""Characters of a text in a payload: a page, and in most scripts under PAYLOAD_MAX."""
+"""Maximum number of characters in a payload's text field.
+
+About one page, which stays under PAYLOAD_MAX in most scripts.
+"""
 SEALED_TO_MAX: Final = 8
-"""Readers of one sealed text: the listers of LOTS_PER_PROPOSE_MAX lots, the taker, one to spare;
-each costs 90 bytes of PAYLOAD_MAX."""
+"""Maximum number of recipients of an encrypted note in a payload.
+
+Covers the sellers of LOTS_PER_PROPOSE_MAX offers, the buyer and one spare. Each recipient takes 90
+bytes of PAYLOAD_MAX.
+"""
 MAIL_ADDRESSES_MAX: Final = 4
-"""Addresses by which a device names its mailbox."""
+"""Maximum number of network addresses that a device lists for its mailbox."""
 NESTING_MAX: Final = 8
-"""Payloads are maps of lists of values; deeper nesting only costs stack."""
+"""Maximum nesting depth of a msgpack value.
+
+Payloads are maps of lists of values, so deeper nesting would only use up stack.
+"""
 CONTAINER_MAX: Final = 512
-"""Members of one map or list in a payload."""
+"""Maximum number of elements in one msgpack map or array."""
 
 # --- photos ---------------------------------------------------------------------------
 PICTURES_MAX: Final = 4
-"""Photos of one offer: 180 bytes of its payload, and all sides of most things."""
+"""Maximum number of photos per offer.
+
+Enough to show most objects from all sides. The references take 180 bytes of the payload.
+"""
 PICTURE_SIDE_MAX: Final = 1280
-"""Pixels along the longer side: sharp on a phone, and on half of a wide screen."""
+"""Maximum width and height of a full-size photo in pixels.
+
+Sharp on a phone, and on half of a wide screen.
+"""
 PICTURE_MAX: Final = 200 * 1024
-"""Bytes of a photo of that size: five seconds on a slow line."""
+"""Maximum size of a full-size photo in bytes. Takes five seconds on a slow connection."""
 SMALL_PICTURE_SIDE_MAX: Final = 320
-"""The same of its small copy, for lists."""
+"""Maximum width and height in pixels of a photo's thumbnail, which is shown in lists."""
 SMALL_PICTURE_MAX: Final = 20 * 1024
-"""A list of fifty is a megabyte."""
+"""Maximum size of a thumbnail in bytes, so that a list of 50 takes one megabyte."""
 
 PICTURE_HOPS_MAX: Final = 2
-"""How often a question for a photo is passed on: most listers nearby are three steps away."""
+"""Maximum number of times that a photo request is forwarded.
 
-# --- things with a life -----------------------------------------------------------------
+Most nearby sellers are within three hops.
+"""
+
+# --- item histories -------------------------------------------------------------------
 LIFE_EVENT_MAX: Final = 256
-"""Bytes of one event without its words: four refs and two hashes are 204."""
-LIFE_STEPS_MAX: Final = 4096
-"""Events of one thing: one a day for eleven years."""
-THING_HISTORY_MAX: Final = 2 * 2**20
-"""Bytes of a thing's history as a neighbour gives it: 4,096 events with 300 bytes each, and the
-entries of 600 hand-overs."""
-OWNERS_MAX: Final = 512
-"""Owners of one thing that are followed back: one a month for forty years."""
-MATERIALS_MAX: Final = 16
-"""What a thing is made of, by name: most passports list ten."""
-SERIALS_DEPTH_MAX: Final = 24
-"""Levels of a tree of serial numbers: sixteen million things made at once."""
+"""Maximum size in bytes of an item event without its payload.
 
-# --- notices of makers --------------------------------------------------------------------
+Four refs and two hashes take 204 bytes.
+"""
+LIFE_STEPS_MAX: Final = 4096
+"""Maximum number of events in an item's history: one per day for eleven years."""
+THING_HISTORY_MAX: Final = 2 * 2**20
+"""Maximum size in bytes of an item's history as a peer sends it.
+
+Fits 4,096 events of 300 bytes each, plus the ledger entries of 600 handovers.
+"""
+OWNERS_MAX: Final = 512
+"""Maximum number of an item's owners that are traced back: one per month for forty years."""
+MATERIALS_MAX: Final = 16
+"""Maximum number of materials in a product description. Most product passports list ten."""
+SERIALS_DEPTH_MAX: Final = 24
+"""Maximum depth of a Merkle tree of serial numbers, which allows 16 million items per batch."""
+
+# --- maker notices --------------------------------------------------------------------
 MAKER_NOTICE_MAX: Final = 2048
-"""Bytes of a notice with its signature: every node keeps all of them. A thousand letters are left
-for the text; a link leads to more."""
+"""Maximum size in bytes of a maker notice, including its signature.
+
+Small because every node stores all notices. It leaves about 1,000 characters for the text, and a
+link can point to more.
+"""
 MAKERS_DEVICES_MAX: Final = 2
-"""Other devices of a maker that one notice speaks for, 540 bytes each: the computer that was lost,
-and the one in the workshop."""
+"""Maximum number of a maker's other devices whose items a notice can also cover.
+
+Each takes 540 bytes. Two allow for a lost computer and another in the workshop.
+"""
 MAKER_NOTICE_LASTS_MAX_S: Final = 5 * 366 * 24 * 3600
-"""A notice that is to hold longer is said again: else what nobody minds any more stays for ever."""
+"""Maximum validity period of a maker notice in seconds (five years).
+
+A maker must republish a notice to extend it. Otherwise abandoned notices would be stored for ever.
+"""
 NOTICE_SHORT_ID: Final = 8
-"""Bytes of an id by which notices are compared: four thousand collide once in 10**12 tries, and a
-notice that is missed for it comes from another neighbour."""
+"""Length in bytes of the id prefix by which peers compare their sets of maker notices.
+
+Among 4,000 notices, a collision has a probability of 1 in 10**12, and a notice that is missed
+because of one arrives from another peer.
+"""
 NOTICES_ASKED_MAX: Final = 6 * 1024
-"""Notices that one question names as known: 48 kB."""
+"""Maximum number of already known notices that a request for maker notices lists (48 kB)."""
 NOTICES_ANSWER_MAX: Final = 128 * 1024
-"""Notices in one answer, in bytes: two hundred usual ones. Whoever lacks more asks again."""
+"""Maximum total size in bytes of the maker notices in one response.
+
+Fits about 200 typical notices. A client that lacks more sends another request.
+"""
 NOTICE_WORDS_MAX: Final = 1024
-"""Bytes that an answer to a maker is filled up to, so that its length tells nothing."""
+"""Size in bytes to which messages between an owner and a maker are padded to hide their length."""
 COUNT_HOMES_MAX: Final = 10**8
-"""Homes behind one neighbour: more than any country has."""
+"""Maximum number of nodes in one report that counts the owners affected by a maker notice.
+
+More than any country has households.
+"""
 COUNT_NOISE_MAX: Final = 64
-"""The most that noise adds to one home or takes from it; by chance it never comes to that."""
+"""Maximum absolute noise that differential privacy adds to one node's part of an owner count.
+
+In practice the random noise never reaches this cap.
+"""
 
 # --- places and categories ------------------------------------------------------------
 TOPIC_RESOLUTION: Final = 5
-"""A topic is some 250 km2: peers learn no more than that of where a node is."""
+"""H3 resolution of the cells that have a gossip topic.
+
+Each covers about 250 km², and peers learn a node's location no more precisely.
+"""
 CELL_RESOLUTION_MIN: Final = TOPIC_RESOLUTION
-"""A lot coarser than its topic would belong to several."""
+"""Coarsest H3 resolution for a listing's location. A coarser cell would span several topics."""
 CELL_RESOLUTION_MAX: Final = 15
-"""H3's finest, under a square metre; a shop may tell its door."""
+"""Finest H3 resolution for a listing's location.
+
+This is H3's own limit, under one square metre, so that a shop can give its exact entrance.
+"""
 CATEGORY_DEPTH_MAX: Final = 4
-"""A lot is indexed under each level of its category, so every level costs memory."""
+"""Maximum number of levels in a category path.
+
+A listing is indexed under every level of its category, so each level costs memory.
+"""
 
 # --- trades ---------------------------------------------------------------------------
 TRADE_STEPS_MAX: Final = 64
-"""Entries of one party in one trade that count, the first ones: six lots with every step, and
-as many again. Telling faults takes longer by the cube of it."""
+"""Maximum number of entries that count for one party in one trade. Later ones are ignored.
+
+Twice as many as every step for six offers needs. The cost of finding breaches grows with the cube
+of this number.
+"""
 DELIVERED_AFTER_S: Final = 24 * 3600
-"""Silence of the receiver counts as delivery a day after the hand-over; a goods receipt that says
-otherwise must be dated before."""
+"""Seconds after which goods count as delivered if the receiver writes no receipt.
+
+The period starts at the handover or the handover deadline, whichever is later. A goods receipt that
+disputes the delivery must be dated within it.
+"""
 DISPUTE_WITHIN_S: Final = 72 * 3600
-"""After the window of the hand-over a lister keeps others' goods in custody for three days; then it
-may release, and the trade is disputed."""
+"""Seconds after the handover deadline for which a carrier with others' goods must not release.
+
+After that, the carrier may release its reservation, and the trade is disputed.
+"""
 
 # --- gossip ---------------------------------------------------------------------------
 GOSSIP_BUNDLE_MAX: Final = 16 * 1024
-"""One gossip message; fits one mux frame, and a bad one wastes little."""
+"""Maximum size of a gossip message in bytes.
+
+Fits in one stream multiplexer frame, and an invalid message wastes little bandwidth.
+"""
 GOSSIP_RECORDS_MAX: Final = 16
-"""Records in one gossip message: a burst becomes one message, not sixteen."""
+"""Maximum number of records in a gossip message, which batches a burst of entries."""
 FUTURE_MAX_S: Final = 120
-"""A gossiped entry dated further ahead waits for sync."""
+"""Maximum number of seconds by which a timestamp may be ahead of the local clock.
+
+A gossiped entry that is dated further ahead is ignored, and arrives by sync instead.
+"""
 PAST_MAX_S: Final = 15 * 60
-"""Older entries come by sync; gossip is for news."""
+"""Maximum age in seconds of a gossiped entry. Older entries are ignored and arrive by sync."""
 GOSSIP_PUBLISH_PER_S: Final = 4
-"""Own publishes each second; py-libp2p drops own messages past 10/s a topic without a word."""
+"""Maximum number of gossip messages that a node publishes per second.
+
+py-libp2p silently drops a node's own messages beyond 10 per second and topic.
+"""
 GOSSIP_PEER_RATE_PER_S: Final = 20
-"""Messages a peer may bring each second: above what two cores can relay to thirty nodes."""
+"""Rate limit on the gossip messages received from one peer, per second.
+
+Higher than the rate at which two CPU cores can relay messages to 30 nodes.
+"""
 GOSSIP_PEER_BURST: Final = 100
-"""Messages a peer may bring at once: what it has gathered in five seconds."""
+"""Burst size of the rate limit on gossip from one peer: five seconds' worth of messages."""
 
-# --- sync: frames and bytes under way -------------------------------------------------
+# --- sync: frames and flow control ----------------------------------------------------
 FRAME_MAX: Final = 256 * 1024
-"""One sync frame; a liar wastes at most one."""
+"""Maximum size of a sync frame in bytes. A dishonest peer can waste at most one frame."""
 SMALL_FRAME: Final = 16
-"""Bytes of a frame that says nearly nothing, and costs as much to read as one that does."""
+"""Length in bytes below which a sync frame counts towards SMALL_FRAMES_MAX.
+
+Such a frame carries almost no data, but costs as much to process as a useful one.
+"""
 SMALL_FRAMES_MAX: Final = 64
-"""Frames below SMALL_FRAME in a row, but for CREDIT; an honest side sends LISTED and DONE, once."""
+"""Maximum number of consecutive sync frames shorter than SMALL_FRAME, not counting CREDIT.
+
+An honest peer sends the short frames LISTED and DONE only once each.
+"""
 CREDIT_MAX: Final = 4 * 1024 * 1024
-"""Entries under way to a peer; yamux alone would let a slow reader cost 16 MiB."""
+"""Flow control window of a sync session: the maximum bytes of entries in flight to a peer.
+
+With only yamux's window, a slow reader could tie up 16 MiB.
+"""
 CREDIT_GRANT_MIN: Final = 64 * 1024
-"""A grant of a byte at a time would be a flood of frames that each look honest."""
+"""Minimum number of bytes of flow control credit that one CREDIT frame grants.
 
-# --- sync: what one frame holds -------------------------------------------------------
+Granting one byte at a time would allow a flood of frames that each look valid.
+"""
+
+# --- sync: limits per frame -----------------------------------------------------------
 HEADS_PER_FRAME_MAX: Final = 4096
-"""44 bytes each: under FRAME_MAX."""
+"""Maximum number of chain heads in one sync frame. At 44 bytes each, they fit in FRAME_MAX."""
 WANTS_PER_FRAME_MAX: Final = 1024
-"""40 bytes each, which is a sixth of a frame; more ranges go in further frames."""
-ENTRIES_PER_FRAME_MAX: Final = 2048
-"""The smallest entry is over 128 bytes: no frame holds more."""
-RUN_MAX: Final = 256
-"""Consecutive entries of one author that one signature may stand for."""
-SCOPE_CELLS_MAX: Final = 1024
-"""Topic cells that a side may want to hear of: its own ring of seven, and a long way's."""
-SCOPE_AUTHORS_MAX: Final = 1024
-"""Authors that a side may name besides; each is named back with its head, 45 kB of all."""
-PAYLOADS_ASKED_MAX: Final = 256
-"""Payloads asked for at a time: 1 MiB of answers at most."""
-PAYLOADS_PER_FRAME_MAX: Final = 32
-"""Payloads in one frame: half of FRAME_MAX at most."""
-STATEMENTS_PER_FRAME_MAX: Final = 64
-"""Root statements in one frame, each of which costs a signature check."""
+"""Maximum number of requested entry ranges in one WANT frame.
 
-# --- sync: what one session bears -----------------------------------------------------
+At 40 bytes each, they fill a sixth of FRAME_MAX. More ranges go in further frames.
+"""
+ENTRIES_PER_FRAME_MAX: Final = 2048
+"""Maximum number of entries in one sync frame. Each is over 128 bytes, so no more can fit."""
+RUN_MAX: Final = 256
+"""Maximum number of consecutive entries of a chain that one signature check may authenticate."""
+SCOPE_CELLS_MAX: Final = 1024
+"""Maximum number of topic cells in a peer's sync scope.
+
+Enough for the seven cells around its home and the cells along a long route.
+"""
+SCOPE_AUTHORS_MAX: Final = 1024
+"""Maximum number of authors that a peer may list individually in its sync scope.
+
+The head of each is announced in response, which takes 45 kB in total.
+"""
+PAYLOADS_ASKED_MAX: Final = 256
+"""Maximum number of payloads in one ASK request, which limits the response to 1 MiB."""
+PAYLOADS_PER_FRAME_MAX: Final = 32
+"""Maximum number of payloads in one sync frame. They fill at most half of FRAME_MAX."""
+STATEMENTS_PER_FRAME_MAX: Final = 64
+"""Maximum number of root statements in one sync frame. Each costs a signature check."""
+
+# --- sync: limits per session ---------------------------------------------------------
 WANTS_OPEN_MAX: Final = 16_384
-"""Ranges that a side may have open with the other, one for each author: 200 bytes each, 3 MiB."""
+"""Maximum number of open requests for entry ranges in a sync session, at most one per author.
+
+Each takes 200 bytes of memory, or 3 MiB in total.
+"""
 PEER_HEADS_MAX: Final = 65_536
-"""Heads remembered of a peer, and named by their place; further authors are passed over until some
-are forgotten."""
+"""Maximum number of a peer's chain heads that are tracked and can be referenced by position.
+
+Further authors are ignored until some are forgotten.
+"""
 SCOPES_MAX: Final = 256
-"""SCOPEs that a side says, since each may cost a look at every head; more need a new session, and
-so a handshake."""
+"""Maximum number of SCOPE frames that a peer may send in one sync session.
+
+Each may require a scan of all heads. Sending more needs a new session, and so a new handshake.
+"""
 PROOFS_PER_SESSION_MAX: Final = 4_096
-"""Proofs told: more liars than anybody holds chains of. The rest waits for the next session; each
-costs its reader three signatures at most."""
+"""Maximum number of misbehaviour proofs that a peer may send in one sync session.
+
+More than the number of dishonest authors whose chains any node stores. Further proofs wait for the
+next session. Each costs the receiver at most three signature checks.
+"""
 UNKNOWN_FRAMES_MAX: Final = 256
-"""Frames of kinds that are not read here: their sender knows our feature bits."""
+"""Maximum number of frames of unsupported kinds that are tolerated in one sync session.
+
+The peer knows our feature bits, so it should rarely send any.
+"""
 
 # --- proofs and bundles ---------------------------------------------------------------
 PROOF_ELEMENTS_MAX: Final = 3
-"""Every breach is shown by at most three signed entries."""
+"""Maximum number of signed entries in a misbehaviour proof. Three can prove every breach."""
 PROOF_CONTEXT_MAX: Final = 64
-"""Entries that a breach of a trade is judged by: propose, offers, and causes with their own."""
+"""Maximum number of supporting entries in the proof of a trade breach.
+
+These are the proposal, the offers, the cited causes and the entries that those depend on.
+"""
 PROOF_MAX: Final = 900_000
-"""Three runs of RUN_MAX bodies and PROOF_CONTEXT_MAX beside: nobody can grow a proof past it by
-signing every 256th entry only."""
+"""Maximum size of a misbehaviour proof in bytes.
+
+Fits three runs of RUN_MAX entry bodies plus PROOF_CONTEXT_MAX entries, so an author cannot make a
+proof too large by signing only every 256th entry.
+"""
 CLAIM_NOTE_MAX: Final = 1024
-"""A chain's checkpoint with its author's line alone, which takes about 330 bytes."""
+"""Maximum size in bytes of a checkpoint signed only by its author, typically about 330 bytes."""
 BUNDLE_MAX: Final = 64 * 1024 * 1024
-"""A bundle: a lot of a hundred thousand entries; it is held in memory while it is checked."""
+"""Maximum size of a proof bundle in bytes.
+
+Fits a listing with 100,000 entries. A bundle is held in memory while it is verified.
+"""
 BUNDLE_PROOFS_MAX: Final = 256
-"""Proofs in one bundle: one for each party of a trade, or an author's breaches of trades."""
+"""Maximum number of misbehaviour proofs in one proof bundle.
+
+A bundle has one for each party to a trade, or one for each trade breach by an author.
+"""
 
 # --- checkpoints and witnesses --------------------------------------------------------
 TREE_SIZE_MAX: Final = 2**63 - 1
-"""The largest size that a checkpoint may name; SQLite's largest integer, too."""
+"""Highest Merkle tree size that a checkpoint may state, which is also SQLite's largest integer."""
 PROOF_HASHES_MAX: Final = 63
-"""Hashes of one inclusion or consistency proof: C2SP's bound, and enough for TREE_SIZE_MAX."""
-NOTE_MAX: Final = 128 * 1024
-"""One signed note: C2SP asks for room for 16 signatures, which may be of 5 kB each."""
-NOTE_SIGNATURES_MAX: Final = 64
-"""Signature lines of one note; each that names a known key costs a verification."""
-KEY_NAME_MAX: Final = 255
-"""A key's name; C2SP's newer cosignatures have one byte for the length."""
-ADD_CHECKPOINT_MAX: Final = NOTE_MAX + 4 * 1024
-"""One request to a witness: a note, and 63 hashes of 45 bytes before it."""
-WITNESS_REPLY_MAX: Final = 16 * 1024
-"""One answer of a witness: a few signature lines of at most 5 kB."""
-CHECKPOINT_QUESTION_MAX: Final = 128
-"""One question about checkpoints: an origin of 79 bytes, a size of ten."""
-CHECKPOINT_ANSWER_MAX: Final = 16 * 1024
-"""A checkpoint with NOTE_SIGNATURES_MAX lines of ours, or a key."""
+"""Maximum number of hashes in a Merkle inclusion or consistency proof.
 
-# --- where other nodes are ------------------------------------------------------------
+This is C2SP's limit, and is enough for TREE_SIZE_MAX.
+"""
+NOTE_MAX: Final = 128 * 1024
+"""Maximum size in bytes of a C2SP signed note, such as a cosigned checkpoint.
+
+C2SP requires room for 16 signatures, which may take 5 kB each.
+"""
+NOTE_SIGNATURES_MAX: Final = 64
+"""Maximum number of signature lines in a signed note. Each from a known key must be verified."""
+KEY_NAME_MAX: Final = 255
+"""Maximum length of a key name in a signed note.
+
+C2SP's newer cosignature formats store the length in one byte.
+"""
+ADD_CHECKPOINT_MAX: Final = NOTE_MAX + 4 * 1024
+"""Maximum size in bytes of a request for a witness to cosign a checkpoint.
+
+Fits a signed note preceded by 63 hashes of 45 bytes each.
+"""
+WITNESS_REPLY_MAX: Final = 16 * 1024
+"""Maximum size in bytes of a witness's response: a few signature lines of up to 5 kB each."""
+CHECKPOINT_QUESTION_MAX: Final = 128
+"""Maximum size in bytes of a checkpoint query: a 79-byte origin and a 10-byte tree size."""
+CHECKPOINT_ANSWER_MAX: Final = 16 * 1024
+"""Maximum size in bytes of the response to a checkpoint query.
+
+Fits a checkpoint with NOTE_SIGNATURES_MAX of passby's signature lines, or a key.
+"""
+
+# --- peer discovery -------------------------------------------------------------------
 MULTIADDR_MAX: Final = 256
-"""Characters of one address that a neighbour tells: IPv6, port and id are 110."""
+"""Maximum number of characters in a multiaddr from a peer.
+
+An IPv6 address with port and peer id takes 110.
+"""
 EXCHANGE_MAX: Final = 8 * 1024
-"""One question or answer about peers."""
+"""Maximum size in bytes of a peer exchange request or response, or of a DHT request."""
 EXCHANGE_TOLD_MAX: Final = 16
-"""Addresses in one answer about peers."""
+"""Maximum number of addresses in a peer exchange response."""
 EXCHANGE_OWN_MAX: Final = 4
-"""Addresses of its own that a node tells in a question."""
+"""Maximum number of its own addresses that a node includes in a discovery message."""
 TABLE_TOLD_MAX: Final = 32
-"""Addresses in each half of one answer of the table that nodes share."""
+"""Maximum number of addresses in each of the two lists (providers, nodes) of a DHT response."""
 TABLE_ANSWER_MAX: Final = 2 * EXCHANGE_MAX
-"""One answer of the table: twice TABLE_TOLD_MAX addresses."""
+"""Maximum size in bytes of a DHT response, which has two lists of TABLE_TOLD_MAX addresses."""
 PEER_RECORD_MAX: Final = 512
-"""A peer's signed word on one address: MULTIADDR_MAX, a signature, a key and a time."""
+"""Maximum size in bytes of a signed peer record: a multiaddr, a signature, a key and a time."""
 NEWS_RECORDS_MAX: Final = 20
-"""Such words in one message: the sender's own, and of some peers that the reader misses."""
+"""Maximum number of signed peer records in one address update.
+
+Fits the sender's own records and those of some peers that the recipient is looking for.
+"""
 NEWS_MISSED_MAX: Final = 16
-"""Peers that a neighbour is asked for at once: more than a home has close neighbours."""
+"""Maximum number of former peers that a node asks about in one address update.
+
+More than a typical node has close peers.
+"""
 NEWS_MAX: Final = 2 * EXCHANGE_MAX
-"""One message about addresses, with as much of everything as it may have."""
+"""Maximum size of an address update in bytes, enough for every list at its limit."""
 
 # --- messages between devices ---------------------------------------------------------
 TALK_MAX: Final = 4096
-"""One message between two devices: words as long as an entry's, and who says them."""
+"""Maximum size in bytes of a direct message: a text as long as an entry's, plus the header."""
 ORDER_MAX: Final = 2800
-"""What one device has another do, or answers: with words and frame under TALK_MAX."""
+"""Maximum size in bytes of an API request or response body sent between a user's devices.
+
+Leaves room for the message's text and header within TALK_MAX.
+"""
 KEPT_BACKUP_MAX: Final = 16 * 2**20
-"""A backup that a neighbour keeps: thirty thousand own entries, ten years of a busy household. It
-is held in memory while it travels, and its length fits the four bytes of a frame's."""
+"""Maximum size in bytes of a backup that is stored on another node.
+
+Fits 30,000 of the user's entries, or ten years of a busy household. The backup is held in memory
+during the transfer, and its length fits a frame's four-byte length prefix.
+"""
 FLOORS_MAX: Final = 64
-"""Amounts for which the queue for an offer names the lowest total that is taken: as many as a
-household could want."""
+"""Maximum number of amounts for which an offer's queue reports the lowest winning total.
 
-# --- one node's own, here because `protocol` needs them or all above do ---------------
+Covers as many units as a household could want.
+"""
+
+# --- local limits that `protocol` or all higher layers need ---------------------------
 INCOMING_MAX: Final = FRAME_MAX + 128 * 1024
-"""Unread, held for a peer: one frame that is not whole yet, and two reads of 64 KiB."""
+"""Maximum bytes buffered from one sync peer: an incomplete frame plus two reads of 64 KiB."""
 STREAM_WRITE_MAX: Final = 65_507
-"""Larger single writes are split by the muxer into frames that noise splits again."""
-POINTS_REMEMBERED: Final = 8192
-"""Keys of which it is remembered whether they are curve points, 200 bytes each."""
+"""Maximum number of bytes in a single write to a stream.
 
-# --- what homes look for ---------------------------------------------------------------------
+The multiplexer would split a larger write into frames that Noise then splits again.
+"""
+POINTS_REMEMBERED: Final = 8192
+"""Size of the cache of public key validity checks (`is_point`), at 200 bytes per key."""
+
+# --- shared search counts -------------------------------------------------------------
 SEARCH_CATEGORIES_MAX: Final = 64
-"""The list of things has 26 kinds; a longer one still fits."""
+"""Maximum number of categories in a node's report of search counts.
+
+The built-in product list has 26 categories, so there is room for it to grow.
+"""
 SEARCH_COUNT_MAX: Final = 1_000
-"""Far beyond any count with its noise."""
+"""Maximum absolute value of a shared search count, far above any real count plus its noise."""
 SEARCHES_MAX: Final = 8 * 1024
-"""SEARCH_CATEGORIES_MAX categories of 64 letters each, with their counts and a signature."""
+"""Maximum size in bytes of a node's report of search counts.
+
+Fits SEARCH_CATEGORIES_MAX categories of 64 characters, their counts and a signature.
+"""

@@ -1,4 +1,4 @@
-"""When what is lent is due: so long after its hand-over, or with the days that its offer names."""
+"""Decides whether a loan is due a fixed time after the handover or when its offer's window ends."""
 
 from __future__ import annotations
 
@@ -6,19 +6,26 @@ from typing import Final
 
 
 def is_due_with_window(lent_s: int, from_ms: int, until_ms: int, offered_ms: int) -> bool:
-    """Tell whether a loan ends with its offer's window, whenever the thing is fetched in it.
+    """Return whether a loan is due when the offer's window ends, regardless of the pickup time.
+
+    This is the case if the loan lasts more than a day and, within ten minutes, as long as the part
+    of the window that remained when the offer was published.
 
     Args:
-        lent_s: for how long it is lent.
-        from_ms: when the window begins, Unix milliseconds.
-        until_ms: when it ends.
-        offered_ms: when its lister said so.
+        lent_s: the duration of the loan in seconds.
+        from_ms: the start of the window, in Unix milliseconds.
+        until_ms: the end of the window.
+        offered_ms: when the offer was published.
     """
     length_s = (until_ms - max(from_ms, offered_ms)) // 1000
     return lent_s > DAY_S and abs(length_s - lent_s) <= _TYPING_S
 
 
 DAY_S: Final = 86_400
-"""A loan of a day or less may begin at any time of its window."""
+"""Seconds in a day. A loan of up to a day may start at any time in its offer's window."""
 _TYPING_S: Final = 600
-"""Days that have begun are counted from when they were typed, a little before the offer."""
+"""Tolerance in seconds when comparing a loan's duration with its offer's window.
+
+If the window has already begun, the duration was measured when the user typed the offer, shortly
+before it was published.
+"""

@@ -1,8 +1,11 @@
-"""What a maker tells whoever has its things, without knowing them: a recall, a part, a manual.
+"""Maker notices: announcements, such as recalls, from a manufacturer to unknown owners.
 
-A notice is an entry of type MAKER_NOTICE with its payload. It says for which things it is, and all
-nodes keep it, whoever has what: so nobody learns from that who has one. Each is judged by itself,
-without the chain in which it stands.
+A notice is an entry of type MAKER_NOTICE whose payload describes the affected items. Every node
+stores all notices, so storing one does not reveal that the user owns such an item. Each notice is
+validated on its own, without the rest of its author's chain.
+
+The module also defines the messages that distribute notices and carry owners' answers. See
+docs/reference/protocol/maker-notices.md.
 """
 
 from __future__ import annotations
@@ -45,20 +48,23 @@ from passby.protocol.payloads import Gtin, Hash, Link, Millis, Salt, Text, Title
 from passby.protocol.product_description import Key, Product
 from passby.protocol.sealed_box import SEAL_BYTES, BoxKey, seal_bytes
 
-# Serial numbers that follow each other: `A0001` to `A9999`.
+# Ranges of consecutive serial numbers, such as `A0001` to `A9999`.
 #
-# They begin alike and end in digits, which count up. The first says how many digits there are at
-# least, so that `A0001` to `A9999` is a range of 9,999, and `B9` to `B11` one of three.
+# Both ends have the same prefix followed by a counter. The first sets the minimum number of digits,
+# so `A0001` to `A9999` has 9,999 members and `B9` to `B11` has three.
 
 _COUNTED: Final = re.compile(r"(.*?)([0-9]{1,18})\Z", re.DOTALL)
-"""Eighteen digits are fewer than 2**60: more things than are ever made."""
+"""Splits a serial number into its prefix and a counter of up to 18 digits.
+
+That is below 2**60, and more than any production run needs.
+"""
 
 
 class SerialRange:
-    """The serial numbers from `first` to `last`, both among them.
+    """An inclusive range of serial numbers that share a prefix, such as `A0001` to `A9999`.
 
     Raises:
-        ValueError: they do not begin alike, do not end in digits, or count down.
+        ValueError: the prefixes differ, an end has no trailing digits, or `last` is below `first`.
     """
 
     __slots__ = ("_digits", "_from", "_to", "_word")
@@ -89,7 +95,7 @@ class SerialRange:
 
 
 class NoticeKind(StrEnum):
-    """What a notice is about. The most urgent comes first."""
+    """Subject of a maker notice, in descending order of urgency."""
 
     RECALL = "recall"
     TAKE_BACK = "take_back"
@@ -99,11 +105,13 @@ class NoticeKind(StrEnum):
 
 
 class MakersDevice(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """Another device of the same maker, which its things may name: the proof that it is.
+    """Proof that another device belongs to the same maker as the author of a notice.
+
+    The notice then also applies to items that name this device as their maker.
 
     Attributes:
-        genesis: its first entry, without the payload.
-        salt, certificate: what that entry commits to.
+        genesis: the device's first entry, without its payload.
+        salt, certificate: the values that the genesis entry commits to.
     """
 
     genesis: Annotated[bytes, Meta(max_length=ENTRY_MAX)]
@@ -112,21 +120,21 @@ class MakersDevice(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_
 
 
 class MakerNotice(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """The payload: what is told, and for which things.
+    """Payload of a maker notice: the message, and filters that select the affected items.
 
     Attributes:
-        kind: what it is about.
-        maker: how the maker calls itself.
-        text: what there is to know, and to do.
-        gtin, batch: of the things; None for all of this maker's.
-        serials: the first and the last serial number.
-        made_ms: when they were made, from and to.
-        opened: only those that were opened.
-        older_than_s: only those that were made longer ago.
-        link: the maker's page about it.
-        box: to which key answers are sealed; None: the maker takes none.
-        certificate: whose device the sender is; only with `devices`.
-        devices: others of this maker, lost ones too, whose things are meant as well.
+        kind: the subject, such as a recall.
+        maker: the maker's name, as given by the maker.
+        text: the message to owners.
+        gtin, batch: the affected product and batch. None matches all of this maker's items.
+        serials: the first and last affected serial number.
+        made_ms: the start and end of the affected production period.
+        opened: whether only opened items are affected.
+        older_than_s: only items made at least this many seconds ago are affected.
+        link: the URL of the maker's page about the notice.
+        box: the X25519 key to which owners encrypt answers, or None if the maker accepts none.
+        certificate: the author's device certificate, needed only with `devices`.
+        devices: the maker's other devices, including lost ones, whose items are also affected.
     """
 
     kind: NoticeKind
@@ -145,16 +153,17 @@ class MakerNotice(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True)
 
 
 class SignedNotice(msgspec.Struct, frozen=True):
-    """A notice that its maker has signed.
+    """A maker notice parsed from its ledger record.
 
     Attributes:
-        id: of the entry.
-        author: the maker's device.
-        makers: that device and others of the same maker, any of which a thing may name.
-        at_ms, until_ms: from when to when it holds.
-        replaces: earlier notices of this maker that it takes the place of.
-        said: the payload.
-        raw: the record, as it travels.
+        id: the entry's id.
+        author: the device key that signed the notice.
+        makers: the keys of that device and of the maker's other proven devices. An item may name
+            any of them as its maker.
+        at_ms, until_ms: the start and end of the validity period.
+        replaces: the ids of this maker's earlier notices that it supersedes.
+        said: the decoded payload.
+        raw: the record's wire bytes.
     """
 
     id: bytes
@@ -168,19 +177,19 @@ class SignedNotice(msgspec.Struct, frozen=True):
 
 
 class NoticeFit(StrEnum):
-    """How sure it is that a notice is about a thing."""
+    """Result of matching a maker notice against an item."""
 
     SURE = "sure"
     MAYBE = "maybe"
-    """Nothing speaks against it, but something that the notice asks for is not written down."""
+    """No filter of the notice excludes the item, but the item lacks a value that one needs."""
     NO = "no"
 
 
 def encode_maker_notice(said: MakerNotice) -> bytes:
-    """Return the canonical map of a notice; fields at their default are left out.
+    """Encode a maker notice's payload as canonical msgpack, omitting default values.
 
     Raises:
-        ValueError: text that is not NFC, or a range of serial numbers that is none.
+        ValueError: a text is not NFC, or the range of serial numbers is invalid.
     """
     if said.serials is not None:
         SerialRange(*said.serials)
@@ -189,7 +198,11 @@ def encode_maker_notice(said: MakerNotice) -> bytes:
 
 
 def signed_notice(record: Record) -> SignedNotice:
-    """Return what an entry tells; its signature is not checked."""
+    """Validate a record as a maker notice and return it, without verifying its signature.
+
+    Raises:
+        RemoteError: the record is too large or is not a valid notice.
+    """
     body, raw = record.entry.body, encode_record(record)
     if len(raw) > MAKER_NOTICE_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a notice of {len(raw)} bytes")
@@ -216,7 +229,7 @@ def signed_notice(record: Record) -> SignedNotice:
 
 
 def _proven(said: MakerNotice, author: bytes) -> Iterator[bytes]:
-    """Yield the maker's other devices."""
+    """Yield the keys of the maker's other devices, verifying that each has the author's root key."""
     if not said.devices:
         return
     own = Certificate.parse(said.certificate or b"")
@@ -236,7 +249,11 @@ def _proven(said: MakerNotice, author: bytes) -> Iterator[bytes]:
 
 
 def read_notice(data: bytes, offset: int = 0) -> tuple[SignedNotice, int]:
-    """Return a notice in `data`, and the offset behind it; its signature has been checked."""
+    """Parse and verify the signed notice at `offset`. Return it and the offset after it.
+
+    Raises:
+        RemoteError: the notice or its signature is invalid.
+    """
     record, end = read_record(data, offset)
     notice = signed_notice(record)
     check_signature(record.entry)
@@ -244,21 +261,21 @@ def read_notice(data: bytes, offset: int = 0) -> tuple[SignedNotice, int]:
 
 
 def is_current(notice: SignedNotice, now_ms: int) -> bool:
-    """Tell whether a notice holds now, as far as clocks agree."""
+    """Return whether a notice is valid at `now_ms`, allowing for clock skew at its start."""
     return notice.at_ms - FUTURE_MAX_S * 1000 <= now_ms < notice.until_ms
 
 
 def fits(notice: SignedNotice, product: Product, opened_ms: int | None, now_ms: int) -> NoticeFit:
-    """Tell whether a notice is about a thing.
+    """Return whether a maker notice applies to an item: SURE, MAYBE or NO.
 
-    The maker's key decides where the thing names one, else the GTIN: then the notice is no more
-    than its sender's word.
+    If the item names a maker's key, the notice must come from that maker. Otherwise it is matched
+    by GTIN, and nothing proves that it comes from the real maker.
 
     Args:
-        notice: what is told.
-        product: what the thing is.
-        opened_ms: when it was opened; None: it was not.
-        now_ms: for how old it is.
+        notice: the notice to match.
+        product: the item's description.
+        opened_ms: when the item was opened, or None if it is unopened.
+        now_ms: the current time, used to compute the item's age.
     """
     said = notice.said
     if product.maker is None and said.gtin is None:
@@ -282,7 +299,7 @@ def fits(notice: SignedNotice, product: Product, opened_ms: int | None, now_ms: 
 
 
 def _digits(gtin: str | None) -> str | None:
-    # One product has one number, with leading zeros or without (GS1 General Specifications, 3.3.2).
+    # Leading zeros do not change a GTIN (GS1 General Specifications, 3.3.2).
     return None if gtin is None else gtin.zfill(14)
 
 
@@ -298,19 +315,20 @@ def _between(known: int | None, first: int, last: int) -> bool | None:
     return None if known is None else first <= known <= last
 
 
-# What nodes say to each other about notices of makers, on `/passby/notices/1`.
+# Messages that peers exchange about maker notices, on `/passby/notices/1`.
 #
-# One question and one answer on a stream, each with its length before it:
+# A stream carries one request and one response, each with a length prefix:
 #
-#     question = kind u8 ‖ ...                                                  answer
-#       0 ask    short ids b8 × n, of all that the asker knows                  notices it lacks
-#       1 tell   notices, one behind the other                                  status u8
-#       2 answer id b16 ‖ notice b32 ‖ sealed to the maker                      status u8
-#       3 reply  id b16 ‖ id of the answer b16 ‖ sealed to who has answered     status u8
+#     request = kind u8 ‖ ...                                                   response
+#       0 fetch  short ids b8 × n, of all notices that the client has           missing notices
+#       1 push   concatenated notices                                           status u8
+#       2 answer id b16 ‖ notice b32 ‖ sealed box for the maker                 status u8
+#       3 reply  id b16 ‖ id of the answer b16 ‖ sealed box for the owner       status u8
 #       4 count  msgpack [id b8, notice b32, sum int, homes uint]               status u8
 #
-# An answer goes from neighbour to neighbour along the way that the notice has come, and a reply
-# back. Inside the seal are words for one reader, filled up so that all are of one length.
+# An owner's answer travels hop by hop back along the path on which the notice arrived, and the
+# maker's reply returns the same way. Each sealed box is encrypted for one recipient and padded to a
+# fixed length.
 
 MAIL_ID: Final = 16
 SEALED_WORDS: Final = NOTICE_WORDS_MAX + SEAL_BYTES - KEY_BYTES
@@ -319,28 +337,28 @@ _SIGNED: Final = b"\x01PA1"
 
 
 class NoticeStatus(IntEnum):
-    """What became of a question that is none for notices."""
+    """Response status for every request of the maker notice protocol except a fetch."""
 
     TAKEN = 0
     NOT_NOW = 1
     NO_WAY = 2
-    """The notice is not known here, or the answer has been here before."""
+    """There is no route: the notice is unknown here, or the answer has already passed through."""
 
 
 class NoticesAsked(msgspec.Struct, frozen=True):
-    """The short ids of all notices that the asker knows."""
+    """Request for missing maker notices. `known` has the short ids of those the client has."""
 
     known: frozenset[bytes]
 
 
 class NoticesTold(msgspec.Struct, frozen=True):
-    """Notices whose signatures are right."""
+    """Maker notices pushed by a peer, with verified signatures."""
 
     notices: tuple[SignedNotice, ...]
 
 
 class AnswerMail(msgspec.Struct, frozen=True):
-    """An answer under way to the maker of a notice."""
+    """An owner's encrypted answer to a notice, in transit to the maker."""
 
     id: bytes
     notice: bytes
@@ -348,7 +366,7 @@ class AnswerMail(msgspec.Struct, frozen=True):
 
 
 class ReplyMail(msgspec.Struct, frozen=True):
-    """A maker's reply under way to whoever has given an answer."""
+    """A maker's encrypted reply, in transit to the owner who answered a notice."""
 
     id: bytes
     answer: bytes
@@ -356,7 +374,7 @@ class ReplyMail(msgspec.Struct, frozen=True):
 
 
 class CountReport(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """How many of `homes` have what a notice is about, with noise."""
+    """Noised count (`sum`) of how many of `homes` nodes own an item that a notice applies to."""
 
     id: Annotated[bytes, Meta(min_length=8, max_length=8)]
     notice: Hash
@@ -365,13 +383,13 @@ class CountReport(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_f
 
 
 class OwnerWords(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is sealed: words, and of whom they are.
+    """Plaintext of an owner's answer to a maker notice, or of the maker's reply.
 
     Attributes:
-        text: the words.
-        key: of the pseudonym; None in a reply.
-        signature: of the pseudonym, see `sign_words`.
-        box: to which a reply is sealed.
+        text: the message.
+        key: the owner's pseudonymous public key. None in a reply.
+        signature: the pseudonym's signature, made by `sign_words`.
+        box: the X25519 key to which the maker encrypts a reply.
     """
 
     text: Annotated[str, Meta(min_length=1)]
@@ -386,7 +404,7 @@ NoticeMessage = NoticesAsked | NoticesTold | AnswerMail | ReplyMail | CountRepor
 
 
 def encode_notice_message(message: NoticeMessage) -> bytes:
-    """Return the bytes of a question, without their length."""
+    """Encode a request of the maker notice protocol, without a length prefix."""
     match message:
         case NoticesAsked(known):
             return b"\x00" + b"".join(sorted(known))
@@ -401,12 +419,16 @@ def encode_notice_message(message: NoticeMessage) -> bytes:
 
 
 def is_question(data: bytes) -> bool:
-    """Tell whether a message asks for notices, without reading it."""
+    """Return whether `data` is a request to fetch notices, judging only by its first byte."""
     return data[:1] == b"\x00"
 
 
 def parse_notice_message(data: bytes) -> NoticeMessage:
-    """Return what a peer says."""
+    """Parse a request of the maker notice protocol.
+
+    Raises:
+        RemoteError: the request is malformed or contains an invalid notice.
+    """
     kind, rest = data[:1], data[1:]
     match kind:
         case b"\x00":
@@ -430,7 +452,11 @@ def parse_notice_message(data: bytes) -> NoticeMessage:
 
 
 def read_notices(data: bytes) -> list[SignedNotice]:
-    """Return the notices that fill `data`, their signatures checked."""
+    """Parse a concatenation of maker notices and verify their signatures.
+
+    Raises:
+        RemoteError: `data` is too large or a notice is invalid.
+    """
     if len(data) > NOTICES_ANSWER_MAX:
         raise RemoteError(Code.TOO_LARGE, f"{len(data)} bytes of notices")
     notices, at = [], 0
@@ -452,10 +478,10 @@ def _read_count(data: bytes) -> CountReport:
 
 
 def seal_words(words: OwnerWords, reader: bytes, entropy: Callable[[int], bytes]) -> bytes:
-    """Return words that only the holder of a box key can read, all of one length.
+    """Pad an answer or reply to a fixed length and encrypt it to the box key `reader`.
 
     Raises:
-        ValueError: text that is not NFC, or too long.
+        ValueError: the text is not NFC or is too long.
     """
     packed = encode(msgspec.to_builtins(words, builtin_types=(bytes,)))
     if len(packed) + 2 > NOTICE_WORDS_MAX:
@@ -465,12 +491,16 @@ def seal_words(words: OwnerWords, reader: bytes, entropy: Callable[[int], bytes]
 
 
 def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerWords:
-    """Return the words that one of the keys opens."""
+    """Decrypt and parse an answer or reply with the first of `keys` that works.
+
+    Raises:
+        RemoteError: no key works or the plaintext is malformed. The peer is not penalised.
+    """
     opened = next((found for key in keys if (found := key.unseal(sealed)) is not None), None)
     if opened is None:
         raise RemoteError(Code.BAD_PAYLOAD, "words that are not sealed for this device", penalty=0)
     length = int.from_bytes(opened[:2], "big")
-    # Whoever passes words on cannot see what is inside, and is not to blame for it.
+    # No penalty: the forwarding peer cannot see the plaintext.
     try:
         return msgspec.convert(
             decode(opened[2 : 2 + length], NOTICE_WORDS_MAX), OwnerWords, strict=True
@@ -480,19 +510,19 @@ def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerWords:
 
 
 def sign_words(key: SigningKey, notice: bytes, text: str, box: bytes) -> OwnerWords:
-    """Return an answer to a notice under a pseudonym.
+    """Return an owner's answer to a maker notice, signed with a pseudonymous key.
 
     Args:
-        key: the pseudonym's.
-        notice: what is answered.
-        text: the words.
-        box: to which a reply is sealed.
+        key: the pseudonym's signing key.
+        notice: the id of the notice.
+        text: the message to the maker.
+        box: the X25519 key to which the maker should encrypt a reply.
     """
     return OwnerWords(text, key.public, key.sign(_answer(notice, text, box)), box)
 
 
 def are_signed(words: OwnerWords, notice: bytes) -> bool:
-    """Tell whether an answer is from the pseudonym that it names."""
+    """Return whether an answer to `notice` has a valid signature from its pseudonymous key."""
     if words.key is None or words.signature is None or words.box is None:
         return False
     return verify(words.key, words.signature + _answer(notice, words.text, words.box))
