@@ -25,8 +25,8 @@ from passby.protocol.i18n import gettext as _
 
 SECRET_BYTES: Final = 16
 CODE_WORDS: Final = 4
-_LIST: Final = tuple(Mnemonic("english").wordlist)
-_KNOWN: Final = frozenset(_LIST)
+_WORDLIST: Final = tuple(Mnemonic("english").wordlist)
+_WORD_SET: Final = frozenset(_WORDLIST)
 
 
 def secret_hash(propose: bytes, giver: bytes, holder: bytes, secret: bytes) -> bytes:
@@ -40,17 +40,21 @@ def secret_hash(propose: bytes, giver: bytes, holder: bytes, secret: bytes) -> b
 def code_from(entropy: bytes) -> str:
     """Return a four-word handover code made from 44 bits of the first 8 bytes of `entropy`."""
     number = int.from_bytes(entropy[:8], "big")
-    return " ".join(_LIST[number >> 11 * place & 2047] for place in range(CODE_WORDS))
+    return " ".join(_WORDLIST[number >> 11 * index & 2047] for index in range(CODE_WORDS))
 
 
-def _whole(typed: str) -> str:
+def _complete_word(typed: str) -> str:
     """Expand a unique prefix to its BIP-39 word, or else return `typed` in lower case.
 
     The first four letters identify every word in the list (BIP-39, "Wordlist").
     """
     word = typed.lower()
-    found = [word] if word in _KNOWN else [one for one in _LIST if one.startswith(word)]
-    return found[0] if len(found) == 1 else word
+    candidates = (
+        [word]
+        if word in _WORD_SET
+        else [candidate for candidate in _WORDLIST if candidate.startswith(word)]
+    )
+    return candidates[0] if len(candidates) == 1 else word
 
 
 def is_code(words: Sequence[str], wrong_max: int = 0) -> bool:
@@ -58,8 +62,8 @@ def is_code(words: Sequence[str], wrong_max: int = 0) -> bool:
 
     Up to `wrong_max` of them may be neither a BIP-39 word nor a unique prefix of one.
     """
-    wrong = sum(_whole(word) not in _KNOWN for word in words)
-    return len(words) == CODE_WORDS and wrong <= wrong_max
+    unknown_count = sum(_complete_word(word) not in _WORD_SET for word in words)
+    return len(words) == CODE_WORDS and unknown_count <= wrong_max
 
 
 def stretch(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
@@ -71,8 +75,10 @@ def stretch(code: str, propose: bytes, giver: bytes, holder: bytes) -> bytes:
     Raises:
         UsageError: the code contains an unknown word or does not have four words.
     """
-    words = [_whole(word) for word in re.findall(r"\w+", unicodedata.normalize("NFC", code))]
-    unknown = [word for word in words if word not in _KNOWN]
+    words = [
+        _complete_word(word) for word in re.findall(r"\w+", unicodedata.normalize("NFC", code))
+    ]
+    unknown = [word for word in words if word not in _WORD_SET]
     if unknown:
         raise UsageError(
             _("“{unknown}” is not a code word.", unknown=unknown[0][:20]),

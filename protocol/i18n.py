@@ -27,22 +27,22 @@ class Catalogue(Protocol):
         """Return the translated singular or plural form that fits the count `n`."""
 
 
-_spoken: ContextVar[Catalogue | None] = ContextVar("spoken", default=None)
+_current_catalogue: ContextVar[Catalogue | None] = ContextVar("spoken", default=None)
 
 
 @contextmanager
 def use_catalogue(catalogue: Catalogue | None) -> Iterator[None]:
     """Translate all messages with `catalogue` inside the block. None selects English."""
-    before = _spoken.set(catalogue)
+    token = _current_catalogue.set(catalogue)
     try:
         yield
     finally:
-        _spoken.reset(before)
+        _current_catalogue.reset(token)
 
 
 def current_language() -> str:
     """Return the tag of the language that messages are translated into, such as "en" or "de"."""
-    catalogue = _spoken.get()
+    catalogue = _current_catalogue.get()
     return "en" if catalogue is None else catalogue.info().get("language", "en")
 
 
@@ -52,10 +52,10 @@ def gettext(template: str, /, **values: object) -> str:
     Without `values`, the text is not formatted, so braces stay as they are. The template is the
     lookup key in the catalogue, so it must be a string literal and not be built from parts.
     """
-    catalogue = _spoken.get()
+    catalogue = _current_catalogue.get()
     # The empty string is the key of the catalogue's metadata.
-    said = catalogue.gettext(template) if catalogue and template else template
-    return said.format(**values) if values else said
+    translated = catalogue.gettext(template) if catalogue and template else template
+    return translated.format(**values) if values else translated
 
 
 def gettext_plural(number: int, one: str, many: str, /, **values: object) -> str:
@@ -63,9 +63,9 @@ def gettext_plural(number: int, one: str, many: str, /, **values: object) -> str
 
     In both templates, `{number}` is replaced by the count with thousands separators.
     """
-    catalogue = _spoken.get()
+    catalogue = _current_catalogue.get()
     if catalogue is None:
-        said = one if number == 1 else many
+        translated = one if number == 1 else many
     else:
-        said = catalogue.ngettext(one, many, number)
-    return said.format(number=f"{number:,}", **values)
+        translated = catalogue.ngettext(one, many, number)
+    return translated.format(number=f"{number:,}", **values)

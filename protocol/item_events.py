@@ -52,7 +52,7 @@ from passby.protocol.product_description import (
     encode_detail,
 )
 
-_SIGNED: Final = b"\x01PL1"
+_WORK_PREFIX: Final = b"\x01PL1"
 _Hash = Annotated[bytes, Meta(min_length=HASH_BYTES, max_length=HASH_BYTES)]
 
 
@@ -226,8 +226,15 @@ def encode_steps(steps: Iterable[LifeStep]) -> bytes:
     parts: list[bytes] = []
     for step in steps:
         event = _encode(step.event)
-        shown = b"" if step.payload is None or step.salt is None else step.salt + step.payload
-        parts += (encode_uvarint(len(event)), event, encode_uvarint(len(shown)), shown)
+        salted_payload = (
+            b"" if step.payload is None or step.salt is None else step.salt + step.payload
+        )
+        parts += (
+            encode_uvarint(len(event)),
+            event,
+            encode_uvarint(len(salted_payload)),
+            salted_payload,
+        )
     return b"".join(parts)
 
 
@@ -240,28 +247,28 @@ def read_steps(data: bytes, most: int = LIFE_STEPS_MAX) -> list[LifeStep]:
         RemoteError: an event is invalid or truncated, or there are too many.
     """
     steps: list[LifeStep] = []
-    at = 0
-    while at < len(data):
+    offset = 0
+    while offset < len(data):
         if len(steps) == most:
             raise RemoteError(Code.TOO_LARGE, f"a life of more than {most} events")
-        length, at = read_uvarint(data, at, LIFE_EVENT_MAX)
-        raw, at = read_bytes(data, at, length)
-        length, at = read_uvarint(data, at, SALT_BYTES + PAYLOAD_MAX)
-        shown, at = read_bytes(data, at, length)
-        steps.append(_read_step(raw, shown))
+        length, offset = read_uvarint(data, offset, LIFE_EVENT_MAX)
+        raw, offset = read_bytes(data, offset, length)
+        length, offset = read_uvarint(data, offset, SALT_BYTES + PAYLOAD_MAX)
+        salted_payload, offset = read_bytes(data, offset, length)
+        steps.append(_read_step(raw, salted_payload))
     return steps
 
 
-def _read_step(raw: bytes, shown: bytes) -> LifeStep:
+def _read_step(raw: bytes, salted_payload: bytes) -> LifeStep:
     try:
         event = _decode(raw)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"no event of a life: {error}") from None
     if _encode(event) != raw:
         raise RemoteError(Code.NOT_CANONICAL, "an event with a second encoding")
-    if not shown:
+    if not salted_payload:
         return LifeStep(event, event_id(raw))
-    salt, payload = shown[:SALT_BYTES], shown[SALT_BYTES:]
+    salt, payload = salted_payload[:SALT_BYTES], salted_payload[SALT_BYTES:]
     if not payload or payload_hash(salt, payload) != event.detail:
         raise RemoteError(Code.BAD_PAYLOAD, "words that are not those of the event")
     return LifeStep(event, event_id(raw), salt, payload)
@@ -275,20 +282,20 @@ def live(steps: Iterable[LifeStep], life: Life | None = None) -> Life:
             impossible.
     """
     for step in steps:
-        life = _begun(step) if life is None else _went_on(life, step)
+        life = _begun(step) if life is None else _apply_event(life, step)
     if life is None:
         raise RemoteError(Code.MALFORMED, "a life without a beginning")
     return life
 
 
 def _begun(step: LifeStep) -> Life:
-    event, said = step.event, step.said
+    event, payload = step.event, step.said
     if event.prev is not None or event.kind not in BEGINNINGS or event.amount < 1:
         raise RemoteError(Code.OUT_OF_ORDER, "a life without a beginning")
     return Life(
         thing=step.id,
         head=step.id,
-        product=said if isinstance(said, Product) else None,
+        product=payload if isinstance(payload, Product) else None,
         amount=event.amount,
         whole=event.amount,
         last=event.kind,
@@ -296,43 +303,43 @@ def _begun(step: LifeStep) -> Life:
     )
 
 
-def _went_on(life: Life, step: LifeStep) -> Life:
-    event, said = step.event, step.said
+def _apply_event(life: Life, step: LifeStep) -> Life:
+    event, payload = step.event, step.said
     kind, amount = event.kind, life.amount
     if event.prev != life.head or kind in BEGINNINGS:
         raise RemoteError(Code.BAD_LINK, "an event that does not follow the one before")
     # Nothing is left. A new owner continues from the event before the transfer, never after it.
     if amount == 0:
         raise RemoteError(Code.OUT_OF_ORDER, "something happened to what is gone")
-    thing, whole = life.thing, life.whole
+    item_id, initial_amount = life.thing, life.whole
     if kind in LEAVING or kind in ONWARD:
         if event.amount > amount or (event.amount == 0 and kind is not Happened.USED):
             raise RemoteError(Code.BAD_FIELD, "more was taken than there was, or nothing")
         if kind in LEAVING:
             amount -= event.amount
         elif event.amount < amount:
-            thing, whole, amount = step.id, event.amount, event.amount
+            item_id, initial_amount, amount = step.id, event.amount, event.amount
     elif kind is Happened.MERGED:
         amount += event.amount
         if event.amount < 1 or amount > AMOUNT_MAX:
             raise RemoteError(Code.BAD_FIELD, "more was put to it than can be counted, or nothing")
         # A merge creates a new item. Otherwise an owner who had already passed some on could appear
         # to pass on more than ever existed.
-        thing, whole = step.id, amount
+        item_id, initial_amount = step.id, amount
     elif event.amount:
         raise RemoteError(Code.BAD_FIELD, "an amount where all of it stays")
-    opened = event.at_ms if kind is Happened.OPENED else None
+    opened_ms = event.at_ms if kind is Happened.OPENED else None
     # A mixture starts over with its current owner, because no handover delivered that quantity.
     is_mixed = kind is Happened.MERGED or (life.is_mixed and kind is not Happened.RECEIVED)
     owners = 1 if kind is Happened.MERGED else life.owners + (kind is Happened.RECEIVED)
     return Life(
-        thing=thing,
+        thing=item_id,
         head=step.id,
-        product=said if isinstance(said, Product) else life.product,
+        product=payload if isinstance(payload, Product) else life.product,
         amount=amount,
-        whole=whole,
+        whole=initial_amount,
         owners=owners,
-        opened_ms=opened if life.opened_ms is None else life.opened_ms,
+        opened_ms=opened_ms if life.opened_ms is None else life.opened_ms,
         is_lost=kind is Happened.LOST or (life.is_lost and kind is not Happened.FOUND),
         came_by=event.refs[0] if kind is Happened.RECEIVED and event.refs else life.came_by,
         is_mixed=is_mixed,
@@ -352,16 +359,16 @@ def signed_work(key: SigningKey, thing: bytes, at_ms: int, text: str) -> Signed:
         at_ms: the time of the work in Unix milliseconds, which must equal the event's time.
         text: a description of the work, which must equal the event's text.
     """
-    return Signed(key.public, key.sign(_work(thing, at_ms, text)))
+    return Signed(key.public, key.sign(_work_signing_input(thing, at_ms, text)))
 
 
 def is_signed(detail: Detail, thing: bytes, at_ms: int) -> bool:
     """Return whether `detail` has a valid third-party signature for this item and time."""
     signed = detail.signed
     return signed is not None and verify(
-        signed.by, signed.signature + _work(thing, at_ms, detail.text or "")
+        signed.by, signed.signature + _work_signing_input(thing, at_ms, detail.text or "")
     )
 
 
-def _work(thing: bytes, at_ms: int, text: str) -> bytes:
-    return _SIGNED + encode([thing, at_ms, text])
+def _work_signing_input(item_id: bytes, at_ms: int, text: str) -> bytes:
+    return _WORK_PREFIX + encode([item_id, at_ms, text])

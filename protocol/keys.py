@@ -37,7 +37,7 @@ KEY_BYTES: Final = 32
 STATEMENT_PREFIX: Final = b"\x01PS1"
 STATEMENT_MAX: Final = 512
 CERTIFICATE: Final = 1
-_WORDS = Mnemonic("english")
+_MNEMONIC = Mnemonic("english")
 
 
 class SigningKey:
@@ -90,7 +90,7 @@ def verify(public: bytes, signed: bytes) -> bool:
 
 def root_words(entropy: bytes) -> str:
     """Return the 24-word BIP-39 recovery phrase that encodes 32 bytes of entropy."""
-    return _WORDS.to_mnemonic(entropy)
+    return _MNEMONIC.to_mnemonic(entropy)
 
 
 def root_from_words(words: str) -> SigningKey:
@@ -99,13 +99,13 @@ def root_from_words(words: str) -> SigningKey:
     Raises:
         UsageError: `words` is not a valid BIP-39 phrase.
     """
-    text = " ".join(words.split()).lower()
-    if not _WORDS.check(text):
+    phrase = " ".join(words.split()).lower()
+    if not _MNEMONIC.check(phrase):
         raise UsageError(
             "These backup words do not fit together.",
             "Check the spelling and the order of all 24 words.",
         )
-    return SigningKey(hashlib.sha256(b"passby root\x00" + _WORDS.to_entropy(text)).digest())
+    return SigningKey(hashlib.sha256(b"passby root\x00" + _MNEMONIC.to_entropy(phrase)).digest())
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,13 +17,13 @@ def is_due_with_window(lent_s: int, from_ms: int, until_ms: int, offered_ms: int
         until_ms: the end of the window.
         offered_ms: when the offer was published.
     """
-    length_s = (until_ms - max(from_ms, offered_ms)) // 1000
-    return lent_s > DAY_S and abs(length_s - lent_s) <= _TYPING_S
+    remaining_window_s = (until_ms - max(from_ms, offered_ms)) // 1000
+    return lent_s > DAY_S and abs(remaining_window_s - lent_s) <= _TOLERANCE_S
 
 
 DAY_S: Final = 86_400
 """Seconds in a day. A loan of up to a day may start at any time in its offer's window."""
-_TYPING_S: Final = 600
+_TOLERANCE_S: Final = 600
 """Tolerance in seconds when comparing a loan's duration with its offer's window.
 
 If the window has already begun, the duration was measured when the user typed the offer, shortly

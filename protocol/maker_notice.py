@@ -53,7 +53,7 @@ from passby.protocol.sealed_box import SEAL_BYTES, BoxKey, seal_bytes
 # Both ends have the same prefix followed by a counter. The first sets the minimum number of digits,
 # so `A0001` to `A9999` has 9,999 members and `B9` to `B11` has three.
 
-_COUNTED: Final = re.compile(r"(.*?)([0-9]{1,18})\Z", re.DOTALL)
+_SERIAL_PATTERN: Final = re.compile(r"(.*?)([0-9]{1,18})\Z", re.DOTALL)
 """Splits a serial number into its prefix and a counter of up to 18 digits.
 
 That is below 2**60, and more than any production run needs.
@@ -70,27 +70,27 @@ class SerialRange:
     __slots__ = ("_digits", "_from", "_to", "_word")
 
     def __init__(self, first: str, last: str) -> None:
-        begins, ends = _COUNTED.fullmatch(first), _COUNTED.fullmatch(last)
-        if begins is None or ends is None or begins[1] != ends[1] or int(begins[2]) > int(ends[2]):
+        start, end = _SERIAL_PATTERN.fullmatch(first), _SERIAL_PATTERN.fullmatch(last)
+        if start is None or end is None or start[1] != end[1] or int(start[2]) > int(end[2]):
             raise ValueError(f"{first!r} to {last!r} is no range of serial numbers")
-        self._word, self._digits = begins[1], len(begins[2])
-        self._from, self._to = int(begins[2]), int(ends[2])
+        self._word, self._digits = start[1], len(start[2])
+        self._from, self._to = int(start[2]), int(end[2])
 
     @property
     def count(self) -> int:
         return self._to - self._from + 1
 
     def __contains__(self, serial: object) -> bool:
-        found = _COUNTED.fullmatch(serial) if isinstance(serial, str) else None
-        if found is None or found[1] != self._word:
+        parts = _SERIAL_PATTERN.fullmatch(serial) if isinstance(serial, str) else None
+        if parts is None or parts[1] != self._word:
             return False
-        number = int(found[2])
-        return self._from <= number <= self._to and self._written(number) == serial
+        number = int(parts[2])
+        return self._from <= number <= self._to and self._format(number) == serial
 
     def __iter__(self) -> Iterator[str]:
-        return map(self._written, range(self._from, self._to + 1))
+        return map(self._format, range(self._from, self._to + 1))
 
-    def _written(self, number: int) -> str:
+    def _format(self, number: int) -> str:
         return f"{self._word}{number:0{self._digits}}"
 
 
@@ -217,29 +217,29 @@ def signed_notice(record: Record) -> SignedNotice:
         raise RemoteError(Code.BAD_FIELD, "a notice that ends too early or too late")
     value: Any = decode(record.payload, PAYLOAD_MAX)
     try:
-        said = msgspec.convert(value, MakerNotice, strict=True)
-        if said.serials is not None:
-            SerialRange(*said.serials)
+        payload = msgspec.convert(value, MakerNotice, strict=True)
+        if payload.serials is not None:
+            SerialRange(*payload.serials)
     except (msgspec.ValidationError, ValueError) as error:
         raise RemoteError(Code.BAD_PAYLOAD, f"notice: {error}") from None
-    makers = frozenset((body.author, *_proven(said, body.author)))
+    makers = frozenset((body.author, *_verified_devices(payload, body.author)))
     return SignedNotice(
-        record.entry.id, body.author, makers, body.at_ms, until_ms, body.refs, said, raw
+        record.entry.id, body.author, makers, body.at_ms, until_ms, body.refs, payload, raw
     )
 
 
-def _proven(said: MakerNotice, author: bytes) -> Iterator[bytes]:
+def _verified_devices(payload: MakerNotice, author: bytes) -> Iterator[bytes]:
     """Yield the keys of the maker's other devices, verifying that each has the author's root key."""
-    if not said.devices:
+    if not payload.devices:
         return
-    own = Certificate.parse(said.certificate or b"")
-    for device in said.devices:
+    author_certificate = Certificate.parse(payload.certificate or b"")
+    for device in payload.devices:
         certificate, genesis = Certificate.parse(device.certificate), parse_entry(device.genesis)
         check_form(genesis.body)
         check_signature(genesis)
         if (
-            own.device != author
-            or certificate.root != own.root
+            author_certificate.device != author
+            or certificate.root != author_certificate.root
             or certificate.device != genesis.author
             or genesis.body.type != EntryType.GENESIS
             or genesis.body.facts[0] != certificate_commitment(device.salt, device.certificate)
@@ -277,25 +277,26 @@ def fits(notice: SignedNotice, product: Product, opened_ms: int | None, now_ms: 
         opened_ms: when the item was opened, or None if it is unopened.
         now_ms: the current time, used to compute the item's age.
     """
-    said = notice.said
-    if product.maker is None and said.gtin is None:
+    filters = notice.said
+    if product.maker is None and filters.gtin is None:
         return NoticeFit.NO
     if product.maker is not None and product.maker not in notice.makers:
         return NoticeFit.NO
-    if said.gtin is not None and _digits(said.gtin) != _digits(product.gtin):
+    if filters.gtin is not None and _digits(filters.gtin) != _digits(product.gtin):
         return NoticeFit.NO
-    if said.opened and opened_ms is None:
+    if filters.opened and opened_ms is None:
         return NoticeFit.NO
-    found = [
-        said.batch is None or _same(product.batch, said.batch),
-        said.serials is None or _among(product.serial, SerialRange(*said.serials)),
-        said.made_ms is None or _between(product.made_ms, *said.made_ms),
-        said.older_than_s is None
-        or _between(product.made_ms, 0, now_ms - said.older_than_s * 1000),
+    matches = [
+        filters.batch is None or _equals_if_known(product.batch, filters.batch),
+        filters.serials is None
+        or _in_range_if_known(product.serial, SerialRange(*filters.serials)),
+        filters.made_ms is None or _between_if_known(product.made_ms, *filters.made_ms),
+        filters.older_than_s is None
+        or _between_if_known(product.made_ms, 0, now_ms - filters.older_than_s * 1000),
     ]
-    if False in found:
+    if False in matches:
         return NoticeFit.NO
-    return NoticeFit.MAYBE if None in found else NoticeFit.SURE
+    return NoticeFit.MAYBE if None in matches else NoticeFit.SURE
 
 
 def _digits(gtin: str | None) -> str | None:
@@ -303,16 +304,16 @@ def _digits(gtin: str | None) -> str | None:
     return None if gtin is None else gtin.zfill(14)
 
 
-def _same(known: str | None, asked: str) -> bool | None:
-    return None if known is None else known == asked
+def _equals_if_known(value: str | None, expected: str) -> bool | None:
+    return None if value is None else value == expected
 
 
-def _among(known: str | None, asked: SerialRange) -> bool | None:
-    return None if known is None else known in asked
+def _in_range_if_known(serial: str | None, serial_range: SerialRange) -> bool | None:
+    return None if serial is None else serial in serial_range
 
 
-def _between(known: int | None, first: int, last: int) -> bool | None:
-    return None if known is None else first <= known <= last
+def _between_if_known(value: int | None, first: int, last: int) -> bool | None:
+    return None if value is None else first <= value <= last
 
 
 # Messages that peers exchange about maker notices, on `/passby/notices/1`.
@@ -333,7 +334,7 @@ def _between(known: int | None, first: int, last: int) -> bool | None:
 MAIL_ID: Final = 16
 SEALED_WORDS: Final = NOTICE_WORDS_MAX + SEAL_BYTES - KEY_BYTES
 QUESTION_MAX: Final = 1 + NOTICES_ANSWER_MAX
-_SIGNED: Final = b"\x01PA1"
+_ANSWER_PREFIX: Final = b"\x01PA1"
 
 
 class NoticeStatus(IntEnum):
@@ -410,12 +411,12 @@ def encode_notice_message(message: NoticeMessage) -> bytes:
             return b"\x00" + b"".join(sorted(known))
         case NoticesTold(notices):
             return b"\x01" + b"".join(notice.raw for notice in notices)
-        case AnswerMail(mail, notice, sealed):
-            return b"\x02" + mail + notice + sealed
-        case ReplyMail(mail, answer, sealed):
-            return b"\x03" + mail + answer + sealed
-        case CountReport(report, notice, total, homes):
-            return b"\x04" + encode([report, notice, total, homes])
+        case AnswerMail(mail_id, notice, sealed):
+            return b"\x02" + mail_id + notice + sealed
+        case ReplyMail(mail_id, answer, sealed):
+            return b"\x03" + mail_id + answer + sealed
+        case CountReport(report_id, notice, total, homes):
+            return b"\x04" + encode([report_id, notice, total, homes])
 
 
 def is_question(data: bytes) -> bool:
@@ -436,7 +437,8 @@ def parse_notice_message(data: bytes) -> NoticeMessage:
                 raise RemoteError(Code.MALFORMED, "no question for notices")
             return NoticesAsked(
                 frozenset(
-                    rest[at : at + NOTICE_SHORT_ID] for at in range(0, len(rest), NOTICE_SHORT_ID)
+                    rest[offset : offset + NOTICE_SHORT_ID]
+                    for offset in range(0, len(rest), NOTICE_SHORT_ID)
                 )
             )
         case b"\x01":
@@ -446,7 +448,7 @@ def parse_notice_message(data: bytes) -> NoticeMessage:
         case b"\x03" if len(rest) == 2 * MAIL_ID + SEALED_WORDS:
             return ReplyMail(rest[:MAIL_ID], rest[MAIL_ID : 2 * MAIL_ID], rest[2 * MAIL_ID :])
         case b"\x04":
-            return _read_count(rest)
+            return _parse_count_report(rest)
         case _:
             raise RemoteError(Code.MALFORMED, "no message about notices")
 
@@ -459,22 +461,22 @@ def read_notices(data: bytes) -> list[SignedNotice]:
     """
     if len(data) > NOTICES_ANSWER_MAX:
         raise RemoteError(Code.TOO_LARGE, f"{len(data)} bytes of notices")
-    notices, at = [], 0
-    while at < len(data):
-        notice, at = read_notice(data, at)
+    notices, offset = [], 0
+    while offset < len(data):
+        notice, offset = read_notice(data, offset)
         notices.append(notice)
     return notices
 
 
-def _read_count(data: bytes) -> CountReport:
+def _parse_count_report(data: bytes) -> CountReport:
     value: Any = decode(data, 128)
     try:
-        found = msgspec.convert(value, CountReport, strict=True)
+        report = msgspec.convert(value, CountReport, strict=True)
     except msgspec.ValidationError as error:
         raise RemoteError(Code.BAD_FIELD, f"count: {error}") from None
-    if abs(found.sum) > found.homes * (1 + COUNT_NOISE_MAX):
+    if abs(report.sum) > report.homes * (1 + COUNT_NOISE_MAX):
         raise RemoteError(Code.BAD_FIELD, "a sum that so few homes cannot have")
-    return found
+    return report
 
 
 def seal_words(words: OwnerWords, reader: bytes, entropy: Callable[[int], bytes]) -> bytes:
@@ -486,8 +488,8 @@ def seal_words(words: OwnerWords, reader: bytes, entropy: Callable[[int], bytes]
     packed = encode(msgspec.to_builtins(words, builtin_types=(bytes,)))
     if len(packed) + 2 > NOTICE_WORDS_MAX:
         raise ValueError(f"{len(packed) + 2 - NOTICE_WORDS_MAX} bytes too long")
-    filled = len(packed).to_bytes(2, "big") + packed
-    return seal_bytes(filled.ljust(NOTICE_WORDS_MAX, b"\x00"), reader, entropy)
+    plaintext = len(packed).to_bytes(2, "big") + packed
+    return seal_bytes(plaintext.ljust(NOTICE_WORDS_MAX, b"\x00"), reader, entropy)
 
 
 def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerWords:
@@ -496,14 +498,16 @@ def unseal_words(sealed: bytes, keys: Iterable[BoxKey]) -> OwnerWords:
     Raises:
         RemoteError: no key works or the plaintext is malformed. The peer is not penalised.
     """
-    opened = next((found for key in keys if (found := key.unseal(sealed)) is not None), None)
-    if opened is None:
+    plaintext = next(
+        (decrypted for key in keys if (decrypted := key.unseal(sealed)) is not None), None
+    )
+    if plaintext is None:
         raise RemoteError(Code.BAD_PAYLOAD, "words that are not sealed for this device", penalty=0)
-    length = int.from_bytes(opened[:2], "big")
+    length = int.from_bytes(plaintext[:2], "big")
     # No penalty: the forwarding peer cannot see the plaintext.
     try:
         return msgspec.convert(
-            decode(opened[2 : 2 + length], NOTICE_WORDS_MAX), OwnerWords, strict=True
+            decode(plaintext[2 : 2 + length], NOTICE_WORDS_MAX), OwnerWords, strict=True
         )
     except (msgspec.ValidationError, RemoteError) as error:
         raise RemoteError(Code.BAD_PAYLOAD, f"sealed words: {error}", penalty=0) from None
@@ -529,4 +533,4 @@ def are_signed(words: OwnerWords, notice: bytes) -> bool:
 
 
 def _answer(notice: bytes, text: str, box: bytes) -> bytes:
-    return _SIGNED + encode([notice, text, box])
+    return _ANSWER_PREFIX + encode([notice, text, box])
