@@ -1,13 +1,15 @@
-"""Photos of offers: how an offer names one, what its JPEG may hold, and how it is asked for.
+"""Photos of offers: how they are referenced, requested from peers and validated.
 
-    named    = hash b32 ‖ sketch b12                  sketch: four colours, RGB, row by row
-    hash     = SHA-256(08 ‖ SHA-256(small) ‖ SHA-256(large))
-    question = size u8 ‖ hops u8 ‖ hash b32          hops: how often it may still be passed on
-    answer   = SHA-256(the other size) ‖ JPEG         or nothing
+    reference = hash b32 ‖ sketch b12             sketch: four RGB colours, row by row
+    hash      = SHA-256(08 ‖ SHA-256(small) ‖ SHA-256(large))
+    request   = size u8 ‖ hops u8 ‖ hash b32      hops: how often it may still be forwarded
+    response  = SHA-256(the other size) ‖ JPEG    or empty
 
-An answer is checked by itself, whoever gives it. The JPEG is not decoded here: its segments are
-walked through, and only those are let pass without which no baseline JPEG can be shown. So none
-tells where, when or with what it was taken, and none can be much larger than it looks.
+A response can be verified against the hash, so any peer may serve a photo. The JPEG is not decoded
+here. Its segments are parsed, and only those needed to display a baseline JPEG are allowed. A photo
+therefore cannot reveal its location, time or camera, and cannot contain much besides the image.
+
+See docs/reference/protocol/services.md.
 """
 
 from __future__ import annotations
@@ -38,37 +40,40 @@ _END: Final = b"\xff\xd9"
 _FRAME, _TABLES, _SCAN = 0xC0, (0xC4, 0xDB, 0xDD), 0xDA
 _JFIF: Final = 0xE0
 _JFIF_BYTES: Final = 16
-"""Of the segment that says how wide a pixel is; a longer one holds a picture of its own."""
+"""Length of a plain JFIF segment, which gives the pixel density. Longer ones embed a thumbnail."""
 _NEXT_MARKER: Final = re.compile(rb"\xff[^\x00\xd0-\xd7]", re.DOTALL)
-"""What ends the pixels: within them, 255 is followed by 0 or by a number that counts on."""
+"""Matches the marker that ends a JPEG's scan data.
+
+Inside the scan, 0xFF is followed only by 0x00 or by a restart marker (0xD0 to 0xD7).
+"""
 
 
 class PictureSize(IntEnum):
-    """In which of its two sizes a photo is wanted."""
+    """The two sizes in which a photo is available: thumbnail and full size."""
 
     SMALL = 1
     LARGE = 2
 
     @property
     def bytes_max(self) -> int:
-        """The most bytes of its JPEG."""
+        """The maximum file size in bytes of a JPEG of this size."""
         return SMALL_PICTURE_MAX if self is PictureSize.SMALL else PICTURE_MAX
 
     @property
     def side_max(self) -> int:
-        """The most pixels along its longer side."""
+        """The maximum width and height in pixels of a JPEG of this size."""
         return SMALL_PICTURE_SIDE_MAX if self is PictureSize.SMALL else PICTURE_SIDE_MAX
 
 
 class _Segment(NamedTuple):
-    """A segment of a JPEG with its marker; of the scan, the pixels are in it."""
+    """A JPEG segment. `data` includes the marker bytes and, for the scan, the image data."""
 
     marker: int
     data: bytes
 
 
 def picture_hash(small: bytes, large: bytes) -> bytes:
-    """Return the hash by which an offer names a photo."""
+    """Return the hash that identifies a photo in an offer, given its small and large JPEG."""
     return _joined(sha256(small).digest(), sha256(large).digest())
 
 
@@ -77,7 +82,7 @@ def _joined(small: bytes, large: bytes) -> bytes:
 
 
 class PictureAsked(NamedTuple):
-    """A question for a photo, by its hash, that may be passed on `hops` times."""
+    """Request for the photo with the hash `picture`, which peers may forward `hops` more times."""
 
     picture: bytes
     size: PictureSize
@@ -85,12 +90,16 @@ class PictureAsked(NamedTuple):
 
 
 def encode_picture_asked(asked: PictureAsked) -> bytes:
-    """Return the question's bytes."""
+    """Encode a request for a photo."""
     return bytes([asked.size, asked.hops]) + asked.picture
 
 
 def parse_picture_asked(data: bytes) -> PictureAsked:
-    """Return which photo a peer asks for."""
+    """Parse a peer's request for a photo.
+
+    Raises:
+        RemoteError: the request is malformed or its hop count exceeds PICTURE_HOPS_MAX.
+    """
     if len(data) != QUESTION_BYTES or data[0] not in tuple(PictureSize):
         raise RemoteError(Code.MALFORMED, "no question for a photo")
     if data[1] > PICTURE_HOPS_MAX:
@@ -99,17 +108,20 @@ def parse_picture_asked(data: bytes) -> PictureAsked:
 
 
 def encode_answer(jpeg: bytes, other: bytes) -> bytes:
-    """Return the answer that shows a photo in one size; `other` is its JPEG in the other."""
+    """Encode a response that carries `jpeg`. `other` is the same photo in its other size."""
     return sha256(other).digest() + jpeg
 
 
 def jpeg_in(answer: bytes, picture: bytes, size: PictureSize) -> bytes:
-    """Return the JPEG in an answer.
+    """Verify a peer's response to a photo request and return the JPEG in it.
 
     Args:
-        answer: what a peer says.
-        picture: the hash that was asked for.
-        size: in which size.
+        answer: the peer's response.
+        picture: the hash of the requested photo.
+        size: the requested size.
+
+    Raises:
+        RemoteError: the response does not match the hash, or fails `check_jpeg`.
     """
     other, jpeg = answer[:HASH_BYTES], answer[HASH_BYTES:]
     own = sha256(jpeg).digest()
@@ -121,7 +133,11 @@ def jpeg_in(answer: bytes, picture: bytes, size: PictureSize) -> bytes:
 
 
 def check_jpeg(data: bytes, size: PictureSize) -> None:
-    """Let only a plain JPEG pass, of at most this size."""
+    """Check that `data` is a baseline JPEG without metadata, within the limits for `size`.
+
+    Raises:
+        RemoteError: the JPEG is malformed, too large or has a forbidden segment.
+    """
     if len(data) > size.bytes_max:
         raise RemoteError(Code.TOO_LARGE, f"a photo of {len(data)} bytes")
     frames = 0
@@ -139,7 +155,7 @@ def check_jpeg(data: bytes, size: PictureSize) -> None:
 
 
 def _check_frame(segment: bytes, side_max: int) -> None:
-    """Let one frame of 8-bit pixels pass, grey or in colour."""
+    """Check that an SOF0 segment describes an 8-bit grey or colour image within `side_max`."""
     if len(segment) < 10 or len(segment) != 10 + 3 * segment[9] or segment[9] not in (1, 3):
         raise RemoteError(Code.MALFORMED, "a JPEG of another kind")
     height, width = int.from_bytes(segment[5:7]), int.from_bytes(segment[7:9])
@@ -148,7 +164,11 @@ def _check_frame(segment: bytes, side_max: int) -> None:
 
 
 def plain_jpeg(data: bytes) -> bytes:
-    """Return a JPEG without its place, time, camera, comments and whatever else is no pixel."""
+    """Strip a JPEG of all metadata, such as location, time, camera and comments.
+
+    Raises:
+        RemoteError: the JPEG is malformed.
+    """
     kept = (_FRAME, *_TABLES, _SCAN)
     return b"".join(
         (_START, *(segment for marker, segment in _segments(data) if marker in kept), _END)
@@ -156,7 +176,7 @@ def plain_jpeg(data: bytes) -> bytes:
 
 
 def _segments(data: bytes) -> Iterator[_Segment]:
-    """Yield the segments between start and end, the scan last."""
+    """Yield the segments between a JPEG's start and end markers, ending with the scan."""
     at = len(_START)
     if not data.startswith(_START):
         raise RemoteError(Code.MALFORMED, "no JPEG")

@@ -1,8 +1,9 @@
-"""The price rule: integer minor units, the same on every node at the same minute.
+"""Prices in integer minor currency units, which every node computes identically for a given time.
 
-A price is [minor, per_amount, currency]: `minor` minor units (cents) for every `per_amount`
-base units. A curve replaces `minor` by knots (at_ms, minor), linear between and constant
-outside. What is owed is rounded once, up, on the whole amount.
+A price is [minor, per_amount, currency]: `minor` minor units (cents) for every `per_amount` base
+units. A price that changes over time replaces `minor` with knots (at_ms, minor). It is linear
+between knots, and constant before the first and after the last. The total is rounded up once, on
+the whole amount.
 """
 
 from __future__ import annotations
@@ -16,11 +17,15 @@ import msgspec
 from passby.protocol.limits import AMOUNT_MAX
 
 KNOTS_MAX: Final = 16
-"""A price curve of sixteen corners follows any sensible markdown."""
+"""Maximum number of points in a price curve, enough for any sensible markdown schedule."""
 
 
 class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
-    """`minor` of `currency` (ISO 4217) for each `per_amount` base units; 0 is a gift."""
+    """A unit price: `minor` minor units of `currency` (ISO 4217) per `per_amount` base units.
+
+    A price of 0 is a gift. If `knots` has (at_ms, minor) points, they replace `minor` with a price
+    that changes over time.
+    """
 
     minor: int
     per_amount: int
@@ -28,7 +33,7 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
     knots: tuple[tuple[int, int], ...] = ()
 
     def __post_init__(self) -> None:
-        """Refuse what no honest node writes (ValueError, which msgspec reports as its own)."""
+        """Raise ValueError for an invalid price, which msgspec reports as a validation error."""
         if not 0 <= self.minor <= AMOUNT_MAX or not 1 <= self.per_amount <= AMOUNT_MAX:
             raise ValueError("a price out of range")
         if len(self.currency) != 3 or not (self.currency.isascii() and self.currency.isupper()):
@@ -43,7 +48,10 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
             raise ValueError("knots must rise in time")
 
     def minor_at(self, at_ms: int) -> int:
-        """Return the minor units per `per_amount` at `at_ms`, floored between knots."""
+        """Return the price at `at_ms` in minor units per `per_amount`.
+
+        Between knots, the price is interpolated linearly and rounded down.
+        """
         knots = self.knots
         if not knots:
             return self.minor
@@ -55,20 +63,20 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
         return knots[-1][1]
 
     def total_minor(self, amount: int, at_ms: int) -> int:
-        """Return what `amount` base units cost at `at_ms`: ceil(amount x minor / per_amount)."""
+        """Return the total price of `amount` base units at `at_ms`, in minor units, rounded up."""
         return -(-amount * self.minor_at(at_ms) // self.per_amount)
 
 
 def price_from(terms: Mapping[str, Any]) -> Price:
-    """Return the price that `terms` name, as JSON has them: minor, per_amount, currency, knots."""
+    """Build a `Price` from a JSON object with minor, per_amount, currency and optional knots."""
     knots = tuple((at_ms, minor) for at_ms, minor in terms.get("knots") or ())
     return Price(terms["minor"], terms["per_amount"], terms["currency"], knots)
 
 
-# The numbers of bank accounts: ISO 13616.
+# International bank account numbers (IBAN, ISO 13616).
 
 
 def is_iban(text: str) -> bool:
-    """Tell whether the check digits of an account number in capitals without blanks are right."""
+    """Return whether `text` is an IBAN with valid check digits, in capitals and without spaces."""
     has_form = text.isascii() and text.isalnum() and text.isupper() and 15 <= len(text) <= 34
     return has_form and int("".join(str(int(c, 36)) for c in text[4:] + text[:4])) % 97 == 1

@@ -1,7 +1,7 @@
-"""What is said of a thing: its maker's description, and the words that go with what happened to it.
+"""Payloads of item events (product descriptions and event details), and makers' short codes.
 
-Each is a payload under a salted hash (see `protocol.life`), so that its owner can withhold it while
-the history stays whole.
+An event contains only a salted hash of its payload (see `protocol.item_events`), so the owner can
+withhold a payload without breaking the item's history. See docs/reference/protocol/items.md.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from passby.protocol.limits import MATERIALS_MAX, PAYLOAD_MAX, SERIALS_DEPTH_MAX
 from passby.protocol.payloads import Amount, Gtin, Hash, Link, Millis, Text, Title, Word
 from passby.protocol.units import Unit
 
-# What the EU has the passport of a battery say, as far as a `Product` has no room for it.
+# Fields of the EU battery passport that `Product` does not already have.
 #
-# Source: Regulation (EU) 2023/1542, Annex XIII. Who may read which part is told by `battery` of the
-# feature `things`. Numbers are whole, since nothing that is signed is a fraction; their unit stands
-# in the name.
+# Source: Regulation (EU) 2023/1542, Annex XIII. `node/features/items/standards/battery_passport.py`
+# defines who may read each part. All numbers are integers, because signed data has no floats, and
+# each field's name includes its unit.
 
 Short = Annotated[str, Meta(min_length=1, max_length=256)]
 Percent = Annotated[int, Meta(ge=0, le=100)]
@@ -33,7 +33,7 @@ Links = Annotated[tuple[Link, ...], Meta(max_length=4)]
 
 
 class BatteryStatus(StrEnum):
-    """What has become of a battery since it was made (Annex XIII, 4c)."""
+    """Life cycle status of a battery (Regulation (EU) 2023/1542, Annex XIII, 4c)."""
 
     ORIGINAL = "original"
     REPURPOSED = "repurposed"
@@ -43,22 +43,22 @@ class BatteryStatus(StrEnum):
 
 
 class RecycledShare(msgspec.Struct, frozen=True):
-    """How much of a metal in a battery is recycled."""
+    """Percentage of one metal in a battery that is recycled material."""
 
     metal: Word
     percent: Percent
 
 
 class Battery(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """The fields of Annex XIII for which a `Product` has no room, in the order of the annex.
+    """EU battery passport fields, in the order of Annex XIII of Regulation (EU) 2023/1542.
 
-    Name, model, batch, serial number, weight, materials, day of making and warranty stand in the
-    product itself.
+    The name, model, batch, serial number, weight, materials, date of manufacture and warranty are
+    in `Product` instead.
     """
 
-    # 1: anybody
+    # Part 1: public.
     kind: Word | None = None
-    """Of use: "LMT" for light means of transport, "EV", "industrial"."""
+    """Battery category: "LMT" (light means of transport), "EV" or "industrial"."""
     manufacturer: Short | None = None
     made_at: Short | None = None
     extinguisher: Word | None = None
@@ -87,12 +87,12 @@ class Battery(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     cell_resistance_mohm: Amount | None = None
     pack_resistance_mohm: Amount | None = None
     test_rate_percent_per_hour: Amount | None = None
-    """The C-rate of the test of its lifetime: 100 charges or empties it in an hour."""
+    """C-rate of the cycle life test, in percent. 100 is a full charge or discharge in one hour."""
     markings: Several = ()
     conformity: Link | None = None
     waste_advice: Link | None = None
 
-    # 2: who has a legitimate interest, and authorities
+    # Part 2: for persons with a legitimate interest, and authorities.
     cathode: Short | None = None
     anode: Short | None = None
     electrolyte: Short | None = None
@@ -101,10 +101,10 @@ class Battery(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     dismantling: Links = ()
     safety: Link | None = None
 
-    # 3: authorities
+    # Part 3: for authorities.
     test_reports: Links = ()
 
-    # 4: who has a legitimate interest
+    # Part 4: for persons with a legitimate interest.
     remaining_capacity_mah: Amount | None = None
     remaining_power_w: Amount | None = None
     health_percent: Percent | None = None
@@ -121,7 +121,7 @@ Signature = Annotated[bytes, Meta(min_length=64, max_length=64)]
 
 
 class Material(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a part of a thing's weight is made of."""
+    """One material in a product, with its weight and recycled share."""
 
     name: Word
     grams: Amount
@@ -129,20 +129,20 @@ class Material(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Minted(msgspec.Struct, frozen=True):
-    """The proof that a maker has given out a serial number: its place under the root of a mint."""
+    """Merkle inclusion proof that a maker issued an item's serial number."""
 
     mint: Hash
-    """The entry in which the maker has published the root."""
+    """Id of the MINT entry in which the maker published the Merkle tree root."""
     index: Annotated[int, Meta(ge=0)]
     path: Annotated[tuple[Hash, ...], Meta(max_length=SERIALS_DEPTH_MAX)]
 
 
 SHORT_CODE_MAX = 1536
-"""Bytes of a maker's word for a thing: more than a QR code on a sticker holds."""
+"""Maximum size in bytes of a maker's signed item code, more than a QR code sticker can hold."""
 
 
 class Product(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """What a thing is. Weights are of the whole, as it was made."""
+    """Description of an item. Weights refer to the whole item as it was manufactured."""
 
     name: Title
     unit: Unit = Unit.PIECE
@@ -155,44 +155,44 @@ class Product(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     made_ms: Millis | None = None
     best_before_ms: Millis | None = None
     use_by: bool = False
-    """After that day it is not safe, and not only less good."""
+    """Whether `best_before_ms` is a use-by date, after which the item is unsafe."""
     content: Amount | None = None
-    """How much its maker has put into each, in `unit`."""
+    """Quantity in each package as it left the maker, in `unit`."""
     opened_for_s: Annotated[int, Meta(ge=1, le=10**10)] | None = None
-    """For how long it is good once opened."""
+    """Shelf life after opening, in seconds."""
     warranty_until_ms: Millis | None = None
     grams: Amount | None = None
     materials: Annotated[tuple[Material, ...], Meta(max_length=MATERIALS_MAX)] = ()
     fits: Annotated[tuple[Word, ...], Meta(max_length=16)] = ()
     take_back: Text | None = None
-    """Where and how its maker takes it back."""
+    """Instructions for returning the item to its maker."""
     link: Link | None = None
-    """The maker's own page about it."""
+    """URL of the maker's page about the item."""
     maker: Key | None = None
-    """The maker's device, whose notices reach whoever has it."""
+    """The maker's device key. Notices signed by this maker reach the item's owner."""
     minted: Minted | None = None
     code: Annotated[bytes, Meta(max_length=SHORT_CODE_MAX)] | None = None
-    """Its maker's word for it, in the place of `minted`; its form stands below."""
+    """The maker's signed description of the item (see `short_code`), used instead of `minted`."""
     battery: Battery | None = None
-    """What the passport of a battery says besides."""
+    """Additional fields of the EU battery passport, if the item is a battery."""
 
 
 class Signed(msgspec.Struct, frozen=True):
-    """A stranger's word for what they did to a thing; see `protocol.life.signed_work`."""
+    """A third party's signature attesting to work on an item. See `item_events.signed_work`."""
 
     by: Key
     signature: Signature
 
 
 class Detail(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """The words that go with what happened.
+    """Payload of an item event other than a description, such as a repair or a measurement.
 
     Attributes:
-        text: in the owner's words.
-        what: what was measured, or which part was changed, or into what it was recycled.
-        value, unit: what was measured, as a whole number of `unit`.
-        thing: the part's own life.
-        signed: who has done it, if that was not the owner.
+        text: the owner's note.
+        what: the property measured, the part replaced, or the product of recycling.
+        value, unit: the result of a measurement, as an integer number of `unit`.
+        thing: the item id of the part that was fitted or removed.
+        signed: the signature of the person who did the work, if that was not the owner.
     """
 
     text: Text | None = None
@@ -207,13 +207,17 @@ D = TypeVar("D", Product, Detail)
 
 
 def encode_detail(said: Product | Detail) -> bytes:
-    """Return the canonical map of what is said; fields at their default are left out."""
+    """Encode an item event's payload as a canonical msgpack map, omitting default values."""
     plain: Value = msgspec.to_builtins(said, builtin_types=(bytes,))
     return encode(plain)
 
 
 def decode_detail(data: bytes, kind: type[D]) -> D:
-    """Return what was said, as a record of `kind`; unknown keys are passed over."""
+    """Decode an item event's payload as the type `kind`, ignoring unknown keys.
+
+    Raises:
+        RemoteError: `data` is not canonical or does not match the schema.
+    """
     value: Any = decode(data, PAYLOAD_MAX)
     try:
         return msgspec.convert(value, kind, strict=True)
@@ -221,23 +225,29 @@ def decode_detail(data: bytes, kind: type[D]) -> D:
         raise RemoteError(Code.BAD_PAYLOAD, f"{kind.__name__.lower()}: {error}") from None
 
 
-# A maker's word for one thing, short enough for the lid of a jar.
+# Short codes: a maker's signed description of one item, small enough to print on a jar lid.
 #
-# code = maker's key b32 ‖ Ed25519(key, 01 'P' 'N' '1' ‖ said) b64 ‖ said said = msgpack [mint b4,
-# serial, name, batch, gtin, unit, content, best_before_ms, more]
+#     code   = maker's key b32 ‖ Ed25519(key, 01 'P' 'N' '1' ‖ fields) b64 ‖ fields
+#     fields = msgpack [mint b4, serial, name, batch, gtin, unit, content, best_before_ms, more]
 #
-# `mint` is how the id of the entry begins that has published the serial number; `more` is a map of
-# the other fields of a `Product`. What is not known is nil, and left out at the end.
+# `mint` is a prefix of the id of the entry that published the serial number, and `more` is a map of
+# the other `Product` fields. Unknown values are nil, and trailing nils are omitted.
 
 MINT_BYTES: Final = 4
-"""They tell the mints of one maker apart, whose serial numbers may be the same."""
+"""Bytes of the MINT entry's id that a short code includes.
+
+They distinguish a maker's batches of serial numbers, which may overlap.
+"""
 _SIGNED: Final = b"\x01PN1"
 _IN_A_ROW: Final = ("serial", "name", "batch", "gtin", "unit", "content", "best_before_ms")
 _SAID_AT: Final = KEY_BYTES + SIGNATURE_BYTES
 
 
 def short_code(key: SigningKey, mint: bytes, product: Product) -> bytes:
-    """Return the code of a thing; `product` has its serial number."""
+    """Return a compact description of an item, signed with the maker's key, for printing.
+
+    `product` must have a serial number, and `mint` is the id of the entry that published it.
+    """
     more = msgspec.to_builtins(product, builtin_types=(bytes,))
     more.pop("maker", None)
     fields = [mint[:MINT_BYTES], *(more.pop(name, None) for name in _IN_A_ROW), more or None]
@@ -248,10 +258,13 @@ def short_code(key: SigningKey, mint: bytes, product: Product) -> bytes:
 
 
 def read_short_code(code: bytes) -> tuple[bytes, Product]:
-    """Return how the id of its mint begins, and what a code says; its signer is the maker.
+    """Parse and verify a maker's short code. Return (the mint id prefix, the description).
+
+    The description's `maker` is the key that signed the code.
 
     Raises:
-        RemoteError: with BAD_SIGNATURE, it is whole and not as its maker signed it.
+        RemoteError: the code is malformed or, with BAD_SIGNATURE, well formed but not validly
+            signed.
     """
     maker, signature, said = code[:KEY_BYTES], code[KEY_BYTES:_SAID_AT], code[_SAID_AT:]
     fields: Any = decode(said, PAYLOAD_MAX)

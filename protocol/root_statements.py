@@ -1,13 +1,16 @@
-"""What a person's root says of a device: it is mine, it is lost, this branch of it is kept.
+"""Root statements: certificates, revocations and fork resolutions for a person's devices.
 
-Root statements are signed by the root and not by a device, since a device that is lost or
-forked cannot speak for itself. They come in any chain, as entries of type STATEMENT, or
-alone, in any order and any number of times: `Statements` is a set, and what it says depends
-on its members and not on how they came.
+The root key signs these statements, because a lost or forked device cannot be trusted to report its
+own status. They arrive as STATEMENT entries in any chain or on their own, in any order and possibly
+repeated. They are evaluated as a set, so order and duplicates have no effect.
 
-A root has a say over a device when the device's own genesis commits to the root's certificate;
-anybody may certify anybody's key, so a certificate alone proves nothing. A trip device's genesis
-shows the commitment alone: its root opens it with the seal, once the device is lost.
+Anyone can certify any key, so a certificate alone proves nothing. A root key has authority over a
+device only if the device's genesis entry commits to that root's certificate. The genesis of a
+pseudonymous trip device contains only the commitment. If such a device is lost, its revocation
+reveals the certificate.
+
+The protocol calls a revocation a "seal" and a fork resolution a "heal". See
+docs/reference/protocol/keys.md.
 """
 
 from __future__ import annotations
@@ -40,20 +43,23 @@ OPENED_SEAL: Final = 4
 
 @dataclass(frozen=True, slots=True)
 class Opening:
-    """What a genesis that shows no certificate commits to: the certificate, and its salt."""
+    """The salt and device certificate that open the hash commitment in a genesis entry.
+
+    Reveals the owner of a device whose genesis does not publish its certificate.
+    """
 
     salt: bytes
     certificate: Certificate
 
     def opens(self, genesis: Entry) -> bool:
-        """Tell whether this is what `genesis` commits to."""
+        """Return whether `genesis` is by the certified device and commits to this certificate."""
         commitment = certificate_commitment(self.salt, self.certificate.raw)
         return genesis.author == self.certificate.device and genesis.body.facts == (commitment,)
 
 
 @dataclass(frozen=True, slots=True)
 class _AtEntry:
-    """A statement that names an entry of the device's chain."""
+    """Base class of root statements that refer to one entry in a device's chain."""
 
     root: bytes
     device: bytes
@@ -72,10 +78,10 @@ class _AtEntry:
 
 @dataclass(frozen=True, slots=True)
 class Revocation(_AtEntry):
-    """The device is lost: the entry `id` at `seq` is the last that is its owner's.
+    """Root statement that a device is lost, and that entry `id` at `seq` is the owner's last.
 
-    On the wire: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [2, root, device, seq, id, at_ms]; or
-    [4, root, device, seq, id, at_ms, salt b16, certificate] where it opens the genesis as well.
+    Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [2, root, device, seq, id, at_ms].
+    With an `opening`, the array is [4, root, device, seq, id, at_ms, salt b16, certificate].
     """
 
     opening: Opening | None = None
@@ -90,7 +96,7 @@ class Revocation(_AtEntry):
         at_ms: int,
         opening: Opening | None = None,
     ) -> Self:
-        """Sign a seal of `device` behind its entry `entry_id` at `seq`."""
+        """Sign a revocation of all entries of `device` after the entry `entry_id` at `seq`."""
         if opening is None:
             return cls._issue(SEAL, root, device, seq, entry_id, at_ms)
         told = [opening.salt, opening.certificate.raw]
@@ -102,14 +108,14 @@ class Revocation(_AtEntry):
 
 @dataclass(frozen=True, slots=True)
 class ForkResolution(_AtEntry):
-    """The device forked at `seq` without bad intent: the branch that begins with `id` is kept.
+    """Root statement that a device forked at `seq` by accident, and that branch `id` is valid.
 
-    On the wire: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [3, root, device, seq, id, at_ms].
+    Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [3, root, device, seq, id, at_ms].
     """
 
     @classmethod
     def issue(cls, root: SigningKey, device: bytes, seq: int, entry_id: bytes, at_ms: int) -> Self:
-        """Sign a heal of the fork of `device` at `seq` that keeps `entry_id`."""
+        """Sign a statement that resolves the fork of `device` at `seq` in favour of `entry_id`."""
         return cls._issue(HEAL, root, device, seq, entry_id, at_ms)
 
 
@@ -117,7 +123,11 @@ Statement = Certificate | Revocation | ForkResolution
 
 
 def parse_statement(raw: bytes) -> Statement:
-    """Read and verify any root statement."""
+    """Parse a certificate, revocation or fork resolution, and verify its signature.
+
+    Raises:
+        RemoteError: the statement is malformed, or a key or a signature is invalid.
+    """
     if raw[SIGNATURE_BYTES : SIGNATURE_BYTES + len(STATEMENT_PREFIX)] != STATEMENT_PREFIX:
         raise RemoteError(Code.MALFORMED, "not a root statement")
     value = decode(raw[SIGNATURE_BYTES + len(STATEMENT_PREFIX) :], STATEMENT_MAX)
@@ -164,9 +174,10 @@ def _opening(told: list[Value], root: bytes, device: bytes) -> Opening:
 
 
 def counted_seal(statements: Iterable[Statement], root: bytes, device: bytes) -> Revocation | None:
-    """Return the seal of `device` that counts: of those by `root`, the one with the lowest seq.
+    """Return the effective revocation of `device` by `root`, or None if there is none.
 
-    Of two at one seq the one with the lower id counts, so that every reader takes the same.
+    The revocation with the lowest seq applies. The lower entry id breaks a tie, so that every node
+    chooses the same one.
     """
     seals = [found for found in _about(statements, root, device) if isinstance(found, Revocation)]
     return min(seals, key=lambda seal: (seal.seq, seal.id, seal.at_ms, seal.raw), default=None)
@@ -175,10 +186,10 @@ def counted_seal(statements: Iterable[Statement], root: bytes, device: bytes) ->
 def counted_heal(
     statements: Iterable[Statement], root: bytes, device: bytes
 ) -> ForkResolution | None:
-    """Return the heal of `device` that counts, if `root` healed it once.
+    """Return the effective fork resolution for `device` by `root`, or None if there is none.
 
-    Heals that differ in seq or kept branch are void, all of them: whoever could heal twice
-    could show each half of the network the branch it likes.
+    Resolutions that differ in seq or in the chosen branch are all void. Otherwise an owner could
+    show a different branch to each half of the network.
     """
     heals = [
         found for found in _about(statements, root, device) if isinstance(found, ForkResolution)
@@ -189,9 +200,9 @@ def counted_heal(
 
 
 def may_be_abandoned(types: Iterable[int]) -> bool:
-    """Tell whether a branch with entries of these types may be given up by a heal.
+    """Return whether a fork resolution may abandon a branch with entries of these types.
 
-    A branch that proposes, reserves or promises anything binds others, who relied on it.
+    A branch that contains any trade entry may not be abandoned, because other parties relied on it.
     """
     return not any(kind in TRADE_TYPES for kind in types)
 

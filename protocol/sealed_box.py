@@ -1,16 +1,18 @@
-"""Sealed payloads: words for the parties of a trade, in an entry that everybody may hold.
+"""Encrypted notes in public entries, which only the parties to a trade can read.
 
     box   = XChaCha20-Poly1305(text map, key = content key, nonce = 24 zero bytes,
                                associated = "passby sealed 1" ‖ author ‖ context)
     to    = [[first 8 bytes of a box key, content key sealed to that key], ...]
     seal  = ephemeral public key ‖ crypto_box(content key, BLAKE2b-192(ephemeral ‖ box key))
 
-The content is encrypted once under a key used for nothing else, hence the fixed nonce, and the
-key is sealed (libsodium's sealed box) to each party's box key, an X25519 key that its genesis
-publishes. Author and context (the id of the trade's propose, or for the propose itself its terms
-hash) are bound in: whoever copies the box into an entry of their own has copied noise. The entry's
-signature says who wrote it. Lengths, recipients' key ids and the fact that something was said stay
-visible; whoever learns a box key later can read what was sealed to it.
+The content is encrypted once with a single-use key, which makes the fixed nonce safe. That key is
+then encrypted as a libsodium sealed box to each party's box key, the X25519 key in its genesis
+entry. The associated data binds the note to its author and context (the id of the trade's proposal,
+or the terms hash in the proposal itself), so a note that is copied into another entry fails to
+decrypt. The entry's signature authenticates the author.
+
+The existence of a note, its length and the key ids of its recipients are public. There is no
+forward secrecy: anyone who later obtains a private box key can read every note encrypted to it.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ _ASSOCIATED: Final = b"passby sealed 1"
 
 
 class BoxKey:
-    """A private X25519 key made from a 32-byte seed; what is sealed to it, it opens."""
+    """An X25519 key pair, derived from a 32-byte seed, for decrypting sealed boxes."""
 
     __slots__ = ("_secret", "public")
 
@@ -50,7 +52,7 @@ class BoxKey:
         self.public, self._secret = crypto_box_seed_keypair(seed)
 
     def unseal(self, sealed: bytes) -> bytes | None:
-        """Return what was sealed to this key, None if nothing was."""
+        """Decrypt a libsodium sealed box addressed to this key, or return None if that fails."""
         try:
             return crypto_box_seal_open(sealed, self.public, self._secret)
         except (CryptoError, ValueError, TypeError):
@@ -61,7 +63,10 @@ class BoxKey:
 
 
 class Sealed(msgspec.Struct, frozen=True):
-    """A sealed text map as it stands in a payload, under the key `sealed`."""
+    """An encrypted note, as stored under the `sealed` key of a payload.
+
+    `box` is the ciphertext. `to` has a pair (key id, encrypted content key) for each recipient.
+    """
 
     box: Annotated[bytes, Meta(min_length=TAG_BYTES, max_length=PAYLOAD_MAX)]
     to: Annotated[
@@ -83,14 +88,19 @@ def seal(
     context: bytes,
     entropy: Callable[[int], bytes],
 ) -> Sealed:
-    """Seal `content` to the box keys of its readers, the author's own among them if wanted.
+    """Encrypt `content` for several recipients, bound to an author and a context.
 
     Args:
-        content: the canonical map of a payload.
-        keys: X25519 public keys, at most SEALED_TO_MAX.
+        content: the plaintext, a payload encoded as a canonical map.
+        keys: the recipients' X25519 public keys, at most SEALED_TO_MAX. Include the author's own
+            key if the author should be able to decrypt the note.
         author: the device key that will sign the entry.
-        context: what else the entry is bound to.
-        entropy: gives so many secret random bytes, never the same twice.
+        context: the id of the trade's proposal, or the terms hash in the proposal itself.
+        entropy: a function that returns the given number of fresh, secret random bytes.
+
+    Raises:
+        RemoteError: there are no recipients or too many, a key is invalid, or the content is too
+            large.
     """
     readers = sorted(set(keys))
     if not 1 <= len(readers) <= SEALED_TO_MAX:
@@ -108,21 +118,28 @@ def seal(
 
 
 def seal_bytes(data: bytes, reader: bytes, entropy: Callable[[int], bytes]) -> bytes:
-    """Return libsodium's sealed box of `data`, with the given chance instead of the system's."""
+    """Encrypt `data` to the X25519 key `reader` as a libsodium sealed box.
+
+    Takes its randomness from `entropy` instead of the operating system.
+
+    Raises:
+        RemoteError: `reader` is not a valid key.
+    """
     public, secret = crypto_box_seed_keypair(entropy(KEY_BYTES))
     nonce = hashlib.blake2b(public + reader, digest_size=24).digest()
     try:
         return public + crypto_box(data, nonce, reader, secret)
     except (CryptoError, ValueError, TypeError):
-        # A point of low order has no secret to share.
+        # A low-order point yields no shared secret.
         raise RemoteError(Code.BAD_KEY, "a box key that is none") from None
 
 
 def unseal(sealed: Sealed, own: BoxKey, author: bytes, context: bytes) -> bytes | None:
-    """Return what was sealed, as bytes of a payload; None where it is not sealed to this key.
+    """Decrypt a note and return its plaintext, or None if `own` is not among its recipients.
 
     Raises:
-        RemoteError: it is, but the box is not what its author made for this entry.
+        RemoteError: `own` is a recipient, but the note is corrupt or was made for another author or
+            context.
     """
     own_id = own.public[:KEY_ID_BYTES]
     keys = [own.unseal(sealed_key) for key_id, sealed_key in sealed.to if key_id == own_id]

@@ -1,10 +1,10 @@
-"""The stock rule: how much of a lot is left, and who is at fault when the sums do not agree.
+"""Stock accounting: tracks the quantities of an offer and detects an author's violations.
 
     stock = [lot_seq, previous_seq, reserve_seq, amount q, remaining_after R, reserved_after H]
 
-A lot is opened by an offer and then changed only by its author, each change naming the one
-before it. So the changes of a lot are a chain within the chain, and whoever breaks the rule
-has signed the proof: at most three entries, the ones a `StockBreach` accuses.
+Only the author of an offer (a "lot") changes its stock, and each change refers to the previous one.
+The changes therefore form a chain within the author's chain. An author who breaks the rules has
+signed the evidence: the at most three entries that a `StockBreach` lists.
 
     entry      previous       reserve_seq   amount q     R after       H after
     offer      0              0             R            q >= 1        0
@@ -12,11 +12,11 @@ has signed the proof: at most three entries, the ones a `StockBreach` accuses.
     release    last of lot    the reserve   as reserved  R + q         H - q
     handover   last of lot    the reserve   1 .. q_r     R + q_r - q   H - q_r
     adjust     last of lot    0             >= 1         R +- q        H
-    close      last of lot    0             R            0             0, before too
+    close      last of lot    0             R            0             0, also before
 
-A return is a handover without stock: it changes nobody's lot. What a reserve's amount was
-proposed as, and which commit a handover names, is judged by `protocol.trade`, which knows
-the other party's entries.
+q_r is the amount of the reserve. A return is a handover without stock, and changes no offer. Checks
+that need the other party's entries, such as whether a reserve matches the proposed amount and which
+commit a handover references, are in `protocol.trade`.
 """
 
 from __future__ import annotations
@@ -39,9 +39,9 @@ STOCK_TYPES: Final = frozenset(
         EntryType.RELEASE,
     }
 )
-"""Types that change a lot when they carry stock."""
+"""Entry types that change an offer's quantities if their `stock` field is not empty."""
 _RESOLVING: Final = frozenset({EntryType.RELEASE, EntryType.HANDOVER})
-# By name: a member of an enum is looked up for as long as the sums of an entry take.
+# Module-level aliases, because looking up an enum member takes as long as an entry's arithmetic.
 _OFFER: Final = EntryType.OFFER
 _ADJUST: Final = EntryType.ADJUST
 _CLOSE: Final = EntryType.CLOSE
@@ -50,10 +50,10 @@ _RELEASE: Final = EntryType.RELEASE
 
 
 class LotStock(msgspec.Struct, frozen=True, gc=False):
-    """A lot after its last entry; amounts are in the unit of the offer's payload.
+    """The quantities of an offer after its latest stock change, in the offer's unit.
 
-    `lot_id` is the offer's id, `closed` tells that the last entry was a close. `reserved` is
-    the sum of the lot's open reserves, each of which the view keeps as a `Reserve`.
+    `lot_id` is the offer's id, and `closed` is whether the latest change was a close. `reserved` is
+    the sum of the open reservations, each of which is tracked as a `Reserve`.
     """
 
     lot_id: bytes
@@ -65,9 +65,10 @@ class LotStock(msgspec.Struct, frozen=True, gc=False):
 
 
 class Reserve(msgspec.Struct, frozen=True, gc=False):
-    """A reserve of a lot: open while `resolved_seq` is 0, else what resolved it.
+    """A reservation of part of an offer's stock for one trade.
 
-    `id` is the reserve's own id, `propose_id` what it answers.
+    `id` is the id of the reserve entry and `propose_id` that of the proposal. `resolved_seq` is the
+    seq of the release or handover that ended the reservation, or 0 while it is open.
     """
 
     id: bytes
@@ -79,14 +80,14 @@ class Reserve(msgspec.Struct, frozen=True, gc=False):
 
 
 class StockStep(msgspec.Struct, frozen=True, gc=False):
-    """An entry that keeps the rule: the lot after it, and the reserve it opened or resolved."""
+    """Result of a valid stock change: the new quantities, and any reservation opened or ended."""
 
     lot: LotStock
     reserve: Reserve | None = None
 
 
 class StockRule(StrEnum):
-    """What a breaching entry breaks, as the text of its proof."""
+    """The stock rules that an entry can violate. Each value describes the violation in a proof."""
 
     RANGE = "a stock field out of its range"
     NO_LOT = "stock of a lot that the named entry does not open"
@@ -100,32 +101,32 @@ class StockRule(StrEnum):
 
 
 class StockBreach(msgspec.Struct, frozen=True, gc=False):
-    """Proof that an author broke the rule: the entries at `accused`, in order, show it."""
+    """A violation of a stock rule. `accused` lists the seqs of the entries that prove it, in order."""
 
     rule: StockRule
     accused: tuple[int, ...]
 
 
 def carries_stock(entry: Entry) -> bool:
-    """Tell whether `entry` changes a lot of its author."""
+    """Return whether `entry` changes the stock of one of its author's offers."""
     return bool(entry.body.stock) and entry.body.type in STOCK_TYPES
 
 
 def names_reserve(entry: Entry) -> bool:
-    """Tell whether the view must be asked for the reserve that `entry` resolves."""
+    """Return whether `entry` resolves a reservation, which the caller must look up for `apply`."""
     return bool(entry.body.stock) and entry.body.type in _RESOLVING
 
 
-def apply(  # noqa: PLR0912  # one branch for each line of the table
+def apply(  # noqa: PLR0912 - one branch per row of the table
     lot: LotStock | None, reserve: Reserve | None, entry: Entry
 ) -> StockStep | StockBreach:
-    """Hold a well-shaped `entry` that carries stock against the rule.
+    """Apply an entry's stock change, and return the new state or the rule that it violates.
 
     Args:
-        lot: the author's lot at the entry's lot_seq before this entry; None where the entry
-            at that seq is no offer, or there is none.
-        reserve: the author's reserve at the entry's reserve_seq, likewise.
-        entry: one that `carries_stock` and has passed `check_shape`.
+        lot: the state before this entry of the author's offer at the entry's lot_seq, or None if
+            there is no offer at that seq.
+        reserve: the author's reservation at the entry's reserve_seq, or None if there is none.
+        entry: an entry for which `carries_stock` is true and which has passed `check_shape`.
     """
     body = entry.body
     seq, kind = body.seq, body.type
@@ -144,8 +145,8 @@ def apply(  # noqa: PLR0912  # one branch for each line of the table
     if lot.closed:
         return StockBreach(StockRule.CLOSED, (lot.last_seq, seq))
     if previous != lot.last_seq:
-        # Below the last: that one is an entry of this lot between the two. Above: the entry
-        # named is of another lot or of none.
+        # If `previous` is too low, the offer's latest change proves that one was skipped. If it is
+        # too high, the entry at `previous` proves that it is not a change of this offer.
         return StockBreach(StockRule.PREVIOUS, (max(previous, lot.last_seq), seq))
     last, held = lot.remaining, lot.reserved
     if kind == _RESERVE:
@@ -169,7 +170,7 @@ def apply(  # noqa: PLR0912  # one branch for each line of the table
             return StockBreach(StockRule.AMOUNT, (reserve_seq, seq))
         back = amount if release else reserve.amount - amount
         if remaining != last + back or reserved != held - reserve.amount:
-            # The reserve may be the previous entry itself.
+            # The reserve may also be the previous entry.
             accused = tuple(sorted({reserve_seq, previous, seq}))
             return StockBreach(StockRule.ARITHMETIC, accused)
         touched = Reserve(reserve.id, reserve.propose_id, reserve.seq, lot_seq, reserve.amount, seq)

@@ -1,24 +1,25 @@
-"""The messages of a sync stream, and the frames they travel in.
+"""Messages of the sync protocol, which replicates chains, and their framing.
 
-    frame   = uvarint length ‖ kind u8 ‖ body            length counts kind and body
+    frame   = uvarint length ‖ kind u8 ‖ body            length covers kind and body
     HELLO   = version u16 ‖ features u32 ‖ network b32 ‖ at_ms u64 ‖ instance b16
-              ‖ heard b16 ‖ since u64                    first, once
+              ‖ heard b16 ‖ since u64                    the first frame, sent once
     HEADS   = (author b32 ‖ seq u32 ‖ id[:8]) x 1..4096
-    LISTED  =                                            the first list of heads is whole, once
+    LISTED  =                                            ends the initial list of heads, sent once
     WANT    = (author b32 ‖ from u32 ‖ to u32) x 1..1024
-    ENTRIES = record x 1..2048                           together at most ENTRIES_MAX bytes
-    END     = author b32 ‖ next u32                      no more comes for this author's WANT
-    CREDIT  = bytes u32                                  of records, without their lengths
-    FOLLOW  = (place u32 ‖ from u32) x 1..4096           WANT without end, of heads by their place
-    CHANGES = number u64                                 all changes up to this one are named
-    STATEMENT, ASK, PAYLOAD, PROOF                       below
-    SCOPE   =                                            below; if both have said so
-    DONE    =                                            last; an end of stream without it is a cut
+    ENTRIES = record x 1..2048                           at most ENTRIES_MAX bytes in total
+    END     = author b32 ‖ next u32                      closes the WANT for this author
+    CREDIT  = bytes u32                                  of records, excluding length prefixes
+    FOLLOW  = (place u32 ‖ from u32) x 1..4096           an open-ended WANT, by position of the head
+    CHANGES = number u64                                 all changes up to this one are announced
+    STATEMENT, ASK, PAYLOAD, PROOF, SCOPE                see below, only if both peers support them
+    DONE    =                                            the last frame of a clean shutdown
 
-All integers are big-endian. In a WANT, `to` = 2**32 - 1 asks for what there is and for all
-that comes after it; `from` = `to` = 0 takes the WANT back. A frame of a kind that is not read
-here comes out as `Unknown`: a later version may send hints, and what must not be passed over
-is agreed on by feature bits. Which message may come when, `ledger.sync` says.
+All integers are big-endian. In a WANT, `to` = 2**32 - 1 requests both existing and future entries,
+and `from` = `to` = 0 cancels the request. A stream that ends without DONE was interrupted.
+
+A frame of an unsupported kind is decoded as `Unknown`, so that later versions can send optional
+hints. Frames that must not be ignored are negotiated with feature bits. `ledger.sync` enforces the
+order of messages. See docs/reference/protocol/sync.md.
 """
 
 from __future__ import annotations
@@ -54,11 +55,12 @@ from passby.protocol.limits import (
     WANTS_PER_FRAME_MAX,
 )
 
-# What one side of a sync session wants to hear of: topic cells, and authors besides.
+# The scope of a sync session: the topic cells and further authors whose chains a node wants.
 #
 #     SCOPE = own b32 ‖ count u16 ‖ cell u64 x count, ascending ‖ author b32 x 0..1024, ascending
 #
-# `own` is the side's own chain; a count of 65,535 stands for every cell, and lists none.
+# `own` is the author of the sender's own chain. A count of 65,535 means all cells, and no cells
+# follow.
 
 _EVERY_CELL: Final = 0xFFFF
 _fixed = struct.Struct(f">{KEY_BYTES}sH")
@@ -66,26 +68,36 @@ _CELL_BYTES: Final = 8
 
 
 class Scope(msgspec.Struct, frozen=True):
-    """A side's interest; `cells` is None for every cell."""
+    """The chains that a node wants a peer to announce, selected by topic cell and by author.
+
+    `own` is the node's own author key. `cells` is None for all cells.
+    """
 
     own: bytes
     cells: frozenset[int] | None
     authors: frozenset[bytes] = frozenset()
 
     def takes_in(self, author: bytes, spoken: Callable[[bytes], Iterable[int]]) -> bool:
-        """Tell whether an author that has `spoken` in certain cells is within this interest."""
+        """Return whether the chain of `author` is in this scope.
+
+        `spoken` returns the topic cells in which an author is active.
+        """
         if self.cells is None or author == self.own or author in self.authors:
             return True
         return not self.cells.isdisjoint(spoken(author))
 
 
 def covers(wider: frozenset[int] | None, cells: frozenset[int] | None) -> bool:
-    """Tell whether all of `cells` are among `wider`; None is every cell."""
+    """Return whether `cells` is a subset of `wider`, where None means all cells."""
     return wider is None or (cells is not None and cells <= wider)
 
 
 def pack_scope(scope: Scope) -> bytes:
-    """Return the body of a SCOPE."""
+    """Encode the body of a SCOPE frame.
+
+    Raises:
+        ValueError: the scope has too many cells or authors.
+    """
     cells = sorted(scope.cells) if scope.cells is not None else []
     if len(cells) > SCOPE_CELLS_MAX or len(scope.authors) > SCOPE_AUTHORS_MAX:
         raise ValueError(f"a scope of {len(cells)} cells and {len(scope.authors)} authors")
@@ -100,7 +112,11 @@ def pack_scope(scope: Scope) -> bytes:
 
 
 def read_scope(body: bytes) -> Scope:
-    """Return the scope in the body of a SCOPE."""
+    """Parse the body of a SCOPE frame.
+
+    Raises:
+        RemoteError: the body is malformed, too large or not sorted.
+    """
     if len(body) < _fixed.size:
         raise RemoteError(Code.MALFORMED, "not a SCOPE")
     own, count = _fixed.unpack_from(body)
@@ -128,15 +144,18 @@ def _ascending(data: bytes, size: int) -> list[bytes]:
     return members
 
 
-# Records as they travel: told apart, and whose they are, without being decoded.
+# Splitting encoded records, and reading their author and seq, without decoding them.
 #
-# The one encoding of an entry has its author and seq at one place, so whoever only moves records
-# need not read the rest. What is told of bytes that are no entry means nothing; whoever decodes
-# them finds that out.
+# The canonical encoding puts an entry's author and seq at fixed offsets, so code that only moves
+# records does not have to parse the rest. For bytes that are not a valid entry, the results are
+# meaningless, and the error is detected when they are decoded.
 
 _ARRAY_AT: Final = SIGNATURE_BYTES
 _OPENING: Final = PREFIX + b"\x9a\xc4\x20"
-"""The prefix, an array of ten, bytes of 32."""
+"""The bytes that start every entry body.
+
+They are the prefix, then the msgpack headers of a 10-element array and a 32-byte string.
+"""
 _AUTHOR_AT: Final = _ARRAY_AT + len(_OPENING)
 _SEQ_AT: Final = _AUTHOR_AT + KEY_BYTES
 _SEQ_WIDTH: Final = {0xCC: 1, 0xCD: 2, 0xCE: 4}
@@ -145,7 +164,7 @@ _LENGTHS: Final = tuple(encode_uvarint(length) for length in range(_CARRIED_MAX 
 
 
 class RecordPlace(NamedTuple):
-    """A record among others: whose it says it is, and where it lies in the bytes."""
+    """The offsets of one encoded record in a buffer, and its unverified author and seq."""
 
     author: bytes
     seq: int
@@ -154,22 +173,26 @@ class RecordPlace(NamedTuple):
     entry_end: int
     end: int
     size: int
-    """Bytes of entry and payload, without the two lengths."""
+    """Size in bytes of the entry, salt and payload, excluding the two length prefixes."""
 
     def short_id(self, data: bytes) -> bytes:
-        """Return the first eight bytes of the entry's id."""
+        """Return the first eight bytes of the entry's id. `data` is the buffer with the record."""
         return entry_id(data[self.entry_at + SIGNATURE_BYTES : self.entry_end])[:8]
 
 
 def pack(raw: bytes, carried: bytes | None) -> bytes:
-    """Return the record of an entry's bytes and of salt and payload, if there are any."""
+    """Encode a record from an entry's wire bytes and its salt ‖ payload, if there is one."""
     if not carried:
         return b"%b%b\x00" % (_LENGTHS[len(raw)], raw)
     return b"%b%b%b%b" % (_LENGTHS[len(raw)], raw, _LENGTHS[len(carried)], carried)
 
 
 def place_at(data: bytes, start: int) -> RecordPlace:
-    """Return the place of the record that begins at `start`."""
+    """Locate the encoded record that starts at the offset `start`, without decoding it.
+
+    Raises:
+        RemoteError: the record is truncated or does not start like an entry.
+    """
     length, entry_at = read_uvarint(data, start, ENTRY_MAX)
     entry_end = entry_at + length
     author_at = entry_at + _AUTHOR_AT
@@ -193,7 +216,11 @@ def place_at(data: bytes, start: int) -> RecordPlace:
 
 
 def places(data: bytes, most: int) -> list[RecordPlace]:
-    """Return the places of all records in `data`, which they must fill exactly."""
+    """Locate all encoded records in `data`, which must contain nothing else.
+
+    Raises:
+        RemoteError: a record is malformed, or there are more than `most`.
+    """
     found: list[RecordPlace] = []
     at = 0
     while at < len(data):
@@ -206,25 +233,26 @@ def places(data: bytes, most: int) -> list[RecordPlace]:
 
 
 def joined(data: bytes, chosen: Sequence[RecordPlace]) -> bytes:
-    """Return the records at `chosen`, in order, as one piece."""
+    """Return the concatenated bytes of the `chosen` records in `data`, in the given order."""
     return b"".join([data[place.start : place.end] for place in chosen])
 
 
-# Messages of a sync stream that stand beside the replication of chains, by feature bits.
+# Optional sync messages, which are enabled by feature bits.
 #
-#     STATEMENT = (uvarint length ‖ statement) x 1..64     root statements that travel alone
-#     ASK       = id b32 x 1..256                          entries that are not held whole
+#     STATEMENT = (uvarint length ‖ statement) x 1..64     root statements outside any chain
+#     ASK       = id b32 x 1..256                          entries that are stored only in part
 #     PAYLOAD   = (id b32 ‖ signature b64 ‖ uvarint m ‖ (salt b16 ‖ payload)[m]) x 1..32
-#                                                          in the order of the ASK; m = 0 for no
-#                                                          payload, zeros where nothing is held
-#     PROOF     = part u8 ‖ parts u8 ‖ bytes               a part of a proof, see `ledger.proof`
+#                                                          in the order of the ASK, with m = 0 for
+#                                                          no
+#                                                          payload and zeros for an unknown entry
+#     PROOF     = part u8 ‖ parts u8 ‖ bytes               part of a proof, see `ledger.fraud_proof`
 #
-# A side says them only where both sides set the bit. Whether a statement is true, or a payload
-# the one that its entry names, is not for the reader here to say.
+# A node sends them only if both peers have set the bit. The parsers here do not verify statements
+# or check payloads against their entries.
 
 
 class Feature(IntFlag):
-    """Bits of HELLO's features: kinds that a side reads besides those that all read."""
+    """Feature bits in a HELLO frame, each announcing support for optional frame kinds."""
 
     PAYLOADS = 1
     PROOFS = 2
@@ -235,46 +263,49 @@ class Feature(IntFlag):
 
 
 class Statements(msgspec.Struct, frozen=True):
-    """Root statements, as on the wire; not verified."""
+    """Sync message that carries encoded root statements, which are not verified yet."""
 
     raws: tuple[bytes, ...]
 
 
 class ProofPart(msgspec.Struct, frozen=True):
-    """A part of a proof; `ledger.proof` joins them."""
+    """Sync message with one part of a misbehaviour proof. `ledger.fraud_proof` reassembles it."""
 
     body: bytes
 
 
 class Ask(msgspec.Struct, frozen=True):
-    """Ids of entries of whose copies all but the body is asked for."""
+    """Sync request for the signatures and payloads of the entries with these ids."""
 
     ids: tuple[bytes, ...]
 
 
 class Copy(msgspec.Struct, frozen=True):
-    """What a copy of an entry has beside the body; nothing is checked."""
+    """A peer's copy of an entry's signature and payload, sent in response to an `Ask`.
+
+    Neither has been verified.
+    """
 
     id: bytes
     signature: bytes = bytes(SIGNATURE_BYTES)
-    """Zeros where the entry is not held."""
+    """The entry's signature, or all zeros if the peer does not store the entry."""
     carried: bytes = b""
-    """Salt and payload, empty where there is none to give."""
+    """The salt followed by the payload, or empty if the peer has no payload for the entry."""
 
 
 class Payloads(msgspec.Struct, frozen=True):
-    """Copies of entries asked for, in order."""
+    """Sync response to an `Ask`, with the entries' signatures and payloads in request order."""
 
     copies: tuple[Copy, ...]
 
 
 def pack_statements(statements: Statements) -> bytes:
-    """Return the body of a STATEMENT."""
+    """Encode the body of a STATEMENT frame."""
     return b"".join(encode_uvarint(len(raw)) + raw for raw in statements.raws)
 
 
 def read_statements(body: bytes) -> Statements:
-    """Read the body of a STATEMENT."""
+    """Parse the body of a STATEMENT frame, without verifying the root statements in it."""
     found = _blobs(body, 0, STATEMENTS_PER_FRAME_MAX, SIGNATURE_BYTES + STATEMENT_MAX)
     if not all(raw for _, raw in found):
         raise RemoteError(Code.MALFORMED, "a statement of no bytes")
@@ -282,7 +313,7 @@ def read_statements(body: bytes) -> Statements:
 
 
 def read_ask(body: bytes) -> Ask:
-    """Read the body of an ASK."""
+    """Parse the body of an ASK frame, which is a list of entry ids."""
     count, rest = divmod(len(body), HASH_BYTES)
     if rest or not 1 <= count <= PAYLOADS_ASKED_MAX:
         raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are no list of ids")
@@ -290,7 +321,7 @@ def read_ask(body: bytes) -> Ask:
 
 
 def pack_payloads(payloads: Payloads) -> bytes:
-    """Return the body of a PAYLOAD."""
+    """Encode the body of a PAYLOAD frame."""
     return b"".join(
         copy.id + copy.signature + encode_uvarint(len(copy.carried)) + copy.carried
         for copy in payloads.copies
@@ -298,7 +329,7 @@ def pack_payloads(payloads: Payloads) -> bytes:
 
 
 def read_payloads(body: bytes) -> Payloads:
-    """Read the body of a PAYLOAD."""
+    """Parse the body of a PAYLOAD frame, without verifying its signatures or payloads."""
     fixed = HASH_BYTES + SIGNATURE_BYTES
     found = _blobs(body, fixed, PAYLOADS_PER_FRAME_MAX, SALT_BYTES + PAYLOAD_MAX)
     if any(0 < len(carried) <= SALT_BYTES for _, carried in found):
@@ -309,7 +340,7 @@ def read_payloads(body: bytes) -> Payloads:
 
 
 def _blobs(body: bytes, fixed: int, most: int, largest: int) -> tuple[tuple[bytes, bytes], ...]:
-    """Read pairs of `fixed` bytes and of so many bytes as a length before them says."""
+    """Parse a non-empty list of pairs: `fixed` bytes, then a length-prefixed byte string."""
     found: list[tuple[bytes, bytes]] = []
     at = 0
     while at < len(body):
@@ -326,18 +357,21 @@ def _blobs(body: bytes, fixed: int, most: int, largest: int) -> tuple[tuple[byte
 
 VERSION: Final = 1
 ID_SHORT: Final = 8
-"""Bytes of an id in a head: enough to notice a fork, which the entries themselves then prove."""
+"""Length in bytes of the entry id prefix in a head announcement.
+
+Enough to notice a fork, which the full entries then prove.
+"""
 LENGTHS_MAX: Final = 4
-"""Bytes that a record's two lengths take at most."""
+"""Maximum number of bytes that the two length prefixes of a record take together."""
 RECORD_MAX: Final = ENTRY_MAX + SALT_BYTES + PAYLOAD_MAX + LENGTHS_MAX
 ENTRIES_MAX: Final = FRAME_MAX - 1 - LENGTHS_MAX * ENTRIES_PER_FRAME_MAX
-"""Bytes of records, without their lengths, in one ENTRIES frame.
+"""Maximum total size in bytes of the records in an ENTRIES frame, without length prefixes.
 
-It bounds what a run may take between two checked signatures: whatever one frame brought, one
-frame can pass on.
+It also bounds a run of entries between two verified signatures, so a run that arrived in one frame
+can always be forwarded in one frame.
 """
 _LENGTH_BYTES = 3
-"""FRAME_MAX takes three uvarint bytes."""
+"""Maximum size in bytes of a frame's length prefix: FRAME_MAX takes three as a uvarint."""
 
 _hello = struct.Struct(">HI32sQ16s16sQ")
 _follow = struct.Struct(">II")
@@ -350,7 +384,7 @@ _credit = struct.Struct(">I")
 
 
 class FrameKind(IntEnum):
-    """The kind byte. CHECKPOINT is reserved, not read yet."""
+    """Kind byte of a sync frame. CHECKPOINT is reserved and not supported yet."""
 
     HELLO = 1
     HEADS = 2
@@ -381,25 +415,28 @@ NEEDS: Final[dict[FrameKind, Feature]] = {
     FrameKind.ASK: Feature.PAYLOADS,
     FrameKind.PAYLOAD: Feature.PAYLOADS,
 }
-"""Kinds that are read and said only where both sides have the bit."""
+"""The feature bit that both peers must have set before each optional frame kind is used."""
 
 
 class Hello(msgspec.Struct, frozen=True):
-    """What a side speaks, which network it belongs to, and what its clock says (Unix ms)."""
+    """First message of a sync session: the sender's network id, features, version and clock.
+
+    `at_ms` is in Unix milliseconds.
+    """
 
     network: bytes
     features: int = 0
     version: int = VERSION
     at_ms: int = 0
     instance: bytes = bytes(16)
-    """Numbers this side's changes; 16 zero bytes say that it does not number them."""
+    """Random id under which the sender numbers its head changes, or zeros if it does not."""
     heard: bytes = bytes(16)
-    """The other side's instance of which this one has heard, up to its change `since`."""
+    """The receiver's `instance` from an earlier session, to resume after change number `since`."""
     since: int = 0
 
 
 class NamedHead(msgspec.Struct, frozen=True, gc=False):
-    """The newest entry of a chain that a side holds."""
+    """Announcement of the newest entry that the sender stores of one author's chain."""
 
     author: bytes
     seq: int
@@ -407,17 +444,17 @@ class NamedHead(msgspec.Struct, frozen=True, gc=False):
 
 
 class Heads(msgspec.Struct, frozen=True):
-    """Heads that are new to the other side."""
+    """Sync message that announces chain heads that are new to the peer."""
 
     heads: tuple[NamedHead, ...]
 
 
 class Listed(msgspec.Struct, frozen=True):
-    """Every head held at the beginning has been named."""
+    """Sync message that marks the end of the sender's initial list of chain heads."""
 
 
 class Want(msgspec.Struct, frozen=True, gc=False):
-    """A range of one chain, both ends included."""
+    """Request for a range of entries of one author's chain, including both ends."""
 
     author: bytes
     from_seq: int
@@ -425,56 +462,69 @@ class Want(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def follows(self) -> bool:
-        """Whether it also asks for what does not exist yet."""
+        """Whether the range is open-ended, and so also subscribes to future entries."""
         return self.to_seq == SEQ_MAX
 
     @property
     def takes_back(self) -> bool:
-        """Whether it ends an earlier one."""
+        """Whether this cancels the open request for the author's chain."""
         return self.to_seq == 0
 
 
 class Wants(msgspec.Struct, frozen=True):
-    """Ranges asked for."""
+    """Sync message that requests ranges of entries."""
 
     wants: tuple[Want, ...]
 
 
 class Awaits(msgspec.Struct, frozen=True):
-    """Ranges asked for that stay open until their last entry is there, and has been sent."""
+    """Sync message that requests ranges of entries which may not exist yet.
+
+    Each request stays open until its last entry exists and has been sent.
+    """
 
     wants: tuple[Want, ...]
 
 
 class Follow(msgspec.Struct, frozen=True, gc=False):
-    """A WANT without end of the chain whose head the other side named as its `place`-th, from 0."""
+    """Compact request for all current and future entries of a chain, starting at `from_seq`.
+
+    `place` identifies the chain by the zero-based position of its head among the heads that the
+    peer has announced.
+    """
 
     place: int
     from_seq: int
 
 
 class Follows(msgspec.Struct, frozen=True):
-    """Chains to follow."""
+    """Sync message that subscribes to chains whose heads the peer has announced."""
 
     follows: tuple[Follow, ...]
 
 
 class Hops(msgspec.Struct, frozen=True):
-    """(author, hops by which its news reach this side): 1 from the author itself, 0 for unknown."""
+    """Sync message with (author, hops) pairs: how far the sender is from each author's node.
+
+    1 means that new entries come directly from the author, and 0 means unknown.
+    """
 
     hops: tuple[tuple[bytes, int], ...]
 
 
 class Changes(msgspec.Struct, frozen=True):
-    """All of this instance's head changes up to `number` are named, or their entries sent."""
+    """Sync message confirming that the peer knows the sender's head changes up to `number`.
+
+    Each of those heads was announced, or its entries were sent.
+    """
 
     number: int
 
 
 class Entries(msgspec.Struct, frozen=True):
-    """Records in order within each chain, not decoded, and where they lie in the bytes.
+    """Sync message with encoded records, which are in order within each chain.
 
-    Their `size` together is what they cost in credit.
+    `places` locates the records in `packed`, and `size` is the flow control credit that they use.
     """
 
     packed: bytes
@@ -483,24 +533,24 @@ class Entries(msgspec.Struct, frozen=True):
 
 
 class End(msgspec.Struct, frozen=True):
-    """The other side has no `next_seq` of this chain, or sends it no more."""
+    """Sync message that closes a request: the sender lacks entry `next_seq` or stops sending."""
 
     author: bytes
     next_seq: int
 
 
 class Credit(msgspec.Struct, frozen=True):
-    """Bytes of records that may be sent besides those granted before."""
+    """Flow control message that lets the peer send `size` more bytes of records."""
 
     size: int
 
 
 class Done(msgspec.Struct, frozen=True):
-    """Nothing follows."""
+    """Last message of a sync session, which marks a clean shutdown."""
 
 
 class Unknown(msgspec.Struct, frozen=True):
-    """A frame of a kind that this version does not read."""
+    """A sync frame of a kind that this version does not support."""
 
     kind: int
     size: int
@@ -530,20 +580,24 @@ M = TypeVar("M")
 
 
 def frame(kind: int, body: bytes) -> bytes:
-    """Return one frame.
+    """Encode a sync frame from its kind and body, with a length prefix.
 
     Raises:
-        ValueError: it would be over FRAME_MAX.
+        ValueError: the frame would exceed FRAME_MAX.
     """
     if len(body) >= FRAME_MAX:
         raise ValueError(f"a frame of {len(body) + 1} bytes")
     return b"%b%c%b" % (encode_uvarint(len(body) + 1), kind, body)
 
 
-def encode_message(  # noqa: PLR0912  # one branch for each message
+def encode_message(  # noqa: PLR0912 - one branch per message type
     message: Frame,
 ) -> bytes:
-    """Return the frame of `message`; entries are framed with `frame`, from encoded records."""
+    """Encode a sync message as a frame.
+
+    Raises:
+        ValueError: the message is `Unknown` or `Entries`. Pass encoded records to `frame` instead.
+    """
     match message:
         case Hello():
             body = _hello.pack(
@@ -595,13 +649,17 @@ def encode_message(  # noqa: PLR0912  # one branch for each message
 
 
 def decode_message(kind: int, body: bytes) -> Frame:
-    """Return the message of one frame."""
+    """Parse the body of a sync frame. An unsupported kind is returned as `Unknown`.
+
+    Raises:
+        RemoteError: the body is invalid for its kind.
+    """
     reader = _READERS.get(kind)
     return Unknown(kind, len(body)) if reader is None else reader(body)
 
 
 def _read_hello(body: bytes) -> Hello:
-    # Version first: what follows it may differ in a later one, and is then not ours to judge.
+    # Check the version first, because other versions may have a different layout.
     if len(body) >= 2 and (version := int.from_bytes(body[:2], "big")) != VERSION:
         raise RemoteError(Code.VERSION, f"sync version {version}", penalty=0)
     if len(body) != _hello.size:
@@ -717,9 +775,9 @@ _READERS: Final[dict[int, Callable[[bytes], Frame]]] = {
 
 
 class FrameReader:
-    """Cut a stream of bytes into frames, however the stream was split.
+    """Incremental parser that splits a byte stream into sync frames.
 
-    It holds at most INCOMING_MAX bytes: feed no more than `room`.
+    It buffers at most INCOMING_MAX bytes, so never feed it more than `room`.
     """
 
     def __init__(self) -> None:
@@ -728,26 +786,30 @@ class FrameReader:
 
     @property
     def room(self) -> int:
-        """Bytes that may be fed now."""
+        """The number of bytes that `feed` can accept now."""
         return INCOMING_MAX - len(self._buffer)
 
     @property
     def pending(self) -> bool:
-        """Whether bytes are held that no frame has used."""
+        """Whether the buffer contains bytes that have not been returned in a frame yet."""
         return bool(self._buffer)
 
     def feed(self, data: bytes) -> None:
-        """Take bytes off the stream.
+        """Append bytes received from the stream to the buffer.
 
         Raises:
-            ValueError: more than `room`: the caller must take frames before it reads on.
+            ValueError: `data` exceeds `room`. The caller must `take` frames before it reads more.
         """
         if len(data) > self.room:
             raise ValueError(f"{len(data)} bytes fed where {self.room} have room")
         self._buffer += data
 
     def take(self) -> tuple[int, bytes] | None:
-        """Return (kind, body) of the next whole frame, or None until more is fed."""
+        """Remove the next complete frame and return (kind, body), or None if more data is needed.
+
+        Raises:
+            RemoteError: the frame's length is invalid, or the peer is flooding us with tiny frames.
+        """
         length, start = 0, 0
         while True:
             if start == len(self._buffer):
@@ -777,7 +839,7 @@ class FrameReader:
     def _count(self, kind: int, length: int) -> None:
         if length >= SMALL_FRAME:
             self._small = 0
-        # Credit has its own bound: the session refuses grants of what it has not sent.
+        # CREDIT has its own limit: the session rejects grants for more than it has sent.
         elif kind != FrameKind.CREDIT:
             self._small += 1
             if self._small > SMALL_FRAMES_MAX:

@@ -1,4 +1,4 @@
-"""Text files as editors save them: as UTF-8 with a mark or without, or as UTF-16."""
+"""Conversion of text files saved as UTF-16, or as UTF-8 with a byte order mark, to plain UTF-8."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ _UTF_16: Final = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 def in_utf_8(data: bytes) -> bytes:
-    """Return the bytes of a text as UTF-8 without a mark; what is no UTF-16 stays as it is.
+    """Convert UTF-16 text to UTF-8, or strip the byte order mark (BOM) from UTF-8 text.
 
-    Without a mark, the first letter tells: half of it is zero.
+    UTF-16 without a BOM is detected by a zero byte in the first character. Any other data is
+    returned unchanged.
     """
     if data[:2] in _UTF_16:
         return data.decode("utf-16", "replace").encode()

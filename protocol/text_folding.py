@@ -1,7 +1,8 @@
-"""The one way in which names and words of people are compared: things, people, places.
+"""Case and accent folding, used for all comparisons of the names of items, people and places.
 
-No signature and no rule of a trade depends on it, so nodes need not agree on it. What is kept in
-this form, as the index of words, notes `FOLDING` and is made anew once that is another.
+No signature or trade rule depends on folding, so nodes do not have to agree on it. Data that is
+stored in folded form, such as the full-text index, records `FOLDING` and is rebuilt when that
+version changes.
 """
 
 from __future__ import annotations
@@ -11,21 +12,26 @@ import unicodedata
 from typing import Final
 
 FOLDING: Final = 2
-"""One more whenever `folded` gives another result for some text."""
+"""Version of the folding rules. Increment it whenever the output of `folded` changes."""
 
 _SPELT: Final = {
     "æ": "ae", "œ": "oe", "ø": "o", "ł": "l", "đ": "d", "ð": "d", "þ": "th", "ħ": "h", "ŧ": "t",
     "\u0131": "i", "i\u0307": "i", "’": "'", "\u02bc": "'",
     "\u00ad": "", "\u200b": "", "\u2060": "", "\ufeff": "",
 }  # fmt: skip
-"""What Unicode does not take apart, as people type it who lack the key; and what nobody sees."""
+"""Replacements for characters that Unicode normalisation does not decompose.
+
+Letters become what people type on a keyboard that lacks them, and invisible characters are removed.
+"""
 _ACCENTS: Final = re.compile("[\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u064b-\u0652]")
-"""Of Latin, Greek and Cyrillic letters, and the vowel points that Hebrew and Arabic mostly leave
-out. In other scripts a mark makes another word: ガス is gas, and カス is dregs."""
+"""Matches Latin, Greek and Cyrillic accents, and the optional Hebrew and Arabic vowel points.
+
+Marks in other scripts are kept because they change the word: ガス is gas, and カス is dregs.
+"""
 
 
 def lowered(text: str) -> str:
-    """Return a text as `folded` does, but with its accents: for where they tell two words apart."""
+    """Fold `text` like `folded` but keep its accents, for cases where they distinguish words."""
     if text.isascii():
         return text.lower()
     text = unicodedata.normalize("NFC", text.casefold())
@@ -35,10 +41,10 @@ def lowered(text: str) -> str:
 
 
 def folded(text: str) -> str:
-    """Return one form for all ways to write the same letters: "Łódź" is "lodz", "Maß" is "mass".
+    """Normalise text for comparison, so that "Łódź" becomes "lodz" and "Maß" becomes "mass".
 
-    Case, accents and strokes make no difference, nor whether a letter is composed, wide or part of
-    a ligature. Spaces and punctuation stay.
+    Removes differences in case, accents, strokes, composition, character width and ligatures.
+    Spaces and punctuation are kept.
     """
     if text.isascii():
         return text.lower()
