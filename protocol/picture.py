@@ -35,9 +35,9 @@ NAMED_BYTES: Final = HASH_BYTES + SKETCH_BYTES
 QUESTION_BYTES: Final = 2 + HASH_BYTES
 ANSWER_MAX: Final = HASH_BYTES + PICTURE_MAX
 
-_START: Final = b"\xff\xd8"
-_END: Final = b"\xff\xd9"
-_FRAME, _TABLES, _SCAN = 0xC0, (0xC4, 0xDB, 0xDD), 0xDA
+_SOI: Final = b"\xff\xd8"
+_EOI: Final = b"\xff\xd9"
+_SOF0, _TABLES, _SOS = 0xC0, (0xC4, 0xDB, 0xDD), 0xDA
 _JFIF: Final = 0xE0
 _JFIF_BYTES: Final = 16
 """Length of a plain JFIF segment, which gives the pixel density. Longer ones embed a thumbnail."""
@@ -74,10 +74,10 @@ class _Segment(NamedTuple):
 
 def picture_hash(small: bytes, large: bytes) -> bytes:
     """Return the hash that identifies a photo in an offer, given its small and large JPEG."""
-    return _joined(sha256(small).digest(), sha256(large).digest())
+    return _combine_digests(sha256(small).digest(), sha256(large).digest())
 
 
-def _joined(small: bytes, large: bytes) -> bytes:
+def _combine_digests(small: bytes, large: bytes) -> bytes:
     return sha256(b"\x08" + small + large).digest()
 
 
@@ -123,10 +123,14 @@ def jpeg_in(answer: bytes, picture: bytes, size: PictureSize) -> bytes:
     Raises:
         RemoteError: the response does not match the hash, or fails `check_jpeg`.
     """
-    other, jpeg = answer[:HASH_BYTES], answer[HASH_BYTES:]
-    own = sha256(jpeg).digest()
-    found = _joined(own, other) if size is PictureSize.SMALL else _joined(other, own)
-    if found != picture:
+    other_digest, jpeg = answer[:HASH_BYTES], answer[HASH_BYTES:]
+    jpeg_digest = sha256(jpeg).digest()
+    actual_hash = (
+        _combine_digests(jpeg_digest, other_digest)
+        if size is PictureSize.SMALL
+        else _combine_digests(other_digest, jpeg_digest)
+    )
+    if actual_hash != picture:
         raise RemoteError(Code.BAD_FIELD, "another photo than was asked for")
     check_jpeg(jpeg, size)
     return jpeg
@@ -142,13 +146,13 @@ def check_jpeg(data: bytes, size: PictureSize) -> None:
         raise RemoteError(Code.TOO_LARGE, f"a photo of {len(data)} bytes")
     frames = 0
     for marker, segment in _segments(data):
-        if marker == _FRAME:
+        if marker == _SOF0:
             frames += 1
             _check_frame(segment, size.side_max)
         elif marker == _JFIF:
             if len(segment) != 2 + _JFIF_BYTES or segment[4:9] != b"JFIF\x00":
                 raise RemoteError(Code.BAD_FIELD, "a photo with something beside its pixels")
-        elif marker not in (*_TABLES, _SCAN):
+        elif marker not in (*_TABLES, _SOS):
             raise RemoteError(Code.BAD_FIELD, f"a photo with a segment {marker:02x}")
     if frames != 1:
         raise RemoteError(Code.MALFORMED, "a JPEG without its size, or with several")
@@ -169,28 +173,28 @@ def plain_jpeg(data: bytes) -> bytes:
     Raises:
         RemoteError: the JPEG is malformed.
     """
-    kept = (_FRAME, *_TABLES, _SCAN)
+    image_markers = (_SOF0, *_TABLES, _SOS)
     return b"".join(
-        (_START, *(segment for marker, segment in _segments(data) if marker in kept), _END)
+        (_SOI, *(segment for marker, segment in _segments(data) if marker in image_markers), _EOI)
     )
 
 
 def _segments(data: bytes) -> Iterator[_Segment]:
     """Yield the segments between a JPEG's start and end markers, ending with the scan."""
-    at = len(_START)
-    if not data.startswith(_START):
+    offset = len(_SOI)
+    if not data.startswith(_SOI):
         raise RemoteError(Code.MALFORMED, "no JPEG")
-    while at + 4 <= len(data) and data[at] == 0xFF:
-        marker, length = data[at + 1], int.from_bytes(data[at + 2 : at + 4])
-        end = at + 2 + length
+    while offset + 4 <= len(data) and data[offset] == 0xFF:
+        marker, length = data[offset + 1], int.from_bytes(data[offset + 2 : offset + 4])
+        end = offset + 2 + length
         if length < 2 or end > len(data):
             break
-        if marker == _SCAN:
-            found = _NEXT_MARKER.search(data, end)
-            if found is None or data[found.start() :] != _END:
+        if marker == _SOS:
+            next_marker = _NEXT_MARKER.search(data, end)
+            if next_marker is None or data[next_marker.start() :] != _EOI:
                 break
-            yield _Segment(marker, data[at : found.start()])
+            yield _Segment(marker, data[offset : next_marker.start()])
             return
-        yield _Segment(marker, data[at:end])
-        at = end
+        yield _Segment(marker, data[offset:end])
+        offset = end
     raise RemoteError(Code.MALFORMED, "a JPEG that is cut off, or goes on behind its end")

@@ -42,7 +42,10 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
             return
         if len(self.knots) > KNOTS_MAX:
             raise ValueError(f"more than {KNOTS_MAX} knots")
-        if any(not 0 <= at <= AMOUNT_MAX or not 0 <= m <= AMOUNT_MAX for at, m in self.knots):
+        if any(
+            not 0 <= at_ms <= AMOUNT_MAX or not 0 <= minor <= AMOUNT_MAX
+            for at_ms, minor in self.knots
+        ):
             raise ValueError("a knot out of range")
         if any(later[0] <= earlier[0] for earlier, later in pairwise(self.knots)):
             raise ValueError("knots must rise in time")
@@ -57,9 +60,11 @@ class Price(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=
             return self.minor
         if at_ms <= knots[0][0]:
             return knots[0][1]
-        for (start, low), (end, high) in pairwise(knots):
-            if at_ms < end:
-                return low + (high - low) * (at_ms - start) // (end - start)
+        for (start_ms, start_price), (end_ms, end_price) in pairwise(knots):
+            if at_ms < end_ms:
+                return start_price + (end_price - start_price) * (at_ms - start_ms) // (
+                    end_ms - start_ms
+                )
         return knots[-1][1]
 
     def total_minor(self, amount: int, at_ms: int) -> int:
@@ -78,5 +83,5 @@ def price_from(terms: Mapping[str, Any]) -> Price:
 
 def is_iban(text: str) -> bool:
     """Return whether `text` is an IBAN with valid check digits, in capitals and without spaces."""
-    has_form = text.isascii() and text.isalnum() and text.isupper() and 15 <= len(text) <= 34
-    return has_form and int("".join(str(int(c, 36)) for c in text[4:] + text[:4])) % 97 == 1
+    is_well_formed = text.isascii() and text.isalnum() and text.isupper() and 15 <= len(text) <= 34
+    return is_well_formed and int("".join(str(int(c, 36)) for c in text[4:] + text[:4])) % 97 == 1

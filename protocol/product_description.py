@@ -238,9 +238,9 @@ MINT_BYTES: Final = 4
 
 They distinguish a maker's batches of serial numbers, which may overlap.
 """
-_SIGNED: Final = b"\x01PN1"
-_IN_A_ROW: Final = ("serial", "name", "batch", "gtin", "unit", "content", "best_before_ms")
-_SAID_AT: Final = KEY_BYTES + SIGNATURE_BYTES
+_SHORT_CODE_PREFIX: Final = b"\x01PN1"
+_POSITIONAL_FIELDS: Final = ("serial", "name", "batch", "gtin", "unit", "content", "best_before_ms")
+_FIELDS_OFFSET: Final = KEY_BYTES + SIGNATURE_BYTES
 
 
 def short_code(key: SigningKey, mint: bytes, product: Product) -> bytes:
@@ -248,13 +248,17 @@ def short_code(key: SigningKey, mint: bytes, product: Product) -> bytes:
 
     `product` must have a serial number, and `mint` is the id of the entry that published it.
     """
-    more = msgspec.to_builtins(product, builtin_types=(bytes,))
-    more.pop("maker", None)
-    fields = [mint[:MINT_BYTES], *(more.pop(name, None) for name in _IN_A_ROW), more or None]
+    other_fields = msgspec.to_builtins(product, builtin_types=(bytes,))
+    other_fields.pop("maker", None)
+    fields = [
+        mint[:MINT_BYTES],
+        *(other_fields.pop(name, None) for name in _POSITIONAL_FIELDS),
+        other_fields or None,
+    ]
     while fields[-1] is None:
         fields.pop()
-    said = encode(fields)
-    return key.public + key.sign(_SIGNED + said) + said
+    encoded = encode(fields)
+    return key.public + key.sign(_SHORT_CODE_PREFIX + encoded) + encoded
 
 
 def read_short_code(code: bytes) -> tuple[bytes, Product]:
@@ -266,18 +270,26 @@ def read_short_code(code: bytes) -> tuple[bytes, Product]:
         RemoteError: the code is malformed or, with BAD_SIGNATURE, well formed but not validly
             signed.
     """
-    maker, signature, said = code[:KEY_BYTES], code[KEY_BYTES:_SAID_AT], code[_SAID_AT:]
-    fields: Any = decode(said, PAYLOAD_MAX)
+    maker, signature, encoded = (
+        code[:KEY_BYTES],
+        code[KEY_BYTES:_FIELDS_OFFSET],
+        code[_FIELDS_OFFSET:],
+    )
+    fields: Any = decode(encoded, PAYLOAD_MAX)
     try:
-        mint, *told = fields
-        known = {name: one for name, one in zip(_IN_A_ROW, told, strict=False) if one is not None}
-        (more,) = told[len(_IN_A_ROW) :] or ({},)
-        whole = {**more, **known, "maker": maker, "minted": None, "code": code}
-        product = msgspec.convert(whole, Product, strict=True)
+        mint, *values = fields
+        positional = {
+            name: value
+            for name, value in zip(_POSITIONAL_FIELDS, values, strict=False)
+            if value is not None
+        }
+        (other_fields,) = values[len(_POSITIONAL_FIELDS) :] or ({},)
+        all_fields = {**other_fields, **positional, "maker": maker, "minted": None, "code": code}
+        product = msgspec.convert(all_fields, Product, strict=True)
     except (TypeError, ValueError, msgspec.ValidationError) as error:
         raise RemoteError(Code.MALFORMED, f"no code of a thing: {error}") from None
     if not isinstance(mint, bytes) or product.serial is None:
         raise RemoteError(Code.MALFORMED, "a code without a serial number")
-    if not is_point(maker) or not verify(maker, signature + _SIGNED + said):
+    if not is_point(maker) or not verify(maker, signature + _SHORT_CODE_PREFIX + encoded):
         raise RemoteError(Code.BAD_SIGNATURE, "a code that its maker has not signed")
     return mint, product

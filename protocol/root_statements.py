@@ -58,7 +58,7 @@ class Opening:
 
 
 @dataclass(frozen=True, slots=True)
-class _AtEntry:
+class _EntryStatement:
     """Base class of root statements that refer to one entry in a device's chain."""
 
     root: bytes
@@ -77,7 +77,7 @@ class _AtEntry:
 
 
 @dataclass(frozen=True, slots=True)
-class Revocation(_AtEntry):
+class Revocation(_EntryStatement):
     """Root statement that a device is lost, and that entry `id` at `seq` is the owner's last.
 
     Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [2, root, device, seq, id, at_ms].
@@ -99,15 +99,15 @@ class Revocation(_AtEntry):
         """Sign a revocation of all entries of `device` after the entry `entry_id` at `seq`."""
         if opening is None:
             return cls._issue(SEAL, root, device, seq, entry_id, at_ms)
-        told = [opening.salt, opening.certificate.raw]
+        opening_fields = [opening.salt, opening.certificate.raw]
         message = STATEMENT_PREFIX + encode(
-            [OPENED_SEAL, root.public, device, seq, entry_id, at_ms, *told]
+            [OPENED_SEAL, root.public, device, seq, entry_id, at_ms, *opening_fields]
         )
         return cls(root.public, device, seq, entry_id, at_ms, root.sign(message) + message, opening)
 
 
 @dataclass(frozen=True, slots=True)
-class ForkResolution(_AtEntry):
+class ForkResolution(_EntryStatement):
     """Root statement that a device forked at `seq` by accident, and that branch `id` is valid.
 
     Wire format: signature[64] ‖ 0x01 'P' 'S' '1' ‖ msgpack [3, root, device, seq, id, at_ms].
@@ -141,9 +141,9 @@ def parse_statement(raw: bytes) -> Statement:
             int(seq),
             bytes(entry_id),
             int(at_ms),
-            *told,
+            *opening_fields,
         ] if (
-            (kind in (SEAL, HEAL) if not told else kind == OPENED_SEAL)
+            (kind in (SEAL, HEAL) if not opening_fields else kind == OPENED_SEAL)
             and not any(isinstance(number, bool) for number in (kind, seq, at_ms))
             and 1 <= seq <= SEQ_MAX
             and len(entry_id) == HASH_BYTES
@@ -158,12 +158,12 @@ def parse_statement(raw: bytes) -> Statement:
         raise RemoteError(Code.BAD_SIGNATURE, "a statement not signed by its root")
     if kind == HEAL:
         return ForkResolution(root, device, seq, entry_id, at_ms, raw)
-    opening = _opening(told, root, device) if told else None
+    opening = _parse_opening(opening_fields, root, device) if opening_fields else None
     return Revocation(root, device, seq, entry_id, at_ms, raw, opening)
 
 
-def _opening(told: list[Value], root: bytes, device: bytes) -> Opening:
-    match told:
+def _parse_opening(fields: list[Value], root: bytes, device: bytes) -> Opening:
+    match fields:
         case [bytes(salt), bytes(raw)] if len(salt) == SALT_BYTES:
             certificate = Certificate.parse(raw)
         case _:
@@ -179,8 +179,16 @@ def counted_seal(statements: Iterable[Statement], root: bytes, device: bytes) ->
     The revocation with the lowest seq applies. The lower entry id breaks a tie, so that every node
     chooses the same one.
     """
-    seals = [found for found in _about(statements, root, device) if isinstance(found, Revocation)]
-    return min(seals, key=lambda seal: (seal.seq, seal.id, seal.at_ms, seal.raw), default=None)
+    revocations = [
+        statement
+        for statement in _statements_for(statements, root, device)
+        if isinstance(statement, Revocation)
+    ]
+    return min(
+        revocations,
+        key=lambda revocation: (revocation.seq, revocation.id, revocation.at_ms, revocation.raw),
+        default=None,
+    )
 
 
 def counted_heal(
@@ -191,12 +199,14 @@ def counted_heal(
     Resolutions that differ in seq or in the chosen branch are all void. Otherwise an owner could
     show a different branch to each half of the network.
     """
-    heals = [
-        found for found in _about(statements, root, device) if isinstance(found, ForkResolution)
+    resolutions = [
+        statement
+        for statement in _statements_for(statements, root, device)
+        if isinstance(statement, ForkResolution)
     ]
-    if len({(heal.seq, heal.id) for heal in heals}) != 1:
+    if len({(resolution.seq, resolution.id) for resolution in resolutions}) != 1:
         return None
-    return min(heals, key=lambda heal: (heal.at_ms, heal.raw))
+    return min(resolutions, key=lambda resolution: (resolution.at_ms, resolution.raw))
 
 
 def may_be_abandoned(types: Iterable[int]) -> bool:
@@ -207,5 +217,9 @@ def may_be_abandoned(types: Iterable[int]) -> bool:
     return not any(kind in TRADE_TYPES for kind in types)
 
 
-def _about(statements: Iterable[Statement], root: bytes, device: bytes) -> list[Statement]:
-    return [found for found in statements if found.root == root and found.device == device]
+def _statements_for(statements: Iterable[Statement], root: bytes, device: bytes) -> list[Statement]:
+    return [
+        statement
+        for statement in statements
+        if statement.root == root and statement.device == device
+    ]

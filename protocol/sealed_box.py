@@ -40,7 +40,7 @@ KEY_BYTES: Final = 32
 TAG_BYTES: Final = 16
 SEAL_BYTES: Final = KEY_BYTES + TAG_BYTES + KEY_BYTES
 _NONCE: Final = bytes(24)
-_ASSOCIATED: Final = b"passby sealed 1"
+_ASSOCIATED_PREFIX: Final = b"passby sealed 1"
 
 
 class BoxKey:
@@ -102,18 +102,21 @@ def seal(
         RemoteError: there are no recipients or too many, a key is invalid, or the content is too
             large.
     """
-    readers = sorted(set(keys))
-    if not 1 <= len(readers) <= SEALED_TO_MAX:
-        raise RemoteError(Code.BAD_FIELD, f"sealed to {len(readers)} parties")
+    recipients = sorted(set(keys))
+    if not 1 <= len(recipients) <= SEALED_TO_MAX:
+        raise RemoteError(Code.BAD_FIELD, f"sealed to {len(recipients)} parties")
     if len(content) + TAG_BYTES > PAYLOAD_MAX:
         raise RemoteError(Code.TOO_LARGE, f"{len(content)} bytes to seal")
-    key = entropy(KEY_BYTES)
+    content_key = entropy(KEY_BYTES)
     box = crypto_aead_xchacha20poly1305_ietf_encrypt(
-        content, _associated(author, context), _NONCE, key
+        content, _associated_data(author, context), _NONCE, content_key
     )
     return Sealed(
         box,
-        tuple((reader[:KEY_ID_BYTES], seal_bytes(key, reader, entropy)) for reader in readers),
+        tuple(
+            (recipient[:KEY_ID_BYTES], seal_bytes(content_key, recipient, entropy))
+            for recipient in recipients
+        ),
     )
 
 
@@ -142,19 +145,21 @@ def unseal(sealed: Sealed, own: BoxKey, author: bytes, context: bytes) -> bytes 
             context.
     """
     own_id = own.public[:KEY_ID_BYTES]
-    keys = [own.unseal(sealed_key) for key_id, sealed_key in sealed.to if key_id == own_id]
-    if not keys:
+    candidates = [own.unseal(sealed_key) for key_id, sealed_key in sealed.to if key_id == own_id]
+    if not candidates:
         return None
-    found = next((key for key in keys if key is not None and len(key) == KEY_BYTES), None)
-    if found is None:
+    content_key = next(
+        (key for key in candidates if key is not None and len(key) == KEY_BYTES), None
+    )
+    if content_key is None:
         raise RemoteError(Code.BAD_PAYLOAD, "a seal that its key does not open")
     try:
         return crypto_aead_xchacha20poly1305_ietf_decrypt(
-            sealed.box, _associated(author, context), _NONCE, found
+            sealed.box, _associated_data(author, context), _NONCE, content_key
         )
     except (CryptoError, ValueError, TypeError):
         raise RemoteError(Code.BAD_PAYLOAD, "a sealed box that was tampered with") from None
 
 
-def _associated(author: bytes, context: bytes) -> bytes:
-    return _ASSOCIATED + author + context
+def _associated_data(author: bytes, context: bytes) -> bytes:
+    return _ASSOCIATED_PREFIX + author + context

@@ -148,39 +148,41 @@ def apply(  # noqa: PLR0912 - one branch per row of the table
         # If `previous` is too low, the offer's latest change proves that one was skipped. If it is
         # too high, the entry at `previous` proves that it is not a change of this offer.
         return StockBreach(StockRule.PREVIOUS, (max(previous, lot.last_seq), seq))
-    last, held = lot.remaining, lot.reserved
+    old_remaining, old_reserved = lot.remaining, lot.reserved
     if kind == _RESERVE:
         if amount < 1:
             return StockBreach(StockRule.RANGE, (seq,))
         if body.refs[1] != lot.lot_id:
             return StockBreach(StockRule.REFS, (lot_seq, seq))
-        if remaining != last - amount or reserved != held + amount:
+        if remaining != old_remaining - amount or reserved != old_reserved + amount:
             return StockBreach(StockRule.ARITHMETIC, (previous, seq))
-        touched = Reserve(entry.id, body.refs[0], seq, lot_seq, amount)
-        return StockStep(LotStock(lot.lot_id, lot_seq, seq, remaining, reserved), touched)
+        new_reserve = Reserve(entry.id, body.refs[0], seq, lot_seq, amount)
+        return StockStep(LotStock(lot.lot_id, lot_seq, seq, remaining, reserved), new_reserve)
     if resolving:
         if reserve is None or reserve.lot_seq != lot_seq:
             return StockBreach(StockRule.NO_RESERVE, (reserve_seq, seq))
         if reserve.resolved_seq:
             return StockBreach(StockRule.RESOLVED, (reserve.resolved_seq, seq))
-        release = kind == _RELEASE
-        if body.refs[0] != reserve.propose_id or (release and body.refs[1] != reserve.id):
+        is_release = kind == _RELEASE
+        if body.refs[0] != reserve.propose_id or (is_release and body.refs[1] != reserve.id):
             return StockBreach(StockRule.REFS, (reserve_seq, seq))
-        if (amount != reserve.amount) if release else not 1 <= amount <= reserve.amount:
+        if (amount != reserve.amount) if is_release else not 1 <= amount <= reserve.amount:
             return StockBreach(StockRule.AMOUNT, (reserve_seq, seq))
-        back = amount if release else reserve.amount - amount
-        if remaining != last + back or reserved != held - reserve.amount:
+        freed = amount if is_release else reserve.amount - amount
+        if remaining != old_remaining + freed or reserved != old_reserved - reserve.amount:
             # The reserve may also be the previous entry.
             accused = tuple(sorted({reserve_seq, previous, seq}))
             return StockBreach(StockRule.ARITHMETIC, accused)
-        touched = Reserve(reserve.id, reserve.propose_id, reserve.seq, lot_seq, reserve.amount, seq)
-        return StockStep(LotStock(lot.lot_id, lot_seq, seq, remaining, reserved), touched)
+        new_reserve = Reserve(
+            reserve.id, reserve.propose_id, reserve.seq, lot_seq, reserve.amount, seq
+        )
+        return StockStep(LotStock(lot.lot_id, lot_seq, seq, remaining, reserved), new_reserve)
     if kind == _ADJUST:
         if amount < 1:
             return StockBreach(StockRule.RANGE, (seq,))
         if body.refs[0] != lot.lot_id:
             return StockBreach(StockRule.REFS, (lot_seq, seq))
-        if abs(remaining - last) != amount or reserved != held:
+        if abs(remaining - old_remaining) != amount or reserved != old_reserved:
             return StockBreach(StockRule.ARITHMETIC, (previous, seq))
         return StockStep(LotStock(lot.lot_id, lot_seq, seq, remaining, reserved))
     if kind == _CLOSE:
@@ -188,7 +190,7 @@ def apply(  # noqa: PLR0912 - one branch per row of the table
             return StockBreach(StockRule.RANGE, (seq,))
         if body.refs[0] != lot.lot_id:
             return StockBreach(StockRule.REFS, (lot_seq, seq))
-        if held or amount != last:
+        if old_reserved or amount != old_remaining:
             return StockBreach(StockRule.ARITHMETIC, (previous, seq))
         return StockStep(LotStock(lot.lot_id, lot_seq, seq, 0, 0, closed=True))
     raise AssertionError("apply() is for entries that carry stock")

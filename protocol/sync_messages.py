@@ -63,7 +63,7 @@ from passby.protocol.limits import (
 # follow.
 
 _EVERY_CELL: Final = 0xFFFF
-_fixed = struct.Struct(f">{KEY_BYTES}sH")
+_scope_header = struct.Struct(f">{KEY_BYTES}sH")
 _CELL_BYTES: Final = 8
 
 
@@ -104,7 +104,7 @@ def pack_scope(scope: Scope) -> bytes:
     count = len(cells) if scope.cells is not None else _EVERY_CELL
     return b"".join(
         [
-            _fixed.pack(scope.own, count),
+            _scope_header.pack(scope.own, count),
             *(cell.to_bytes(_CELL_BYTES, "big") for cell in cells),
             *sorted(scope.authors),
         ]
@@ -117,29 +117,29 @@ def read_scope(body: bytes) -> Scope:
     Raises:
         RemoteError: the body is malformed, too large or not sorted.
     """
-    if len(body) < _fixed.size:
+    if len(body) < _scope_header.size:
         raise RemoteError(Code.MALFORMED, "not a SCOPE")
-    own, count = _fixed.unpack_from(body)
-    every = count == _EVERY_CELL
-    if not every and count > SCOPE_CELLS_MAX:
+    own, count = _scope_header.unpack_from(body)
+    all_cells = count == _EVERY_CELL
+    if not all_cells and count > SCOPE_CELLS_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a SCOPE of {count} cells")
-    end = _fixed.size + (0 if every else count * _CELL_BYTES)
-    authors, rest = divmod(len(body) - end, KEY_BYTES)
-    if authors < 0 or rest:
+    end = _scope_header.size + (0 if all_cells else count * _CELL_BYTES)
+    author_count, remainder = divmod(len(body) - end, KEY_BYTES)
+    if author_count < 0 or remainder:
         raise RemoteError(Code.MALFORMED, "not a SCOPE")
-    if authors > SCOPE_AUTHORS_MAX:
-        raise RemoteError(Code.TOO_LARGE, f"a SCOPE of {authors} authors")
-    cells = _ascending(body[_fixed.size : end], _CELL_BYTES)
+    if author_count > SCOPE_AUTHORS_MAX:
+        raise RemoteError(Code.TOO_LARGE, f"a SCOPE of {author_count} authors")
+    cells = _split_ascending(body[_scope_header.size : end], _CELL_BYTES)
     return Scope(
         own,
-        None if every else frozenset(int.from_bytes(cell, "big") for cell in cells),
-        frozenset(_ascending(body[end:], KEY_BYTES)),
+        None if all_cells else frozenset(int.from_bytes(cell, "big") for cell in cells),
+        frozenset(_split_ascending(body[end:], KEY_BYTES)),
     )
 
 
-def _ascending(data: bytes, size: int) -> list[bytes]:
-    members = [data[at : at + size] for at in range(0, len(data), size)]
-    if any(one >= after for one, after in pairwise(members)):
+def _split_ascending(data: bytes, size: int) -> list[bytes]:
+    members = [data[offset : offset + size] for offset in range(0, len(data), size)]
+    if any(previous >= following for previous, following in pairwise(members)):
         raise RemoteError(Code.NOT_CANONICAL, "members of a SCOPE out of order")
     return members
 
@@ -151,16 +151,16 @@ def _ascending(data: bytes, size: int) -> list[bytes]:
 # meaningless, and the error is detected when they are decoded.
 
 _ARRAY_AT: Final = SIGNATURE_BYTES
-_OPENING: Final = PREFIX + b"\x9a\xc4\x20"
+_BODY_START: Final = PREFIX + b"\x9a\xc4\x20"
 """The bytes that start every entry body.
 
 They are the prefix, then the msgpack headers of a 10-element array and a 32-byte string.
 """
-_AUTHOR_AT: Final = _ARRAY_AT + len(_OPENING)
+_AUTHOR_AT: Final = _ARRAY_AT + len(_BODY_START)
 _SEQ_AT: Final = _AUTHOR_AT + KEY_BYTES
 _SEQ_WIDTH: Final = {0xCC: 1, 0xCD: 2, 0xCE: 4}
 _CARRIED_MAX: Final = SALT_BYTES + PAYLOAD_MAX
-_LENGTHS: Final = tuple(encode_uvarint(length) for length in range(_CARRIED_MAX + 1))
+_ENCODED_LENGTHS: Final = tuple(encode_uvarint(length) for length in range(_CARRIED_MAX + 1))
 
 
 class RecordPlace(NamedTuple):
@@ -183,8 +183,8 @@ class RecordPlace(NamedTuple):
 def pack(raw: bytes, carried: bytes | None) -> bytes:
     """Encode a record from an entry's wire bytes and its salt ‖ payload, if there is one."""
     if not carried:
-        return b"%b%b\x00" % (_LENGTHS[len(raw)], raw)
-    return b"%b%b%b%b" % (_LENGTHS[len(raw)], raw, _LENGTHS[len(carried)], carried)
+        return b"%b%b\x00" % (_ENCODED_LENGTHS[len(raw)], raw)
+    return b"%b%b%b%b" % (_ENCODED_LENGTHS[len(raw)], raw, _ENCODED_LENGTHS[len(carried)], carried)
 
 
 def place_at(data: bytes, start: int) -> RecordPlace:
@@ -196,7 +196,7 @@ def place_at(data: bytes, start: int) -> RecordPlace:
     length, entry_at = read_uvarint(data, start, ENTRY_MAX)
     entry_end = entry_at + length
     author_at = entry_at + _AUTHOR_AT
-    if data[entry_at + _ARRAY_AT : author_at] != _OPENING:
+    if data[entry_at + _ARRAY_AT : author_at] != _BODY_START:
         raise RemoteError(Code.MALFORMED, "not an entry")
     seq_at = entry_at + _SEQ_AT
     if entry_end > len(data) or seq_at >= entry_end:
@@ -207,12 +207,12 @@ def place_at(data: bytes, start: int) -> RecordPlace:
         if width is None:
             raise RemoteError(Code.MALFORMED, "an entry without a seq")
         seq = int.from_bytes(data[seq_at + 1 : seq_at + 1 + width], "big")
-    carried, carried_at = read_uvarint(data, entry_end, _CARRIED_MAX)
-    end = carried_at + carried
+    carried_length, carried_at = read_uvarint(data, entry_end, _CARRIED_MAX)
+    end = carried_at + carried_length
     if end > len(data):
         raise RemoteError(Code.MALFORMED, "a payload is cut off")
     author = data[author_at : author_at + KEY_BYTES]
-    return RecordPlace(author, seq, start, entry_at, entry_end, end, length + carried)
+    return RecordPlace(author, seq, start, entry_at, entry_end, end, length + carried_length)
 
 
 def places(data: bytes, most: int) -> list[RecordPlace]:
@@ -221,15 +221,15 @@ def places(data: bytes, most: int) -> list[RecordPlace]:
     Raises:
         RemoteError: a record is malformed, or there are more than `most`.
     """
-    found: list[RecordPlace] = []
-    at = 0
-    while at < len(data):
-        if len(found) == most:
+    record_places: list[RecordPlace] = []
+    offset = 0
+    while offset < len(data):
+        if len(record_places) == most:
             raise RemoteError(Code.TOO_LARGE, f"more than {most} records")
-        place = place_at(data, at)
-        found.append(place)
-        at = place.end
-    return found
+        place = place_at(data, offset)
+        record_places.append(place)
+        offset = place.end
+    return record_places
 
 
 def joined(data: bytes, chosen: Sequence[RecordPlace]) -> bytes:
@@ -306,18 +306,20 @@ def pack_statements(statements: Statements) -> bytes:
 
 def read_statements(body: bytes) -> Statements:
     """Parse the body of a STATEMENT frame, without verifying the root statements in it."""
-    found = _blobs(body, 0, STATEMENTS_PER_FRAME_MAX, SIGNATURE_BYTES + STATEMENT_MAX)
-    if not all(raw for _, raw in found):
+    pairs = _read_pairs(body, 0, STATEMENTS_PER_FRAME_MAX, SIGNATURE_BYTES + STATEMENT_MAX)
+    if not all(raw for _, raw in pairs):
         raise RemoteError(Code.MALFORMED, "a statement of no bytes")
-    return Statements(tuple(raw for _, raw in found))
+    return Statements(tuple(raw for _, raw in pairs))
 
 
 def read_ask(body: bytes) -> Ask:
     """Parse the body of an ASK frame, which is a list of entry ids."""
-    count, rest = divmod(len(body), HASH_BYTES)
-    if rest or not 1 <= count <= PAYLOADS_ASKED_MAX:
+    count, remainder = divmod(len(body), HASH_BYTES)
+    if remainder or not 1 <= count <= PAYLOADS_ASKED_MAX:
         raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are no list of ids")
-    return Ask(tuple(body[at : at + HASH_BYTES] for at in range(0, len(body), HASH_BYTES)))
+    return Ask(
+        tuple(body[offset : offset + HASH_BYTES] for offset in range(0, len(body), HASH_BYTES))
+    )
 
 
 def pack_payloads(payloads: Payloads) -> bytes:
@@ -331,28 +333,30 @@ def pack_payloads(payloads: Payloads) -> bytes:
 def read_payloads(body: bytes) -> Payloads:
     """Parse the body of a PAYLOAD frame, without verifying its signatures or payloads."""
     fixed = HASH_BYTES + SIGNATURE_BYTES
-    found = _blobs(body, fixed, PAYLOADS_PER_FRAME_MAX, SALT_BYTES + PAYLOAD_MAX)
-    if any(0 < len(carried) <= SALT_BYTES for _, carried in found):
+    pairs = _read_pairs(body, fixed, PAYLOADS_PER_FRAME_MAX, SALT_BYTES + PAYLOAD_MAX)
+    if any(0 < len(carried) <= SALT_BYTES for _, carried in pairs):
         raise RemoteError(Code.MALFORMED, "a salt without a payload")
     return Payloads(
-        tuple(Copy(held[:HASH_BYTES], held[HASH_BYTES:], carried) for held, carried in found)
+        tuple(Copy(header[:HASH_BYTES], header[HASH_BYTES:], carried) for header, carried in pairs)
     )
 
 
-def _blobs(body: bytes, fixed: int, most: int, largest: int) -> tuple[tuple[bytes, bytes], ...]:
+def _read_pairs(
+    body: bytes, fixed: int, max_count: int, max_length: int
+) -> tuple[tuple[bytes, bytes], ...]:
     """Parse a non-empty list of pairs: `fixed` bytes, then a length-prefixed byte string."""
-    found: list[tuple[bytes, bytes]] = []
-    at = 0
-    while at < len(body):
-        first = body[at : at + fixed]
-        length, at = read_uvarint(body, at + fixed, largest)
-        if len(body) - at < length or len(found) == most:
+    pairs: list[tuple[bytes, bytes]] = []
+    offset = 0
+    while offset < len(body):
+        header = body[offset : offset + fixed]
+        length, offset = read_uvarint(body, offset + fixed, max_length)
+        if len(body) - offset < length or len(pairs) == max_count:
             raise RemoteError(Code.MALFORMED, "a list that is cut off, or too long")
-        found.append((first, body[at : at + length]))
-        at += length
-    if not found:
+        pairs.append((header, body[offset : offset + length]))
+        offset += length
+    if not pairs:
         raise RemoteError(Code.MALFORMED, "an empty list")
-    return tuple(found)
+    return tuple(pairs)
 
 
 VERSION: Final = 1
@@ -616,14 +620,18 @@ def encode_message(  # noqa: PLR0912 - one branch per message type
         case Listed():
             return frame(FrameKind.LISTED, b"")
         case Wants() | Awaits():
-            asked = (_want.pack(want.author, want.from_seq, want.to_seq) for want in message.wants)
+            packed_wants = (
+                _want.pack(want.author, want.from_seq, want.to_seq) for want in message.wants
+            )
             kind = FrameKind.WANT if isinstance(message, Wants) else FrameKind.AWAIT
-            return frame(kind, b"".join(asked))
+            return frame(kind, b"".join(packed_wants))
         case Follows():
-            followed = (_follow.pack(each.place, each.from_seq) for each in message.follows)
-            return frame(FrameKind.FOLLOW, b"".join(followed))
+            packed_follows = (
+                _follow.pack(follow.place, follow.from_seq) for follow in message.follows
+            )
+            return frame(FrameKind.FOLLOW, b"".join(packed_follows))
         case Hops():
-            return frame(FrameKind.HOPS, b"".join(_hops.pack(*each) for each in message.hops))
+            return frame(FrameKind.HOPS, b"".join(_hops.pack(*pair) for pair in message.hops))
         case Changes():
             return frame(FrameKind.CHANGES, _changes.pack(message.number))
         case Scope():
@@ -669,14 +677,14 @@ def _read_hello(body: bytes) -> Hello:
 
 
 def _read_heads(body: bytes) -> Heads:
-    heads = _items(body, _head, HEADS_PER_FRAME_MAX, NamedHead)
+    heads = _unpack_list(body, _head, HEADS_PER_FRAME_MAX, NamedHead)
     if any(head.seq == 0 for head in heads):
         raise RemoteError(Code.BAD_FIELD, "a head with sequence number 0")
     return Heads(heads)
 
 
 def _read_wants(body: bytes) -> Wants:
-    wants = _items(body, _want, WANTS_PER_FRAME_MAX, Want)
+    wants = _unpack_list(body, _want, WANTS_PER_FRAME_MAX, Want)
     for want in wants:
         if not want.takes_back and not 1 <= want.from_seq <= want.to_seq:
             raise RemoteError(Code.BAD_FIELD, "a WANT of no range")
@@ -693,14 +701,14 @@ def _read_awaits(body: bytes) -> Awaits:
 
 
 def _read_follows(body: bytes) -> Follows:
-    follows = _items(body, _follow, HEADS_PER_FRAME_MAX, Follow)
+    follows = _unpack_list(body, _follow, HEADS_PER_FRAME_MAX, Follow)
     if any(follow.from_seq == 0 for follow in follows):
         raise RemoteError(Code.BAD_FIELD, "a FOLLOW from sequence number 0")
     return Follows(follows)
 
 
 def _read_hops(body: bytes) -> Hops:
-    return Hops(_items(body, _hops, SCOPE_AUTHORS_MAX, lambda author, hops: (author, hops)))
+    return Hops(_unpack_list(body, _hops, SCOPE_AUTHORS_MAX, lambda author, hops: (author, hops)))
 
 
 def _read_changes(body: bytes) -> Changes:
@@ -710,13 +718,13 @@ def _read_changes(body: bytes) -> Changes:
 
 
 def _read_entries(body: bytes) -> Entries:
-    found = places(body, ENTRIES_PER_FRAME_MAX)
-    if not found:
+    record_places = places(body, ENTRIES_PER_FRAME_MAX)
+    if not record_places:
         raise RemoteError(Code.MALFORMED, "ENTRIES without any")
-    size = sum([place.size for place in found])
+    size = sum([place.size for place in record_places])
     if size > ENTRIES_MAX:
         raise RemoteError(Code.TOO_LARGE, f"records of {size} bytes in one frame")
-    return Entries(body, tuple(found), size)
+    return Entries(body, tuple(record_places), size)
 
 
 def _read_end(body: bytes) -> End:
@@ -746,11 +754,13 @@ def _read_done(body: bytes) -> Done:
     return Done()
 
 
-def _items(body: bytes, item: struct.Struct, most: int, make: Callable[..., M]) -> tuple[M, ...]:
-    count, rest = divmod(len(body), item.size)
-    if rest or not 1 <= count <= most:
-        raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are no list of {item.size} each")
-    return tuple(make(*fields) for fields in item.iter_unpack(body))
+def _unpack_list(
+    body: bytes, layout: struct.Struct, max_count: int, factory: Callable[..., M]
+) -> tuple[M, ...]:
+    count, remainder = divmod(len(body), layout.size)
+    if remainder or not 1 <= count <= max_count:
+        raise RemoteError(Code.MALFORMED, f"{len(body)} bytes are no list of {layout.size} each")
+    return tuple(factory(*fields) for fields in layout.iter_unpack(body))
 
 
 _READERS: Final[dict[int, Callable[[bytes], Frame]]] = {
@@ -782,7 +792,7 @@ class FrameReader:
 
     def __init__(self) -> None:
         self._buffer = bytearray()
-        self._small = 0
+        self._small_frame_count = 0
 
     @property
     def room(self) -> int:
@@ -833,14 +843,14 @@ class FrameReader:
         kind = self._buffer[start]
         body = bytes(memoryview(self._buffer)[start + 1 : end])
         del self._buffer[:end]
-        self._count(kind, length)
+        self._check_small_frame_flood(kind, length)
         return kind, body
 
-    def _count(self, kind: int, length: int) -> None:
+    def _check_small_frame_flood(self, kind: int, length: int) -> None:
         if length >= SMALL_FRAME:
-            self._small = 0
+            self._small_frame_count = 0
         # CREDIT has its own limit: the session rejects grants for more than it has sent.
         elif kind != FrameKind.CREDIT:
-            self._small += 1
-            if self._small > SMALL_FRAMES_MAX:
+            self._small_frame_count += 1
+            if self._small_frame_count > SMALL_FRAMES_MAX:
                 raise RemoteError(Code.FLOOD, f"over {SMALL_FRAMES_MAX} small frames in a row")

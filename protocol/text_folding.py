@@ -14,7 +14,7 @@ from typing import Final
 FOLDING: Final = 2
 """Version of the folding rules. Increment it whenever the output of `folded` changes."""
 
-_SPELT: Final = {
+_REPLACEMENTS: Final = {
     "æ": "ae", "œ": "oe", "ø": "o", "ł": "l", "đ": "d", "ð": "d", "þ": "th", "ħ": "h", "ŧ": "t",
     "\u0131": "i", "i\u0307": "i", "’": "'", "\u02bc": "'",
     "\u00ad": "", "\u200b": "", "\u2060": "", "\ufeff": "",
@@ -35,8 +35,8 @@ def lowered(text: str) -> str:
     if text.isascii():
         return text.lower()
     text = unicodedata.normalize("NFC", text.casefold())
-    for letter, plain in _SPELT.items():
-        text = text.replace(letter, plain)
+    for letter, replacement in _REPLACEMENTS.items():
+        text = text.replace(letter, replacement)
     return text
 
 
