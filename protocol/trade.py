@@ -1,20 +1,23 @@
-"""A trade: a pure function of the entries that name one propose, and of now.
+"""Computes the state of a trade as a pure function of its entries and the current time.
 
-The parties of a propose are numbered: 0 is the taker, 1 to n the lots in the propose's order,
-each spoken for by its lister (the offer's author). A lot's goods go to the party its `to`
-names; all ways end at the taker. The steps, in order:
+The parties to a proposal are numbered. Party 0 is the buyer (the taker), and parties 1 to n are the
+offers (lots) in the order of the proposal, each represented by its author, the seller (lister). An
+offer's goods go to the party given by its `to` fact, and every path ends at the buyer. The steps
+are:
 
-    propose (taker) -> reserve (each lister) -> confirm (taker) -> commit (each lister)
-    -> handover (each giver) -> receipt of goods (each receiver), of money (each lister)
+    propose (buyer) -> reserve (each seller) -> confirm (buyer) -> commit (each seller)
+    -> handover (each giver) -> receipt for goods (each receiver) and for money (each seller)
 
-What arrives late or in another order changes nothing: the fold looks at the set alone. Order
-matters only inside one author's chain, where it is objective: release against commit, cancel
-against reserve or confirm. Two kinds of answer come out:
+The result depends only on the set of entries, not on their order of arrival. Order matters only
+within one author's chain, where it is objective, for example whether a release precedes a commit,
+or a cancel precedes a reserve or confirm. There are two kinds of result:
 
-- The state is a view of (set, now) and moves when late entries come.
-- A fault stands on two or three entries that the accused signed or named, whatever else is
-  known, and never goes away again. So a fault never asks which of two reserves or confirms
-  counts, and where an entry names as its cause one that nobody has shown, it waits for it.
+- The state depends on the entries and the time, and can change when a delayed entry arrives.
+- A fault (a breach of the rules) rests on two or three entries that the accused signed or
+  referenced, and no further entry removes it. A fault therefore never depends on which of two
+  reserves or confirms counts, and is not reported while an entry cited as a cause is missing.
+
+See docs/reference/protocol/trades.md.
 """
 
 from __future__ import annotations
@@ -59,7 +62,11 @@ __all__ = [
 
 
 class Timeout(NamedTuple):
-    """What a deadline does: who should have written what by then, and what is so after it."""
+    """The deadline of a trade state, the entry that is due by then, and the state after it.
+
+    `writer` is the role that owes the `awaited` entry. `cleared_by` is the role and entry type that
+    clean up after a missed deadline, if any.
+    """
 
     deadline: str
     writer: str
@@ -85,7 +92,10 @@ TIMEOUTS: Final[dict[TradeState, Timeout]] = {
         None,
     ),
 }  # fmt: skip
-"""No timeout puts anybody at fault: an outage alone is nobody's."""
+"""The deadline of each trade state that has one.
+
+Missing a deadline is never a breach, because the node may just have been offline.
+"""
 
 
 def fold(
@@ -94,15 +104,15 @@ def fold(
     now_ms: int,
     stands_in: Callable[[bytes, bytes], bool] = lambda _author, _party: False,
 ) -> Trade:
-    """Return the trade that `entries` (offers named by the propose among them) amount to.
+    """Compute the state of a trade at `now_ms` from its proposal and related entries.
 
-    The propose must have passed `check_shape`. Entries that do not count, being void, late,
-    doubled, misshapen or somebody else's, are passed over, as are a party's beyond its first
-    TRADE_STEPS_MAX; those that prove a breach are in `faults`. The order of `entries` does not
-    matter.
+    `propose` must have passed `check_shape`. `entries` must include the proposed offers, and their
+    order does not matter. Entries that are invalid, late, duplicated, malformed or by a non-party
+    are ignored, as are an author's entries after its first TRADE_STEPS_MAX. Proven breaches are
+    listed in the result's `faults`.
 
-    `stands_in` tells whether an author may give receipts in the place of a party: another device of
-    its person does, once the party's chain is sealed.
+    `stands_in(author, party)` returns whether `author` may write receipts on behalf of `party`.
+    That is the case for another device of the same person once the party's device is revoked.
     """
     known = {entry.id: entry for entry in entries}
     trade = Trade(propose, _legs(propose, known))
@@ -155,7 +165,7 @@ def _steps_of(propose: Entry, entries: Iterable[Entry]) -> Mine:
 
 
 def _gather(trade: Trade, mine: Mine) -> None:
-    """Put each party's entries where they belong, whether they will count or not."""
+    """Assign each party's entries to the trade and its legs, whether or not they are valid."""
     by_taker = (entry for entry in mine.get(EntryType.CONFIRM, ()) if entry.author == trade.taker)
     trade.confirms = list(by_taker)
     by_taker = (entry for entry in mine.get(EntryType.CANCEL, ()) if entry.author == trade.taker)
@@ -227,11 +237,11 @@ def _count_commits(trade: Trade) -> None:
 
 
 def _count_handovers(trade: Trade, mine: Mine) -> None:
-    """Count handovers and returns that reveal what the receiver kept for this very giver.
+    """Record the handovers and returns that reveal the receiver's secret for their giver.
 
-    The secret is proof of custody by itself: neither commits nor deadlines are asked, and it
-    may open any document of the receiver, so that nobody undoes a handover by bringing out
-    an older confirm later.
+    The secret alone proves the transfer, so commits and deadlines are not checked. It may match any
+    of the receiver's confirms or reserves, so that the receiver cannot invalidate a handover by
+    publishing an older confirm later.
     """
     handovers = mine.get(EntryType.HANDOVER, ())
     for leg in trade.legs:
@@ -262,7 +272,10 @@ def _count_handovers(trade: Trade, mine: Mine) -> None:
 def _reveals(
     trade: Trade, giver: int, holder: int, documents: list[Entry], handover: Entry
 ) -> bool:
-    """Tell whether `handover` opens what `holder` kept for `giver` in the document it names."""
+    """Return whether `handover` reveals the secret that party `holder` created for party `giver`.
+
+    The secret's hash is taken from the confirm or reserve that the handover references.
+    """
     giver_key, holder_key = trade.party(giver), trade.party(holder)
     givers = trade.givers_to(holder)
     secret = handover.body.facts[0]
@@ -291,7 +304,7 @@ def _count_receipts(
         said = [each for each in mine.get(EntryType.RECEIPT, ()) if each.body.facts[0] == kind]
         own = [each for each in said if each.author == party]
         others = [each for each in said if each.author != party and stands_in(each.author, party)]
-        # Whoever stands in for a lost device speaks after it.
+        # Receipts from a replacement device are ordered after those of the revoked device.
         return own + sorted(others, key=lambda each: each.at_ms)
 
     for leg in trade.legs:
@@ -321,14 +334,15 @@ def _is_disputed(
 ) -> bool:
     newest = uint_fact(goods[-1], 1)
     if leg.handover is None and newest == 0:
-        # "I got nothing", while the giver claims nothing: they agree.
+        # The receiver reports getting nothing and the giver claims no handover, so they agree.
         return False
     if leg.handover is not None:
         handed = uint_fact(leg.handover, 1)
         timely = [entry for entry in goods if entry.at_ms <= leg.delivered_after_ms]
         if newest == handed or all(uint_fact(entry, 1) == handed for entry in timely):
             return False
-        # Late ones repeat the complaint at best: an answer to the last timely one stands.
+        # A late receipt at most repeats the complaint, so a response to the last timely one is
+        # enough.
         goods = goods[goods.index(timely[-1]) :]
     else:
         goods = goods[-1:]
@@ -364,7 +378,10 @@ def _unless_past(state: TradeState, deadline_ms: int, now_ms: int) -> TradeState
 
 
 def _state_after_release(trade: Trade) -> TradeState:
-    """Name the end by the first cause: releases that only follow another one say nothing."""
+    """Return the state of a trade that ended with a release.
+
+    Releases that cite another release as their cause do not determine the state.
+    """
     lapsed_ms = trade.respond_by_ms if trade.commit_by_ms is None else trade.commit_by_ms
     released = [(leg, leg.release) for leg in trade.legs if leg.release is not None]
     ids = {release.id for _, release in released}
@@ -390,13 +407,16 @@ def _state_of_goods(trade: Trade, now_ms: int) -> TradeState:
 
 
 def _is_kept_for_good(trade: Trade, leg: Leg, now_ms: int) -> bool:
-    """Tell whether who carries the goods has given up its part, or had long enough for it."""
+    """Return whether a carrier still has the goods after releasing or running out of time."""
     over = leg.release is not None or now_ms > leg.kept_until_ms
     return over and kept_goods(trade, leg) is not None
 
 
 def _is_under_way(trade: Trade, leg: Leg, now_ms: int) -> bool:
-    """Tell whether a leg's goods may still arrive, by receipt or by 24 h of silence."""
+    """Return whether a leg's goods are still in transit or awaiting a receipt.
+
+    Without a receipt, goods that were handed over count as delivered after 24 hours.
+    """
     if leg.goods_receipt is not None or leg.returned is not None:
         return False
     if leg.handover is not None:

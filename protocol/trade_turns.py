@@ -1,11 +1,13 @@
-"""Whose turn it is: what each party of a trade may write next, and by when.
+"""Determines which entries each party to a trade may write next, and by when.
 
-Drawn from the fold alone, so every node gives the same answer from the same entries. Steps
-marked automatic are the node's own: they follow from what the person has agreed to already.
-Whoever keeps to the turns, asking with the date that the entry will bear, is never at fault; a
-promise can also be called off until goods move, for all to see (`ways_back`).
-Only this a node must add from its own memory: once it has told a secret, goods are in its
-hands, even while the giver's handover is still under way.
+The steps depend only on the computed `Trade` and the time, so all nodes with the same entries agree
+on them. A node writes automatic steps without asking, because they follow from what the user has
+already agreed to.
+
+A party never commits a breach if it writes only the steps that `turns` returns for the timestamp
+that the entry will have. Until goods move, it can also openly call off the trade (`ways_back`). The
+node must track one fact itself: once it has revealed a handover secret, it has the goods, even if
+the giver's handover entry has not arrived yet.
 """
 
 from __future__ import annotations
@@ -29,10 +31,11 @@ from passby.protocol.trade_parties import (
 
 
 class Step(NamedTuple):
-    """An entry that `party` may write now, for the lot of that number (0: the whole trade).
+    """An entry that `party` may write now in a trade, for the leg `number` (0 is the whole trade).
 
-    `by_ms` is None where nothing presses. `back` marks the handover that returns a lot's goods
-    to its lister; its `party` is then who received them.
+    `by_ms` is the deadline, or None if there is none. `automatic` steps need no decision by the
+    user. `back` marks a handover that returns goods to their seller, in which case `party` is their
+    receiver.
     """
 
     party: bytes
@@ -44,7 +47,7 @@ class Step(NamedTuple):
 
 
 def turns(trade: Trade, now_ms: int) -> list[Step]:
-    """Return every step that some party may write now."""
+    """Return all entries that any party may write in the trade at `now_ms` without a breach."""
     steps: list[Step] = []
     state = trade.state
     if state is TradeState.PROPOSED:
@@ -71,7 +74,10 @@ _WITH_GOODS: Final = frozenset(
         TradeState.RETURNED,
     }
 )
-"""States in which goods may change hands: also those that are still to come when others have."""
+"""Trade states in which handovers, receipts and returns may be written.
+
+Includes final states, because some goods may still be due after others have moved.
+"""
 
 
 def _steps_of_answer(trade: Trade) -> Iterator[Step]:
@@ -103,7 +109,8 @@ def _steps_of_goods(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
         )
         if here and is_to_come(trade, leg):
             yield Step(leg.lister, EntryType.HANDOVER, leg.number, leg.handover_until_ms)
-        # Whoever has the goods and no handover says so; before that the giver has the word.
+        # After the deadline, the receiver may acknowledge goods for which the giver wrote no
+        # handover.
         if now_ms > leg.handover_until_ms and leg.goods_receipt is None:
             yield Step(receiver, EntryType.RECEIPT, leg.number, None)
     elif leg.disputed or (leg.goods_receipt is None and leg.returned is None):
@@ -118,16 +125,17 @@ def _steps_of_goods(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
 
 
 def is_to_come(trade: Trade, leg: Leg) -> bool:
-    """Tell whether a lot's goods may still be handed over, once their giver has them."""
+    """Return whether a leg's committed goods may still be handed over once the giver has them."""
     is_agreed = trade.state in _WITH_GOODS and leg.commit is not None
     is_here = leg.handover is not None or leg.received
     return is_agreed and not (is_here or leg.releases) and _takes(trade, leg.to)
 
 
 def _takes(trade: Trade, number: int) -> bool:
-    """Tell whether party `number` may still take goods in: not once its own part is over.
+    """Return whether party `number` may still accept goods.
 
-    A carrier that released its room and then says its secret would prove that it keeps goods.
+    A carrier may not after its release or handover. Revealing its secret after a release would
+    prove that it released with goods in custody.
     """
     if number == TAKER:
         return True
@@ -136,8 +144,8 @@ def _takes(trade: Trade, number: int) -> bool:
 
 
 def _still_has(trade: Trade, leg: Leg) -> bool:
-    """Tell whether a lot's goods are still (or again) with whom they came to."""
-    # What the taker gives in a swap is nobody's to carry on.
+    """Return whether the receiver of a leg's goods has them and could return them."""
+    # The goods that the buyer gives in a swap are not carried onwards.
     if leg.to == TAKER or leg.lister == trade.taker:
         return True
     onward = trade.legs[leg.to - 1]
@@ -145,7 +153,7 @@ def _still_has(trade: Trade, leg: Leg) -> bool:
 
 
 def _taker_cancels(trade: Trade, now_ms: int) -> Iterator[Step]:
-    """Offer the cancel where it breaks nothing: before the confirm, or after a vain wait."""
+    """Yield the buyer's cancel if it is allowed: before confirming, or if a commit is overdue."""
     ended = trade.state not in OPEN_STATES and trade.state is not TradeState.LAPSED
     if trade.cancel is not None or ended or any(leg.handovers for leg in trade.legs):
         return
@@ -159,7 +167,7 @@ def _taker_cancels(trade: Trade, now_ms: int) -> Iterator[Step]:
 
 
 def _releases(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
-    """Offer the release that gives back what is still held, where it is lawful."""
+    """Yield the seller's release of reserved stock if it would not be a breach."""
     if leg.lister is None or not leg.reserves or leg.releases or leg.handovers:
         return
     if kept_goods(trade, leg) is not None and now_ms < leg.kept_until_ms:
@@ -171,11 +179,12 @@ def _releases(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
 
 
 def ways_back(trade: Trade, party: bytes, now_ms: int) -> list[Step]:
-    """Return the steps by which `party` may still call off what it has said yes to.
+    """Return the steps with which `party` can openly call off a trade that it has committed to.
 
-    Each names `call_off_tag` as its only cause, and is then a mark that all see, and no breach.
-    There is none once goods have moved, or where `turns` has a way out that leaves no mark. After
-    the hand-over was due, a taker may still do so while a lister waits for another day.
+    Each cites `call_off_tag` as its only cause, and so leaves a public mark instead of a breach.
+    The list is empty once goods have moved, or if `turns` offers a way to leave without a mark. The
+    buyer can still call off after the handover deadline, while the sellers keep the goods reserved
+    for a later date.
     """
     moved = any(leg.handovers or leg.received for leg in trade.legs)
     if moved or not (trade.state in OPEN_STATES or _may_wait(trade)):
@@ -193,12 +202,12 @@ def ways_back(trade: Trade, party: bytes, now_ms: int) -> list[Step]:
 
 
 def _may_wait(trade: Trade) -> bool:
-    """Tell whether goods whose time is over may still be set aside for the taker."""
+    """Return whether the handover deadline has passed but the goods are all still reserved."""
     return trade.state is TradeState.NO_SHOW and not any(leg.releases for leg in trade.legs)
 
 
 def release_causes(trade: Trade, leg: Leg) -> tuple[bytes, ...]:
-    """Return what a release of this lot names behind its reserve, so that it stays lawful."""
+    """Return the entry ids that a release of this leg must cite as causes to avoid a breach."""
     returns = [up.returned.id for up in trade.bringing_to(leg) if up.returned]
     if not leg.commits:
         return tuple(returns)
@@ -212,7 +221,7 @@ def release_causes(trade: Trade, leg: Leg) -> tuple[bytes, ...]:
 
 
 def cancel_names(trade: Trade) -> tuple[bytes, ...]:
-    """Return what a taker's cancel names behind the propose: the commits seen, or a release."""
+    """Return the entry ids that the buyer's cancel cites: a seller's release, or else the commits."""
     for leg in trade.legs:
         if leg.releases and leg.lister != trade.taker:
             return (leg.releases[0].id,)
@@ -236,7 +245,7 @@ _ONWARD: Final = (
     EntryType.HANDOVER,
     EntryType.RECEIPT,
 )
-"""Steps that a trade waits for; the others are ways out of it."""
+"""Entry types that advance a trade, in order. The other types end or undo it."""
 
 
 _ENDS: Final[dict[TradeState, str]] = {
@@ -258,10 +267,11 @@ def why_not(
     tz: tzinfo,
     awaited_from: Callable[[Step], str] | None = None,
 ) -> str:
-    """Return why `party` may not write `step_type` now, saying whose turn it is; "" if it may.
+    """Return a message explaining why `party` may not write `step_type` now, or "" if it may.
 
-    Times are on the wall clock of `tz`. Who knows the names of others says with `awaited_from`
-    which step of theirs comes first.
+    The translated message says whose turn it is, with deadlines in the time zone `tz`. A caller
+    that knows the parties' names can pass `awaited_from` to phrase the message when another party's
+    step is awaited.
     """
     steps = turns(trade, now_ms)
     if any(step.party == party and step.type == step_type for step in steps):
@@ -295,25 +305,25 @@ def _by(by_ms: int | None, tz: tzinfo) -> str:
         return ""
     try:
         moment = datetime.fromtimestamp(by_ms // 1000, tz)
-    # A deadline is any 64-bit number that its author wrote.
+    # The deadline is an arbitrary 64-bit number chosen by its author.
     except (OverflowError, ValueError, OSError):
         return ""
     return _(" by {moment}", moment=f"{moment:%Y-%m-%d %H:%M}")
 
 
-# Marks of a trade: what did not go as agreed and is no breach, and whether it was put right.
+# Marks: deviations from the agreed trade that are not breaches, and whether they were resolved.
 #
-#     late          what was lent was not back by its time
-#     nobody came   the time to hand over passed, and nothing changed hands
-#     less came     the receiver got less than the giver says it handed over
+#     LATE          a lent item was not returned on time
+#     NOBODY_CAME   the handover deadline passed without a handover
+#     LESS_CAME     the receiver reports less than the giver claims to have handed over
 #
-# Entries cannot show who is to blame for any of these: not who stood at the door, nor what was in
-# the bag. So a mark names both sides where it may be either's, and changes no state. Whoever reads
-# a trade computes them from its fold; nobody writes them.
+# Entries cannot prove who is to blame, such as who turned up or what was in the bag. A mark
+# therefore names both parties if either could be responsible, and never changes the trade's state.
+# Marks are computed from the trade and are not written to the ledger.
 
 
 class MarkKind(StrEnum):
-    """What did not go as agreed."""
+    """Kind of deviation from an agreed trade: a late return, a no-show or a short delivery."""
 
     LATE = "late"
     NOBODY_CAME = "nobody_came"
@@ -321,18 +331,19 @@ class MarkKind(StrEnum):
 
 
 class Mark(NamedTuple):
-    """Something that did not go as agreed.
+    """A deviation from an agreed trade that is not a breach, such as a late return.
 
     Attributes:
-        kind: what it is.
-        number: the leg that it is about; 0 for the whole trade.
-        parties: beside whom it stands: who has borrowed, or else both sides.
-        since_ms: from when on it is so, Unix milliseconds; it may be still to come.
-        entry: the entry that shows it best.
-        back_ms: when a late thing came back; None while it is out, and for other kinds.
-        is_put_right: it is back, its giver has agreed, or the two have met after all.
-        said: how much was handed over, in goods units; 0 where `kind` is another.
-        came: how much of that came.
+        kind: the kind of deviation.
+        number: the affected leg, or 0 for the whole trade.
+        parties: the parties that the mark is shown for: the borrower, or else both sides.
+        since_ms: when the mark takes effect, in Unix milliseconds. May be in the future.
+        entry: the id of the most relevant entry.
+        back_ms: when a late item was returned. None while it is still out, and for other kinds.
+        is_put_right: whether the matter is resolved: the item is back, the giver accepted the
+            smaller amount, or the parties met after all.
+        said: for a short delivery, the amount in the handover, in the goods' unit. Otherwise 0.
+        came: for a short delivery, the amount in the receipt. Otherwise 0.
     """
 
     kind: MarkKind
@@ -346,17 +357,19 @@ class Mark(NamedTuple):
     came: int = 0
 
     def is_so(self, now_ms: int) -> bool:
-        """Tell whether its time has come."""
+        """Return whether the mark has taken effect at `now_ms`."""
         return self.since_ms < now_ms
 
 
 def marks(trade: Trade, lent_s: Mapping[int, int], later_ms: int | None = None) -> tuple[Mark, ...]:
-    """Return the marks of a trade, those too that a deadline may still bring.
+    """Return a trade's late returns, no-shows and short deliveries.
+
+    Includes marks that will only take effect if a future deadline is missed.
 
     Args:
-        trade: its fold, at any time.
-        lent_s: for how long each leg's goods are lent, by its number, where they are.
-        later_ms: the later time on which all parties have agreed beside the entries.
+        trade: the trade, computed for any time.
+        lent_s: the loan duration in seconds for each leg that is a loan, by leg number.
+        later_ms: a postponed deadline that all parties agreed on by message, if any.
     """
     return (*_late(trade, lent_s, later_ms), *_nobody_came(trade, later_ms), *_less_came(trade))
 
@@ -375,7 +388,7 @@ def _late(trade: Trade, lent_s: Mapping[int, int], later_ms: int | None) -> Iter
 
 
 def _borrower(trade: Trade, leg: Leg) -> bytes | None:
-    """Return who ends up with a leg's goods, by whosever hands they go."""
+    """Return the key of the final receiver of a leg's goods, after any carriers."""
     for __ in trade.legs:
         if leg.to == TAKER or leg.lister == trade.taker:
             break
@@ -397,7 +410,7 @@ def _less_came(trade: Trade) -> Iterator[Mark]:
         if leg.handover is None or receipt is None or giver is None or receiver is None:
             continue
         said, came = uint_fact(leg.handover, 1), uint_fact(receipt, 1)
-        # A first complaint after that time comes too late to be answered.
+        # A first complaint after the receipt deadline is too late to count.
         is_heard = leg.disputed or receipt.at_ms <= leg.delivered_after_ms
         if came < said and is_heard:
             yield Mark(

@@ -1,4 +1,7 @@
-"""Base units, by UN/CEFACT Recommendation 20 code: every amount is an integer in one of them."""
+"""Base units and conversions, identified by their UN/CEFACT Recommendation 20 codes.
+
+Every amount in the protocol is an integer number of one base unit.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,7 @@ from typing import Final
 
 
 class Unit(StrEnum):
-    """A base unit. Two amounts compare only when their units are the same."""
+    """A base unit of measurement. Two amounts are comparable only if they have the same unit."""
 
     MILLILITRE = "MLT"
     GRAM = "GRM"
@@ -25,7 +28,7 @@ SYMBOL: Final[dict[Unit, str]] = {
     Unit.SEAT: "seat",
     Unit.METRE: "m",
 }
-"""What people read behind an amount."""
+"""The symbol that is displayed after an amount in each base unit."""
 
 TO_BASE: Final[dict[str, tuple[Unit, int, int]]] = {
     "MLT": (Unit.MILLILITRE, 1, 1),
@@ -58,14 +61,19 @@ TO_BASE: Final[dict[str, tuple[Unit, int, int]]] = {
     "MTR": (Unit.METRE, 1, 1),
     "KMT": (Unit.METRE, 1000, 1),
 }
-"""Rec 20 code -> (base unit, numerator, denominator); amount in base = x * num / den."""
+"""Maps a UN/CEFACT unit code to (base unit, numerator, denominator).
+
+Multiplying an amount by numerator / denominator converts it to the base unit.
+"""
 
 
 def to_base(code: str, numerator: int, denominator: int) -> tuple[Unit, int]:
-    """Return (base unit, amount) for the fraction of Rec 20 unit `code`, rounded half up.
+    """Convert `numerator / denominator` of the UN/CEFACT unit `code` to (base unit, amount).
+
+    The amount is rounded to an integer, with halves rounded up.
 
     Raises:
-        KeyError: a code that is not in `TO_BASE`.
+        KeyError: `code` is not in `TO_BASE`.
     """
     unit, num, den = TO_BASE[code]
     top, bottom = numerator * num, denominator * den
