@@ -114,34 +114,36 @@ def fold(
     `stands_in(author, party)` returns whether `author` may write receipts on behalf of `party`.
     That is the case for another device of the same person once the party's device is revoked.
     """
-    known = {entry.id: entry for entry in entries}
-    trade = Trade(propose, _legs(propose, known))
-    mine = _steps_of(propose, known.values())
-    _gather(trade, mine)
+    entries_by_id = {entry.id: entry for entry in entries}
+    trade = Trade(propose, _build_legs(propose, entries_by_id))
+    by_type = _group_by_type(propose, entries_by_id.values())
+    _gather(trade, by_type)
     _count_reserves(trade)
     _count_confirm(trade)
     _count_commits(trade)
-    _count_handovers(trade, mine)
-    _count_receipts(trade, mine, known, stands_in)
-    trade.unshown = unshown(trade, known)
-    trade.faults = faults(trade, mine)
-    trade.called_off = call_offs(trade, mine)
+    _count_handovers(trade, by_type)
+    _count_receipts(trade, by_type, entries_by_id, stands_in)
+    trade.unshown = unshown(trade, entries_by_id)
+    trade.faults = faults(trade, by_type)
+    trade.called_off = call_offs(trade, by_type)
     trade.state = _state(trade, now_ms)
     return trade
 
 
-def _legs(propose: Entry, known: dict[bytes, Entry]) -> list[Leg]:
+def _build_legs(propose: Entry, entries_by_id: dict[bytes, Entry]) -> list[Leg]:
     legs: list[Leg] = []
     for number, lot in enumerate(propose.body.refs, 1):
-        amount, to, until_ms = (uint_fact(propose, 3 * number - 1 + place) for place in range(3))
-        offer = known.get(lot)
-        if offer is not None and (offer.body.type != EntryType.OFFER or not _well_shaped(offer)):
+        amount, to, until_ms = (uint_fact(propose, 3 * number - 1 + offset) for offset in range(3))
+        offer = entries_by_id.get(lot)
+        if offer is not None and (
+            offer.body.type != EntryType.OFFER or not _has_valid_shape(offer)
+        ):
             offer = None
         legs.append(Leg(number, lot, amount, to, until_ms, offer))
     return legs
 
 
-def _well_shaped(entry: Entry) -> bool:
+def _has_valid_shape(entry: Entry) -> bool:
     try:
         check_shape(entry.body)
     except RemoteError:
@@ -149,19 +151,19 @@ def _well_shaped(entry: Entry) -> bool:
     return True
 
 
-def _steps_of(propose: Entry, entries: Iterable[Entry]) -> Mine:
-    mine: Mine = {}
-    named = (
+def _group_by_type(propose: Entry, entries: Iterable[Entry]) -> Mine:
+    by_type: Mine = {}
+    related = (
         entry
         for entry in entries
-        if entry.body.refs and entry.body.refs[0] == propose.id and _well_shaped(entry)
+        if entry.body.refs and entry.body.refs[0] == propose.id and _has_valid_shape(entry)
     )
-    by_author: Counter[bytes] = Counter()
-    for entry in sorted(named, key=lambda entry: (entry.author, entry.seq, entry.id)):
-        by_author[entry.author] += 1
-        if by_author[entry.author] <= TRADE_STEPS_MAX:
-            mine.setdefault(entry.body.type, []).append(entry)
-    return mine
+    author_counts: Counter[bytes] = Counter()
+    for entry in sorted(related, key=lambda entry: (entry.author, entry.seq, entry.id)):
+        author_counts[entry.author] += 1
+        if author_counts[entry.author] <= TRADE_STEPS_MAX:
+            by_type.setdefault(entry.body.type, []).append(entry)
+    return by_type
 
 
 def _gather(trade: Trade, mine: Mine) -> None:
@@ -173,15 +175,21 @@ def _gather(trade: Trade, mine: Mine) -> None:
     trade.cancel = trade.cancels[0] if trade.cancels else None
     for leg in trade.legs:
 
-        def own(kind: EntryType, leg: Leg = leg) -> Iterator[Entry]:
+        def by_seller(kind: EntryType, leg: Leg = leg) -> Iterator[Entry]:
             return (entry for entry in mine.get(kind, ()) if entry.author == leg.lister)
 
-        leg.reserves = [entry for entry in own(EntryType.RESERVE) if entry.body.refs[1] == leg.lot]
+        leg.reserves = [
+            entry for entry in by_seller(EntryType.RESERVE) if entry.body.refs[1] == leg.lot
+        ]
         if leg.lister != trade.taker:
-            leg.refusals = list(own(EntryType.CANCEL))
-        ids = {entry.id for entry in leg.reserves}
-        leg.commits = [entry for entry in own(EntryType.COMMIT) if entry.body.refs[2] in ids]
-        leg.releases = [entry for entry in own(EntryType.RELEASE) if entry.body.refs[1] in ids]
+            leg.refusals = list(by_seller(EntryType.CANCEL))
+        reserve_ids = {entry.id for entry in leg.reserves}
+        leg.commits = [
+            entry for entry in by_seller(EntryType.COMMIT) if entry.body.refs[2] in reserve_ids
+        ]
+        leg.releases = [
+            entry for entry in by_seller(EntryType.RELEASE) if entry.body.refs[1] in reserve_ids
+        ]
 
 
 def _count_reserves(trade: Trade) -> None:
@@ -198,10 +206,10 @@ def _count_reserves(trade: Trade) -> None:
             and len(first.body.facts) == 1 + len(trade.givers_to(leg.number))
         ):
             leg.reserve = first
-        counted = leg.reserve or first
-        if counted is not None:
+        reserve = leg.reserve or first
+        if reserve is not None:
             leg.release = next(
-                (entry for entry in leg.releases if entry.body.refs[1] == counted.id), None
+                (entry for entry in leg.releases if entry.body.refs[1] == reserve.id), None
             )
     reserves = [leg.reserve for leg in trade.legs if leg.reserve]
     if len(reserves) == len(trade.legs):
@@ -245,7 +253,7 @@ def _count_handovers(trade: Trade, mine: Mine) -> None:
     """
     handovers = mine.get(EntryType.HANDOVER, ())
     for leg in trade.legs:
-        documents = trade.confirms if leg.to == TAKER else trade.legs[leg.to - 1].reserves
+        commitments = trade.confirms if leg.to == TAKER else trade.legs[leg.to - 1].reserves
         leg.handovers = [
             entry
             for entry in handovers
@@ -253,24 +261,24 @@ def _count_handovers(trade: Trade, mine: Mine) -> None:
             and entry.body.stock
             and leg.offer is not None
             and entry.body.stock[0] == leg.offer.seq
-            and _reveals(trade, leg.number, leg.to, documents, entry)
+            and _reveals_secret(trade, leg.number, leg.to, commitments, entry)
         ]
         leg.handover = leg.handovers[0] if leg.handovers else None
     for leg in trade.legs:
-        brought = {entry.id for entry in leg.handovers}
+        handover_ids = {entry.id for entry in leg.handovers}
         leg.returns = [
             entry
             for entry in handovers
             if entry.author == trade.party(leg.to)
             and not entry.body.stock
-            and brought & set(entry.body.refs[3:])
-            and _reveals(trade, leg.to, leg.number, leg.reserves, entry)
+            and handover_ids & set(entry.body.refs[3:])
+            and _reveals_secret(trade, leg.to, leg.number, leg.reserves, entry)
         ]
         leg.returned = leg.returns[0] if leg.returns else None
 
 
-def _reveals(
-    trade: Trade, giver: int, holder: int, documents: list[Entry], handover: Entry
+def _reveals_secret(
+    trade: Trade, giver: int, holder: int, commitments: list[Entry], handover: Entry
 ) -> bool:
     """Return whether `handover` reveals the secret that party `holder` created for party `giver`.
 
@@ -279,49 +287,57 @@ def _reveals(
     giver_key, holder_key = trade.party(giver), trade.party(holder)
     givers = trade.givers_to(holder)
     secret = handover.body.facts[0]
-    document = next((entry for entry in documents if entry.id == handover.body.refs[2]), None)
+    commitment = next((entry for entry in commitments if entry.id == handover.body.refs[2]), None)
     if (
         giver_key is None
         or holder_key is None
-        or document is None
+        or commitment is None
         or not isinstance(secret, bytes)
-        or len(document.body.facts) != 1 + len(givers)
+        or len(commitment.body.facts) != 1 + len(givers)
     ):
         return False
-    expected = document.body.facts[1 + givers.index(giver)]
+    expected = commitment.body.facts[1 + givers.index(giver)]
     return secret_hash(trade.id, giver_key, holder_key, secret) == expected
 
 
 def _count_receipts(
     trade: Trade,
-    mine: Mine,
-    known: dict[bytes, Entry],
+    by_type: Mine,
+    entries_by_id: dict[bytes, Entry],
     stands_in: Callable[[bytes, bytes], bool],
 ) -> None:
-    def said_by(party: bytes | None, kind: Receipted) -> list[Entry]:
+    def receipts_by(party: bytes | None, kind: Receipted) -> list[Entry]:
         if party is None:
             return []
-        said = [each for each in mine.get(EntryType.RECEIPT, ()) if each.body.facts[0] == kind]
-        own = [each for each in said if each.author == party]
-        others = [each for each in said if each.author != party and stands_in(each.author, party)]
+        receipts = [
+            receipt
+            for receipt in by_type.get(EntryType.RECEIPT, ())
+            if receipt.body.facts[0] == kind
+        ]
+        direct = [receipt for receipt in receipts if receipt.author == party]
+        by_proxy = [
+            receipt
+            for receipt in receipts
+            if receipt.author != party and stands_in(receipt.author, party)
+        ]
         # Receipts from a replacement device are ordered after those of the revoked device.
-        return own + sorted(others, key=lambda each: each.at_ms)
+        return direct + sorted(by_proxy, key=lambda receipt: receipt.at_ms)
 
     for leg in trade.legs:
-        about = {entry.id for entry in (*leg.handovers, *leg.commits)}
-        said = said_by(trade.party(leg.to), Receipted.GOODS)
-        goods = [entry for entry in said if entry.body.refs[1] in about]
-        about.update(entry.id for entry in goods)
-        said = said_by(leg.lister, Receipted.MONEY)
-        money = [entry for entry in said if entry.body.refs[1] in about]
+        valid_refs = {entry.id for entry in (*leg.handovers, *leg.commits)}
+        receipts = receipts_by(trade.party(leg.to), Receipted.GOODS)
+        goods = [entry for entry in receipts if entry.body.refs[1] in valid_refs]
+        valid_refs.update(entry.id for entry in goods)
+        receipts = receipts_by(leg.lister, Receipted.MONEY)
+        money = [entry for entry in receipts if entry.body.refs[1] in valid_refs]
         leg.money_receipt = money[0] if money else None
         if goods:
             leg.goods_receipt = goods[-1]
-            leg.disputed = _is_disputed(leg, goods, money, known)
+            leg.disputed = _is_disputed(leg, goods, money, entries_by_id)
         if leg.returned is not None:
             adjusts = (
                 entry
-                for entry in known.values()
+                for entry in entries_by_id.values()
                 if entry.body.type == EntryType.ADJUST
                 and entry.author == leg.lister
                 and entry.body.refs == (leg.lot, leg.returned.id)
@@ -330,29 +346,31 @@ def _count_receipts(
 
 
 def _is_disputed(
-    leg: Leg, goods: list[Entry], money: list[Entry], known: dict[bytes, Entry]
+    leg: Leg, goods: list[Entry], money: list[Entry], entries_by_id: dict[bytes, Entry]
 ) -> bool:
-    newest = uint_fact(goods[-1], 1)
-    if leg.handover is None and newest == 0:
+    received_amount = uint_fact(goods[-1], 1)
+    if leg.handover is None and received_amount == 0:
         # The receiver reports getting nothing and the giver claims no handover, so they agree.
         return False
     if leg.handover is not None:
-        handed = uint_fact(leg.handover, 1)
+        handed_amount = uint_fact(leg.handover, 1)
         timely = [entry for entry in goods if entry.at_ms <= leg.delivered_after_ms]
-        if newest == handed or all(uint_fact(entry, 1) == handed for entry in timely):
+        if received_amount == handed_amount or all(
+            uint_fact(entry, 1) == handed_amount for entry in timely
+        ):
             return False
         # A late receipt at most repeats the complaint, so a response to the last timely one is
         # enough.
         goods = goods[goods.index(timely[-1]) :]
     else:
         goods = goods[-1:]
-    answers = {entry.id for entry in goods}
+    receipt_ids = {entry.id for entry in goods}
     adjusts = (
         entry
-        for entry in known.values()
+        for entry in entries_by_id.values()
         if entry.body.type == EntryType.ADJUST and entry.author == leg.lister
     )
-    return not any(answers & set(entry.body.refs) for entry in (*adjusts, *money))
+    return not any(receipt_ids & set(entry.body.refs) for entry in (*adjusts, *money))
 
 
 def _state(trade: Trade, now_ms: int) -> TradeState:
@@ -366,14 +384,14 @@ def _state(trade: Trade, now_ms: int) -> TradeState:
     if any(leg.release for leg in legs):
         return _state_after_release(trade)
     if trade.commit_by_ms is None:
-        return _unless_past(TradeState.PROPOSED, trade.respond_by_ms, now_ms)
+        return _apply_deadline(TradeState.PROPOSED, trade.respond_by_ms, now_ms)
     if all(leg.commit for leg in legs):
         last_ms = max(leg.handover_until_ms for leg in legs)
-        return _unless_past(TradeState.CONFIRMED, last_ms, now_ms)
-    return _unless_past(TradeState.RESERVED, trade.commit_by_ms, now_ms)
+        return _apply_deadline(TradeState.CONFIRMED, last_ms, now_ms)
+    return _apply_deadline(TradeState.RESERVED, trade.commit_by_ms, now_ms)
 
 
-def _unless_past(state: TradeState, deadline_ms: int, now_ms: int) -> TradeState:
+def _apply_deadline(state: TradeState, deadline_ms: int, now_ms: int) -> TradeState:
     return state if now_ms <= deadline_ms else TIMEOUTS[state].then
 
 
@@ -384,8 +402,10 @@ def _state_after_release(trade: Trade) -> TradeState:
     """
     lapsed_ms = trade.respond_by_ms if trade.commit_by_ms is None else trade.commit_by_ms
     released = [(leg, leg.release) for leg in trade.legs if leg.release is not None]
-    ids = {release.id for _, release in released}
-    unprompted = [(leg, release) for leg, release in released if not ids & {*causes(release)}]
+    release_ids = {release.id for _, release in released}
+    unprompted = [
+        (leg, release) for leg, release in released if not release_ids & {*causes(release)}
+    ]
     if any(release.at_ms <= lapsed_ms for leg, release in unprompted if not leg.commits):
         return TradeState.WITHDRAWN
     if any(release.at_ms <= leg.handover_until_ms for leg, release in unprompted if leg.commits):
@@ -395,24 +415,24 @@ def _state_after_release(trade: Trade) -> TradeState:
 
 def _state_of_goods(trade: Trade, now_ms: int) -> TradeState:
     legs = trade.legs
-    if any(leg.disputed or _is_kept_for_good(trade, leg, now_ms) for leg in legs):
+    if any(leg.disputed or _is_stuck_with_carrier(trade, leg, now_ms) for leg in legs):
         return TradeState.DISPUTED
     moved = [leg for leg in legs if leg.handover or leg.received]
     if all(leg.returned for leg in moved):
         return TradeState.RETURNED
-    if any(_is_under_way(trade, leg, now_ms) for leg in legs):
+    if any(_is_in_transit(trade, leg, now_ms) for leg in legs):
         return TradeState.IN_CUSTODY
     paid = all(leg.money_receipt for leg in moved if not leg.returned)
     return TradeState.SETTLED if paid else TradeState.DELIVERED
 
 
-def _is_kept_for_good(trade: Trade, leg: Leg, now_ms: int) -> bool:
+def _is_stuck_with_carrier(trade: Trade, leg: Leg, now_ms: int) -> bool:
     """Return whether a carrier still has the goods after releasing or running out of time."""
-    over = leg.release is not None or now_ms > leg.kept_until_ms
-    return over and kept_goods(trade, leg) is not None
+    is_over = leg.release is not None or now_ms > leg.kept_until_ms
+    return is_over and kept_goods(trade, leg) is not None
 
 
-def _is_under_way(trade: Trade, leg: Leg, now_ms: int) -> bool:
+def _is_in_transit(trade: Trade, leg: Leg, now_ms: int) -> bool:
     """Return whether a leg's goods are still in transit or awaiting a receipt.
 
     Without a receipt, goods that were handed over count as delivered after 24 hours.

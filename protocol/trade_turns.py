@@ -51,19 +51,19 @@ def turns(trade: Trade, now_ms: int) -> list[Step]:
     steps: list[Step] = []
     state = trade.state
     if state is TradeState.PROPOSED:
-        steps += _steps_of_answer(trade)
+        steps += _response_steps(trade)
     elif state is TradeState.RESERVED:
-        steps += _steps_of_promise(trade)
-    elif state in _WITH_GOODS:
+        steps += _commitment_steps(trade)
+    elif state in _DELIVERY_STATES:
         for leg in trade.legs:
-            steps += _steps_of_goods(trade, leg, now_ms)
-    steps += _taker_cancels(trade, now_ms)
+            steps += _delivery_steps(trade, leg, now_ms)
+    steps += _cancel_steps(trade, now_ms)
     for leg in trade.legs:
-        steps += _releases(trade, leg, now_ms)
+        steps += _release_steps(trade, leg, now_ms)
     return steps
 
 
-_WITH_GOODS: Final = frozenset(
+_DELIVERY_STATES: Final = frozenset(
     {
         TradeState.CONFIRMED,
         TradeState.IN_CUSTODY,
@@ -80,7 +80,7 @@ Includes final states, because some goods may still be due after others have mov
 """
 
 
-def _steps_of_answer(trade: Trade) -> Iterator[Step]:
+def _response_steps(trade: Trade) -> Iterator[Step]:
     for leg in trade.legs:
         if leg.lister and not leg.reserves:
             yield Step(leg.lister, EntryType.RESERVE, leg.number, trade.respond_by_ms)
@@ -88,7 +88,7 @@ def _steps_of_answer(trade: Trade) -> Iterator[Step]:
                 yield Step(leg.lister, EntryType.CANCEL, leg.number, trade.respond_by_ms)
 
 
-def _steps_of_promise(trade: Trade) -> Iterator[Step]:
+def _commitment_steps(trade: Trade) -> Iterator[Step]:
     by_ms = trade.commit_by_ms
     if not trade.confirms:
         yield Step(trade.taker, EntryType.CONFIRM, TAKER, by_ms, automatic=True)
@@ -99,15 +99,16 @@ def _steps_of_promise(trade: Trade) -> Iterator[Step]:
             yield Step(leg.lister, EntryType.COMMIT, leg.number, by_ms, automatic=True)
 
 
-def _steps_of_goods(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
+def _delivery_steps(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
     receiver = trade.party(leg.to)
     if leg.lister is None or receiver is None or not leg.commits:
         return
     if leg.handover is None:
-        here = all(
-            (up.handover or up.received) and not up.returned for up in trade.bringing_to(leg)
+        has_goods = all(
+            (upstream.handover or upstream.received) and not upstream.returned
+            for upstream in trade.bringing_to(leg)
         )
-        if here and is_to_come(trade, leg):
+        if has_goods and is_to_come(trade, leg):
             yield Step(leg.lister, EntryType.HANDOVER, leg.number, leg.handover_until_ms)
         # After the deadline, the receiver may acknowledge goods for which the giver wrote no
         # handover.
@@ -115,10 +116,10 @@ def _steps_of_goods(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
             yield Step(receiver, EntryType.RECEIPT, leg.number, None)
     elif leg.disputed or (leg.goods_receipt is None and leg.returned is None):
         yield Step(receiver, EntryType.RECEIPT, leg.number, leg.delivered_after_ms)
-    owed = leg.money_receipt is None and leg.returned is None
-    if (owed or leg.disputed) and (leg.handover or leg.received):
+    is_unpaid = leg.money_receipt is None and leg.returned is None
+    if (is_unpaid or leg.disputed) and (leg.handover or leg.received):
         yield Step(leg.lister, EntryType.RECEIPT, leg.number, None)
-    if leg.handover is not None and leg.returned is None and _still_has(trade, leg):
+    if leg.handover is not None and leg.returned is None and _receiver_has_goods(trade, leg):
         yield Step(receiver, EntryType.HANDOVER, leg.number, None, back=True)
     if leg.returned is not None and leg.put_back is None:
         yield Step(leg.lister, EntryType.ADJUST, leg.number, None)
@@ -126,12 +127,12 @@ def _steps_of_goods(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
 
 def is_to_come(trade: Trade, leg: Leg) -> bool:
     """Return whether a leg's committed goods may still be handed over once the giver has them."""
-    is_agreed = trade.state in _WITH_GOODS and leg.commit is not None
-    is_here = leg.handover is not None or leg.received
-    return is_agreed and not (is_here or leg.releases) and _takes(trade, leg.to)
+    is_agreed = trade.state in _DELIVERY_STATES and leg.commit is not None
+    has_arrived = leg.handover is not None or leg.received
+    return is_agreed and not (has_arrived or leg.releases) and _may_accept_goods(trade, leg.to)
 
 
-def _takes(trade: Trade, number: int) -> bool:
+def _may_accept_goods(trade: Trade, number: int) -> bool:
     """Return whether party `number` may still accept goods.
 
     A carrier may not after its release or handover. Revealing its secret after a release would
@@ -139,20 +140,20 @@ def _takes(trade: Trade, number: int) -> bool:
     """
     if number == TAKER:
         return True
-    onward = trade.legs[number - 1]
-    return not onward.releases and not onward.handovers
+    carrier_leg = trade.legs[number - 1]
+    return not carrier_leg.releases and not carrier_leg.handovers
 
 
-def _still_has(trade: Trade, leg: Leg) -> bool:
+def _receiver_has_goods(trade: Trade, leg: Leg) -> bool:
     """Return whether the receiver of a leg's goods has them and could return them."""
     # The goods that the buyer gives in a swap are not carried onwards.
     if leg.to == TAKER or leg.lister == trade.taker:
         return True
-    onward = trade.legs[leg.to - 1]
-    return onward.handover is None or onward.returned is not None
+    carrier_leg = trade.legs[leg.to - 1]
+    return carrier_leg.handover is None or carrier_leg.returned is not None
 
 
-def _taker_cancels(trade: Trade, now_ms: int) -> Iterator[Step]:
+def _cancel_steps(trade: Trade, now_ms: int) -> Iterator[Step]:
     """Yield the buyer's cancel if it is allowed: before confirming, or if a commit is overdue."""
     ended = trade.state not in OPEN_STATES and trade.state is not TradeState.LAPSED
     if trade.cancel is not None or ended or any(leg.handovers for leg in trade.legs):
@@ -161,20 +162,20 @@ def _taker_cancels(trade: Trade, now_ms: int) -> Iterator[Step]:
         if trade.state is not TradeState.LAPSED:
             yield Step(trade.taker, EntryType.CANCEL, TAKER, None)
         return
-    waited = all(now_ms > uint_fact(confirm, 0) for confirm in trade.confirms)
-    if waited and not all(leg.commits for leg in trade.legs):
+    is_overdue = all(now_ms > uint_fact(confirm, 0) for confirm in trade.confirms)
+    if is_overdue and not all(leg.commits for leg in trade.legs):
         yield Step(trade.taker, EntryType.CANCEL, TAKER, None, automatic=True)
 
 
-def _releases(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
+def _release_steps(trade: Trade, leg: Leg, now_ms: int) -> Iterator[Step]:
     """Yield the seller's release of reserved stock if it would not be a breach."""
     if leg.lister is None or not leg.reserves or leg.releases or leg.handovers:
         return
     if kept_goods(trade, leg) is not None and now_ms < leg.kept_until_ms:
         return
-    over = now_ms > leg.handover_until_ms
-    if not leg.commits or over or release_causes(trade, leg):
-        automatic = trade.state not in OPEN_STATES or (bool(leg.commits) and over)
+    is_overdue = now_ms > leg.handover_until_ms
+    if not leg.commits or is_overdue or release_causes(trade, leg):
+        automatic = trade.state not in OPEN_STATES or (bool(leg.commits) and is_overdue)
         yield Step(leg.lister, EntryType.RELEASE, leg.number, None, automatic=automatic)
 
 
@@ -187,10 +188,10 @@ def ways_back(trade: Trade, party: bytes, now_ms: int) -> list[Step]:
     for a later date.
     """
     moved = any(leg.handovers or leg.received for leg in trade.legs)
-    if moved or not (trade.state in OPEN_STATES or _may_wait(trade)):
+    if moved or not (trade.state in OPEN_STATES or _is_overdue_but_reserved(trade)):
         return []
-    leaving = (EntryType.CANCEL, EntryType.RELEASE)
-    if any(step.party == party and step.type in leaving for step in turns(trade, now_ms)):
+    exit_types = (EntryType.CANCEL, EntryType.RELEASE)
+    if any(step.party == party and step.type in exit_types for step in turns(trade, now_ms)):
         return []
     if party == trade.taker:
         return [Step(party, EntryType.CANCEL, TAKER, None)] if trade.cancel is None else []
@@ -201,23 +202,23 @@ def ways_back(trade: Trade, party: bytes, now_ms: int) -> list[Step]:
     ]
 
 
-def _may_wait(trade: Trade) -> bool:
+def _is_overdue_but_reserved(trade: Trade) -> bool:
     """Return whether the handover deadline has passed but the goods are all still reserved."""
     return trade.state is TradeState.NO_SHOW and not any(leg.releases for leg in trade.legs)
 
 
 def release_causes(trade: Trade, leg: Leg) -> tuple[bytes, ...]:
     """Return the entry ids that a release of this leg must cite as causes to avoid a breach."""
-    returns = [up.returned.id for up in trade.bringing_to(leg) if up.returned]
+    returns = [upstream.returned.id for upstream in trade.bringing_to(leg) if upstream.returned]
     if not leg.commits:
         return tuple(returns)
-    others = [
+    other_releases = [
         other.releases[0].id
         for other in trade.legs
         if other.releases and other.lister != leg.lister
     ]
     cancels = [trade.cancel.id] if trade.cancel else []
-    return (*returns, *(cancels or others[:1]))
+    return (*returns, *(cancels or other_releases[:1]))
 
 
 def cancel_names(trade: Trade) -> tuple[bytes, ...]:
@@ -238,7 +239,7 @@ _WORDS: Final[dict[EntryType, str]] = {
     EntryType.RELEASE: "free what is set aside",
     EntryType.ADJUST: "put the returned goods back",
 }
-_ONWARD: Final = (
+_FORWARD_TYPES: Final = (
     EntryType.RESERVE,
     EntryType.CONFIRM,
     EntryType.COMMIT,
@@ -256,7 +257,7 @@ _ENDS: Final[dict[TradeState, str]] = {
     TradeState.RETURNED: "the goods were given back",
     TradeState.NO_SHOW: "nobody came",
 }
-_MOVED: Final = frozenset({TradeState.IN_CUSTODY, TradeState.DELIVERED})
+_MOVED_STATES: Final = frozenset({TradeState.IN_CUSTODY, TradeState.DELIVERED})
 
 
 def why_not(
@@ -278,29 +279,38 @@ def why_not(
         return ""
     if party not in trade.parties():
         return _("You are no party to this trade.")
-    awaited = [step for step in steps if step.type in _ONWARD and not step.back]
+    awaited = [step for step in steps if step.type in _FORWARD_TYPES and not step.back]
     if not awaited:
-        own = {_WORDS[step.type] for step in steps if step.party == party and not step.back}
-        end = _("This trade has ended: {how}.", how=_(_ENDS.get(trade.state, "finished")))
-        ways = _(" or ").join(_(way) for way in sorted(own))
-        return f"{end} {_('You may still {do}.', do=ways)}" if own else end
-    if step_type in (EntryType.CANCEL, EntryType.RELEASE) and trade.state in _MOVED:
+        own_actions = {_WORDS[step.type] for step in steps if step.party == party and not step.back}
+        ended_text = _("This trade has ended: {how}.", how=_(_ENDS.get(trade.state, "finished")))
+        actions_text = _(" or ").join(_(way) for way in sorted(own_actions))
+        return (
+            f"{ended_text} {_('You may still {do}.', do=actions_text)}"
+            if own_actions
+            else ended_text
+        )
+    if step_type in (EntryType.CANCEL, EntryType.RELEASE) and trade.state in _MOVED_STATES:
         return _("Goods of this trade have changed hands: nobody can call it off any more.")
-    first = min(awaited, key=lambda step: (_ONWARD.index(step.type), step.number, step.party))
-    does = _(_WORDS[first.type])
-    if first.type == EntryType.RECEIPT and first.party == trade.legs[first.number - 1].lister:
-        does = _("say that the money has come")
-    waits = f"{does}{_by(first.by_ms, tz)}"
-    if first.party == party:
-        return _("It is your own turn: {do}.", do=waits)
+    next_step = min(
+        awaited, key=lambda step: (_FORWARD_TYPES.index(step.type), step.number, step.party)
+    )
+    action = _(_WORDS[next_step.type])
+    if (
+        next_step.type == EntryType.RECEIPT
+        and next_step.party == trade.legs[next_step.number - 1].lister
+    ):
+        action = _("say that the money has come")
+    action_with_deadline = f"{action}{_format_deadline(next_step.by_ms, tz)}"
+    if next_step.party == party:
+        return _("It is your own turn: {do}.", do=action_with_deadline)
     if awaited_from is not None:
-        return awaited_from(first)
-    if first.party == trade.taker:
-        return _("It is the turn of whoever gets it: {do}.", do=waits)
-    return _("It is the turn of whoever gives it: {do}.", do=waits)
+        return awaited_from(next_step)
+    if next_step.party == trade.taker:
+        return _("It is the turn of whoever gets it: {do}.", do=action_with_deadline)
+    return _("It is the turn of whoever gives it: {do}.", do=action_with_deadline)
 
 
-def _by(by_ms: int | None, tz: tzinfo) -> str:
+def _format_deadline(by_ms: int | None, tz: tzinfo) -> str:
     if by_ms is None:
         return ""
     try:
@@ -371,10 +381,16 @@ def marks(trade: Trade, lent_s: Mapping[int, int], later_ms: int | None = None) 
         lent_s: the loan duration in seconds for each leg that is a loan, by leg number.
         later_ms: a postponed deadline that all parties agreed on by message, if any.
     """
-    return (*_late(trade, lent_s, later_ms), *_nobody_came(trade, later_ms), *_less_came(trade))
+    return (
+        *_late_return_marks(trade, lent_s, later_ms),
+        *_no_show_marks(trade, later_ms),
+        *_short_delivery_marks(trade),
+    )
 
 
-def _late(trade: Trade, lent_s: Mapping[int, int], later_ms: int | None) -> Iterator[Mark]:
+def _late_return_marks(
+    trade: Trade, lent_s: Mapping[int, int], later_ms: int | None
+) -> Iterator[Mark]:
     for leg in trade.legs:
         if leg.handover is None or leg.number not in lent_s:
             continue
@@ -396,7 +412,7 @@ def _borrower(trade: Trade, leg: Leg) -> bytes | None:
     return trade.party(leg.to)
 
 
-def _nobody_came(trade: Trade, later_ms: int | None) -> Iterator[Mark]:
+def _no_show_marks(trade: Trade, later_ms: int | None) -> Iterator[Mark]:
     if trade.state in (TradeState.CONFIRMED, TradeState.NO_SHOW):
         until_ms = max(leg.handover_until_ms for leg in trade.legs)
         parties = tuple(sorted(trade.parties()))
@@ -404,15 +420,15 @@ def _nobody_came(trade: Trade, later_ms: int | None) -> Iterator[Mark]:
         yield Mark(MarkKind.NOBODY_CAME, 0, parties, since_ms, trade.id)
 
 
-def _less_came(trade: Trade) -> Iterator[Mark]:
+def _short_delivery_marks(trade: Trade) -> Iterator[Mark]:
     for leg in trade.legs:
         giver, receiver, receipt = leg.lister, trade.party(leg.to), leg.goods_receipt
         if leg.handover is None or receipt is None or giver is None or receiver is None:
             continue
-        said, came = uint_fact(leg.handover, 1), uint_fact(receipt, 1)
+        handed_over, received = uint_fact(leg.handover, 1), uint_fact(receipt, 1)
         # A first complaint after the receipt deadline is too late to count.
-        is_heard = leg.disputed or receipt.at_ms <= leg.delivered_after_ms
-        if came < said and is_heard:
+        is_timely = leg.disputed or receipt.at_ms <= leg.delivered_after_ms
+        if received < handed_over and is_timely:
             yield Mark(
                 MarkKind.LESS_CAME,
                 leg.number,
@@ -420,6 +436,6 @@ def _less_came(trade: Trade) -> Iterator[Mark]:
                 receipt.at_ms,
                 receipt.id,
                 is_put_right=not leg.disputed,
-                said=said,
-                came=came,
+                said=handed_over,
+                came=received,
             )
