@@ -1,7 +1,7 @@
-"""Who takes part in a trade, and which of their entries count: the fold's working parts.
+"""Data model of a trade, with the detection of breaches and the tracking of custody.
 
-`protocol.trade` fills these in, `protocol.breach` reads faults from them, `protocol.turns`
-what comes next.
+`protocol.trade` builds a `Trade` from entries, and `protocol.trade_turns` derives the next steps
+from it. See docs/reference/protocol/trades.md.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ TAKER: Final = 0
 
 
 class TradeState(StrEnum):
-    """Where a trade stands."""
+    """State of a trade, computed from its entries and the current time."""
 
     PROPOSED = "PROPOSED"
     RESERVED = "RESERVED"
@@ -49,7 +49,7 @@ OPEN_STATES: Final = frozenset(
 
 
 class TradeFault(NamedTuple):
-    """A breach by `accused` that the entries of `evidence` prove by themselves."""
+    """A breach of the trade rules by `accused`, proven by the entries with the ids in `evidence`."""
 
     accused: bytes
     rule: str
@@ -57,9 +57,10 @@ class TradeFault(NamedTuple):
 
 
 class CallOff(NamedTuple):
-    """A party that stepped back after its yes, and said so: no breach, and seen by all.
+    """Record that a party openly backed out after committing, which is public but not a breach.
 
-    `before_ms` is how long before the hand-over was due; `entry` is the cancel or release.
+    `entry` is the id of the cancel or release. `before_ms` is how long before the handover deadline
+    it was dated.
     """
 
     party: bytes
@@ -69,10 +70,11 @@ class CallOff(NamedTuple):
 
 @dataclass(slots=True)
 class Leg:
-    """One lot of the propose: every entry of its lister, and those that count.
+    """One offer in a trade, with its proposed amount and the entries that concern it.
 
-    The lists are in the order of the lister's chain (`refusals` are its cancels, `handovers`
-    and `returns` those that a secret proves); the single entries are what the state is made of.
+    The lists contain all matching entries in chain order. `refusals` are the seller's cancels, and
+    `handovers` and `returns` include only entries that reveal the right secret. The single-entry
+    fields are the entries that determine the trade's state.
     """
 
     number: int
@@ -100,23 +102,26 @@ class Leg:
 
     @property
     def lister(self) -> bytes | None:
-        """The lot's author, or None while the offer has not arrived."""
+        """The seller's device key, or None if the offer entry has not arrived yet."""
         return self.offer.author if self.offer else None
 
     @property
     def delivered_after_ms(self) -> int:
-        """When silence of the receiver counts as delivery."""
+        """The time after which the goods count as delivered if the receiver writes no receipt."""
         handed_at = self.handover.at_ms if self.handover else 0
         return max(handed_at, self.handover_until_ms) + DELIVERED_AFTER_S * 1000
 
     @property
     def kept_until_ms(self) -> int:
-        """From when on a lister may release although it holds the goods of others."""
+        """The time from which this leg's seller may release while carrying other parties' goods."""
         return self.handover_until_ms + DISPUTE_WITHIN_S * 1000
 
     @property
     def received(self) -> bool:
-        """Whether the receiver's newest word is that goods came."""
+        """Whether the receiver has written a receipt for the goods.
+
+        Without a handover entry, the newest receipt must also have an amount above 0.
+        """
         return self.goods_receipt is not None and (
             self.handover is not None or uint_fact(self.goods_receipt, 1) > 0
         )
@@ -124,11 +129,11 @@ class Leg:
 
 @dataclass(slots=True)
 class Trade:
-    """The fold's result.
+    """A trade's state and entries, as computed by `protocol.trade.fold`.
 
-    `confirm` and each leg's `commit` are those that count; `confirms` and `cancels` are all
-    of the taker's. `unshown` holds the ids that releases and cancels name as their causes
-    and that nobody has shown: a fault may hang on them.
+    `confirm` and each leg's `commit` are the valid ones, whereas `confirms` and `cancels` list all
+    that the buyer wrote. `unshown` has the ids of causes that releases or cancels cite but that
+    cannot be evaluated yet because entries are missing. A fault may depend on them.
     """
 
     propose: Entry
@@ -145,43 +150,45 @@ class Trade:
 
     @property
     def id(self) -> bytes:
-        """The propose's id, which names the trade."""
+        """The trade's id, which is the id of its proposal."""
         return self.propose.id
 
     @property
     def taker(self) -> bytes:
-        """The author of the propose."""
+        """The buyer's device key, that is, the author of the proposal."""
         return self.propose.author
 
     @property
     def respond_by_ms(self) -> int:
-        """Until when listers may reserve."""
+        """The deadline for sellers to reserve, in Unix milliseconds."""
         return uint_fact(self.propose, 1)
 
     def party(self, number: int) -> bytes | None:
-        """Return the key of party `number`, or None while its offer is unknown."""
+        """Return the key of party `number` (0 is the buyer), or None if its offer is missing."""
         return self.taker if number == TAKER else self.legs[number - 1].lister
 
     def parties(self) -> set[bytes]:
-        """Return every known party's key."""
+        """Return the device keys of the buyer and of all sellers whose offers are known."""
         return {self.taker, *(leg.lister for leg in self.legs if leg.lister)}
 
     def called_off_freely(self, sealed: Container[bytes]) -> list[CallOff]:
-        """Return who called off a trade that all could still have kept.
+        """Return the call-offs that were not forced by the loss of another party's device.
 
-        A party whose device was lost, and its chain `sealed`, could not.
+        `sealed` contains the revoked device keys. A party with a revoked device could not have
+        completed the trade anyway.
         """
         lost = {party for party in self.parties() if party in sealed}
         return [mark for mark in self.called_off if not lost - {mark.party}]
 
     def bringing_to(self, leg: Leg) -> list[Leg]:
-        """Return the legs whose goods go to this one's lister."""
+        """Return the legs whose goods are handed to the seller of `leg`."""
         return [up for up in self.legs if up.to == leg.number]
 
     def givers_to(self, number: int) -> tuple[int, ...]:
-        """Return who may hand goods to party `number`, in number order, returns included.
+        """Return the sorted numbers of the parties that may hand goods to party `number`.
 
-        That is every lot that goes to it, and for a lot also the party its goods go to.
+        These are the legs addressed to that party and, if the party is itself a leg, the receiver
+        of its goods, who may return them.
         """
         givers = {leg.number for leg in self.legs if leg.to == number}
         if number != TAKER:
@@ -190,35 +197,38 @@ class Trade:
 
 
 def uint_fact(entry: Entry, place: int) -> int:
-    """Return the number among the facts at `place`, 0 where that is a hash."""
+    """Return the integer fact of `entry` at the index `place`, or 0 if that fact is bytes."""
     value = entry.body.facts[place]
     return value if isinstance(value, int) else 0
 
 
 def causes(entry: Entry) -> tuple[bytes, ...]:
-    """Return the entries that a release or cancel names to justify itself."""
+    """Return the ids of the entries that a release or cancel cites as its justification."""
     tag = call_off_tag(entry.body.refs[0], entry.author)
     named = entry.body.refs[2 if entry.body.type == EntryType.RELEASE else 1 :]
     return tuple(cause for cause in named if cause != tag)
 
 
 def call_off_tag(trade: bytes, author: bytes) -> bytes:
-    """Return what an author names as the cause where it steps back after its yes.
+    """Return the tag that `author` cites as a cause to openly back out of a committed trade.
 
-    It is no entry's id, and must never become one: a participant that does not know it takes it for
-    a cause that nobody has shown yet, and so accuses nobody. It would look up the id of a real
-    entry, and accuse whoever named that.
+    The tag must never be the id of a real entry. An older node that does not know the tag treats it
+    as a missing cause and accuses nobody. With a real id, it would look up the entry, find no valid
+    cause and report a breach.
     """
     return hashlib.sha256(b"passby call off" + trade + author).digest()
 
 
 def says_call_off(entry: Entry) -> bool:
-    """Tell whether a release or cancel owns up to stepping back."""
+    """Return whether a release or cancel cites the tag that openly calls off the trade."""
     return call_off_tag(entry.body.refs[0], entry.author) in entry.body.refs
 
 
 def kept_goods(trade: Trade, leg: Leg) -> Entry | None:
-    """Return a handover to this lot's lister that was neither passed on nor returned."""
+    """Return the handover of goods that this leg's seller still has as a carrier, if any.
+
+    Goods that the carrier has passed on or returned do not count.
+    """
     if leg.handover is not None:
         return None
     for up in trade.bringing_to(leg):
@@ -227,27 +237,31 @@ def kept_goods(trade: Trade, leg: Leg) -> Entry | None:
     return None
 
 
-# Breaches of a trade: what two or three entries of the accused prove by themselves.
+# Faults: breaches of the trade rules that two or three entries of the accused prove.
 #
-# A fault, once found, stays whatever else arrives. So nothing here asks which of two reserves
-# or confirms counts, nor what is missing so far: where the accused names as its cause an entry
-# that nobody has shown, or one that cannot be judged yet, the fault waits for it. A cause that
-# is never shown clears nobody; `Trade.unshown` lists it.
+# A fault must stay valid whatever entries arrive later. The checks therefore never depend on which
+# of two reserves or confirms counts, or on the absence of an entry. If the accused cites a cause
+# that is missing or cannot be evaluated yet, the verdict is deferred. A cause that never arrives
+# does not clear the accused, and is listed in `Trade.unshown`.
 #
-# Whoever steps back after its yes and says so breaks nothing: what would be a fault is then a
-# `CallOff`, a mark that everybody sees.
+# Openly backing out after a confirm or commit is not a breach. It yields a public `CallOff` instead
+# of a fault.
 
 Mine = dict[int, list[Entry]]
-"""The entries of one trade by type, each list ordered by author and then by chain."""
+"""The entries of one trade, grouped by type. Each list is sorted by author and then by seq."""
 
 
 def unshown(trade: Trade, known: dict[bytes, Entry]) -> frozenset[bytes]:
-    """Return the causes of releases and cancels that are missing, or hang on what is missing."""
+    """Return the ids of causes, cited by releases and cancels, that cannot be evaluated yet.
+
+    Either the cause is not in `known`, or it is a return that references a missing entry.
+    """
     missing: set[bytes] = set()
     ending = [*trade.cancels, *(entry for leg in trade.legs for entry in leg.releases)]
     for cause in {cause for entry in ending for cause in causes(entry)}:
         entry = known.get(cause)
-        # A return can be judged only beside the reserve it opens and the handover it undoes.
+        # Evaluating a return needs the reserve with its secret hash and the handover that it
+        # undoes.
         if entry is None or (
             entry.body.type == EntryType.HANDOVER
             and not all(ref in known for ref in entry.body.refs[2:])
@@ -257,7 +271,7 @@ def unshown(trade: Trade, known: dict[bytes, Entry]) -> frozenset[bytes]:
 
 
 def faults(trade: Trade, mine: Mine) -> list[TradeFault]:
-    """Return one fault for each (accused, rule) that the gathered entries prove."""
+    """Return the proven breaches in a trade, one for each pair of accused party and rule."""
     found: dict[tuple[bytes, str], TradeFault] = {}
     for fault in _all_faults(trade, mine):
         if isinstance(fault, TradeFault):
@@ -266,7 +280,7 @@ def faults(trade: Trade, mine: Mine) -> list[TradeFault]:
 
 
 def call_offs(trade: Trade, mine: Mine) -> list[CallOff]:
-    """Return for each party that stepped back after its yes how it first did."""
+    """Return the first call-off of each party that openly backed out after committing."""
     found: dict[bytes, CallOff] = {}
     for fault in _all_faults(trade, mine):
         if isinstance(fault, CallOff):
@@ -291,16 +305,16 @@ def _twice(rule: str, entries: list[Entry]) -> Iterator[TradeFault]:
 
 
 def _after(rule: str, earlier: list[Entry], later: list[Entry]) -> Iterator[TradeFault]:
-    """Accuse who wrote one of `later` after one of `earlier`, both lists of one chain."""
+    """Yield a fault if an entry in `later` follows one in `earlier` in the same chain."""
     if earlier and later and earlier[0].seq < later[-1].seq:
         yield TradeFault(later[-1].author, rule, (earlier[0].id, later[-1].id))
 
 
 def _of_cancels(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
-    """Accuse a taker who cancels after its confirm without having waited, and without cause.
+    """Yield a fault or call-off for each unjustified cancel after the buyer's confirm.
 
-    It may cancel when dated after commit_by and not naming a timely commit of every lister,
-    or naming a lister's release.
+    A cancel is justified if it cites a seller's release, or if it is dated after commit_by and does
+    not cite a timely commit from every seller.
     """
     releases = _others_releases(trade, mine, trade.taker)
     for cancel in trade.cancels:
@@ -329,9 +343,9 @@ def _named_commit(leg: Leg, named: set[bytes], confirm: bytes, commit_by_ms: int
 
 
 def _others_releases(trade: Trade, mine: Mine, author: bytes) -> set[bytes]:
-    """Return the ids of other listers' releases.
+    """Return the ids of the releases written by the trade's sellers other than `author`.
 
-    A stranger's release is no cause, or a second identity would be the way out of any commit.
+    A non-party's release is not a valid cause, or a second identity could excuse any broken commit.
     """
     listers = {leg.lister for leg in trade.legs}
     return {
@@ -342,15 +356,17 @@ def _others_releases(trade: Trade, mine: Mine, author: bytes) -> set[bytes]:
 
 
 def _must_wait(trade: Trade, named: set[bytes]) -> bool:
-    """Tell whether a cause cannot be judged yet, it or the offer of its author being missing."""
+    """Return whether a cited cause cannot be evaluated yet because it or an offer is missing."""
     return bool(named & trade.unshown) or (bool(named) and any(not leg.offer for leg in trade.legs))
 
 
 def _of_releases(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
-    """Accuse listers who release what they committed, commit what they released, or keep goods.
+    """Yield the faults and call-offs that involve a seller's release.
 
-    After its commit a lister releases once handover_until has passed by its own clock, or
-    naming the taker's cancel, another lister's release or its own return of the goods.
+    The breaches are releasing after a commit, committing after a release, and releasing while
+    carrying others' goods. After a commit, a release is allowed if it is dated after
+    handover_until, or cites the buyer's cancel, another seller's release or the seller's own return
+    of the goods.
     """
     cancels = {entry.id for entry in trade.cancels}
     for leg in trade.legs:
@@ -389,8 +405,8 @@ def _of_releases(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
 def _of_custody(trade: Trade, leg: Leg, release: Entry, named: set[bytes]) -> Iterator[TradeFault]:
     reserve = release.body.refs[1]
     for up in trade.bringing_to(leg):
-        # One return answers every handover of a leg: a giver who writes two, revealing the same
-        # secret, must not leave the second standing against who gave the goods back.
+        # One return covers all handovers of a leg. Otherwise a giver could write two with the same
+        # secret, and the second would incriminate a carrier who had returned the goods.
         if any(entry.id in named for entry in up.returns):
             continue
         for brought in up.handovers:
@@ -399,17 +415,17 @@ def _of_custody(trade: Trade, leg: Leg, release: Entry, named: set[bytes]) -> It
                 yield TradeFault(release.author, rule, (brought.id, reserve, release.id))
 
 
-# Who has the goods of a trade in hand, as the signed hand-overs show it.
+# Custody: which party has the goods of a trade, according to the signed handovers.
 
 
 class Custody(NamedTuple):
-    """Where the goods of one lot are.
+    """The party that currently has the goods of one offer in a trade.
 
     Attributes:
-        number: the leg under which the goods were offered.
+        number: the number of the leg that offered the goods.
         holder: the number of the party that has them.
-        by: the hand-over or return that brought them there, signed with the holder's secret; None
-            if they never moved.
+        by: the handover or return that delivered them, which contains the holder's secret. None if
+            the goods have not moved.
     """
 
     number: int
@@ -418,26 +434,26 @@ class Custody(NamedTuple):
 
     @property
     def is_back(self) -> bool:
-        """Whether the goods came back to the holder."""
+        """Whether the holder got the goods back through a return."""
         return self.by is not None and not self.by.body.stock
 
 
 def custody_of(trade: Trade) -> list[Custody]:
-    """Return where the goods of each giver's lot are, as far as hand-overs show it."""
+    """Return who has the goods of each offer according to the handovers, skipping carriers' legs."""
     return [_follow(trade, leg) for leg in trade.legs if not brought_to(trade, leg)]
 
 
 def brought_to(trade: Trade, leg: Leg) -> list[Leg]:
-    """Return the legs whose goods this leg's lister carries onwards.
+    """Return the legs whose goods the seller of `leg` transports as a carrier.
 
-    What the taker gives in a swap is not among them: nobody carries it back to the taker.
+    Excludes the goods that the buyer gives in a swap, because their receiver keeps them.
     """
     return [up for up in trade.bringing_to(leg) if up.lister != trade.taker]
 
 
 def _follow(trade: Trade, goods: Leg) -> Custody:
     leg, by = goods, None
-    # Each hand-over leads one party further. A valid proposal has no circles, so this ends.
+    # Each handover advances one party. A valid proposal has no cycles, so this terminates.
     for _ in trade.legs:
         if leg.returned is not None:
             return Custody(goods.number, leg.number, leg.returned)
@@ -451,17 +467,18 @@ def _follow(trade: Trade, goods: Leg) -> Custody:
 
 
 def carried(trade: Trade, leg: Leg) -> tuple[list[Entry], int]:
-    """Return the hand-overs that brought goods to this leg's lister, and how much in all."""
+    """Return the unreturned handovers to the carrier of `leg`, and their total amount."""
     brought = [up.handover for up in brought_to(trade, leg) if up.handover and not up.returned]
     return brought, sum(uint_fact(entry, 1) for entry in brought)
 
 
 def may_hold_goods(trade: Trade, leg: Leg, now_ms: int) -> bool:
-    """Tell whether this leg's lister may have the goods although no hand-over has arrived yet.
+    """Return whether the carrier of `leg` may have goods whose handover entry has not arrived.
 
-    Once all have committed, it may have told the giver its code, and the giver's entry may be on
-    its way. If it released its lot then, with the goods in hand, it would break its promise. The
-    doubt ends when the giver releases, or after 72 hours.
+    Once all parties have committed, the carrier may have given its handover code to the giver,
+    whose entry may still be in transit. Releasing with the goods in hand would then be a breach.
+    The uncertainty ends when the giver's handover or release arrives, or 72 hours after the
+    handover deadline.
     """
     return (
         now_ms <= leg.kept_until_ms
