@@ -177,12 +177,12 @@ class Trade:
         `sealed` contains the revoked device keys. A party with a revoked device could not have
         completed the trade anyway.
         """
-        lost = {party for party in self.parties() if party in sealed}
-        return [mark for mark in self.called_off if not lost - {mark.party}]
+        revoked = {party for party in self.parties() if party in sealed}
+        return [call_off for call_off in self.called_off if not revoked - {call_off.party}]
 
     def bringing_to(self, leg: Leg) -> list[Leg]:
         """Return the legs whose goods are handed to the seller of `leg`."""
-        return [up for up in self.legs if up.to == leg.number]
+        return [upstream for upstream in self.legs if upstream.to == leg.number]
 
     def givers_to(self, number: int) -> tuple[int, ...]:
         """Return the sorted numbers of the parties that may hand goods to party `number`.
@@ -205,8 +205,8 @@ def uint_fact(entry: Entry, place: int) -> int:
 def causes(entry: Entry) -> tuple[bytes, ...]:
     """Return the ids of the entries that a release or cancel cites as its justification."""
     tag = call_off_tag(entry.body.refs[0], entry.author)
-    named = entry.body.refs[2 if entry.body.type == EntryType.RELEASE else 1 :]
-    return tuple(cause for cause in named if cause != tag)
+    cited = entry.body.refs[2 if entry.body.type == EntryType.RELEASE else 1 :]
+    return tuple(cause for cause in cited if cause != tag)
 
 
 def call_off_tag(trade: bytes, author: bytes) -> bytes:
@@ -231,9 +231,9 @@ def kept_goods(trade: Trade, leg: Leg) -> Entry | None:
     """
     if leg.handover is not None:
         return None
-    for up in trade.bringing_to(leg):
-        if up.handover is not None and up.returned is None:
-            return up.handover
+    for upstream in trade.bringing_to(leg):
+        if upstream.handover is not None and upstream.returned is None:
+            return upstream.handover
     return None
 
 
@@ -257,8 +257,8 @@ def unshown(trade: Trade, known: dict[bytes, Entry]) -> frozenset[bytes]:
     Either the cause is not in `known`, or it is a return that references a missing entry.
     """
     missing: set[bytes] = set()
-    ending = [*trade.cancels, *(entry for leg in trade.legs for entry in leg.releases)]
-    for cause in {cause for entry in ending for cause in causes(entry)}:
+    exits = [*trade.cancels, *(entry for leg in trade.legs for entry in leg.releases)]
+    for cause in {cause for entry in exits for cause in causes(entry)}:
         entry = known.get(cause)
         # Evaluating a return needs the reserve with its secret hash and the handover that it
         # undoes.
@@ -272,77 +272,77 @@ def unshown(trade: Trade, known: dict[bytes, Entry]) -> frozenset[bytes]:
 
 def faults(trade: Trade, mine: Mine) -> list[TradeFault]:
     """Return the proven breaches in a trade, one for each pair of accused party and rule."""
-    found: dict[tuple[bytes, str], TradeFault] = {}
+    by_rule: dict[tuple[bytes, str], TradeFault] = {}
     for fault in _all_faults(trade, mine):
         if isinstance(fault, TradeFault):
-            found.setdefault((fault.accused, fault.rule), fault)
-    return [found[key] for key in sorted(found)]
+            by_rule.setdefault((fault.accused, fault.rule), fault)
+    return [by_rule[key] for key in sorted(by_rule)]
 
 
 def call_offs(trade: Trade, mine: Mine) -> list[CallOff]:
     """Return the first call-off of each party that openly backed out after committing."""
-    found: dict[bytes, CallOff] = {}
+    by_party: dict[bytes, CallOff] = {}
     for fault in _all_faults(trade, mine):
         if isinstance(fault, CallOff):
-            found.setdefault(fault.party, fault)
-    return [found[key] for key in sorted(found)]
+            by_party.setdefault(fault.party, fault)
+    return [by_party[key] for key in sorted(by_party)]
 
 
-def _all_faults(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
-    yield from _twice("confirmed twice", trade.confirms)
-    yield from _after("confirmed after cancelling", trade.cancels, trade.confirms)
+def _all_faults(trade: Trade, by_type: Mine) -> Iterator[TradeFault | CallOff]:
+    yield from _duplicate_faults("confirmed twice", trade.confirms)
+    yield from _order_faults("confirmed after cancelling", trade.cancels, trade.confirms)
     for leg in trade.legs:
-        yield from _twice("reserved twice", leg.reserves)
-        yield from _twice("committed twice", leg.commits)
-        yield from _after("reserved after declining", leg.refusals, leg.reserves)
-    yield from _of_cancels(trade, mine)
-    yield from _of_releases(trade, mine)
+        yield from _duplicate_faults("reserved twice", leg.reserves)
+        yield from _duplicate_faults("committed twice", leg.commits)
+        yield from _order_faults("reserved after declining", leg.refusals, leg.reserves)
+    yield from _cancel_faults(trade, by_type)
+    yield from _release_faults(trade, by_type)
 
 
-def _twice(rule: str, entries: list[Entry]) -> Iterator[TradeFault]:
+def _duplicate_faults(rule: str, entries: list[Entry]) -> Iterator[TradeFault]:
     if len(entries) > 1:
         yield TradeFault(entries[0].author, rule, (entries[0].id, entries[1].id))
 
 
-def _after(rule: str, earlier: list[Entry], later: list[Entry]) -> Iterator[TradeFault]:
+def _order_faults(rule: str, earlier: list[Entry], later: list[Entry]) -> Iterator[TradeFault]:
     """Yield a fault if an entry in `later` follows one in `earlier` in the same chain."""
     if earlier and later and earlier[0].seq < later[-1].seq:
         yield TradeFault(later[-1].author, rule, (earlier[0].id, later[-1].id))
 
 
-def _of_cancels(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
+def _cancel_faults(trade: Trade, by_type: Mine) -> Iterator[TradeFault | CallOff]:
     """Yield a fault or call-off for each unjustified cancel after the buyer's confirm.
 
     A cancel is justified if it cites a seller's release, or if it is dated after commit_by and does
     not cite a timely commit from every seller.
     """
-    releases = _others_releases(trade, mine, trade.taker)
+    releases = _others_releases(trade, by_type, trade.taker)
     for cancel in trade.cancels:
-        named = set(causes(cancel))
-        if named & releases or _must_wait(trade, named):
+        cited = set(causes(cancel))
+        if cited & releases or _must_wait(trade, cited):
             continue
         for confirm in trade.confirms:
             commit_by_ms = uint_fact(confirm, 0)
-            commits = [_named_commit(leg, named, confirm.id, commit_by_ms) for leg in trade.legs]
-            seen = tuple(commit for commit in commits if commit)
-            early = cancel.at_ms <= commit_by_ms
-            if confirm.seq < cancel.seq and (early or len(seen) == len(trade.legs)):
+            commits = [_cited_commit(leg, cited, confirm.id, commit_by_ms) for leg in trade.legs]
+            cited_commits = tuple(commit for commit in commits if commit)
+            is_early = cancel.at_ms <= commit_by_ms
+            if confirm.seq < cancel.seq and (is_early or len(cited_commits) == len(trade.legs)):
                 if says_call_off(cancel):
                     due_ms = min(leg.handover_until_ms for leg in trade.legs)
                     yield CallOff(trade.taker, cancel.id, due_ms - cancel.at_ms)
                     continue
                 rule = "cancelled after confirming"
-                yield TradeFault(trade.taker, rule, (confirm.id, cancel.id, *seen))
+                yield TradeFault(trade.taker, rule, (confirm.id, cancel.id, *cited_commits))
 
 
-def _named_commit(leg: Leg, named: set[bytes], confirm: bytes, commit_by_ms: int) -> bytes | None:
+def _cited_commit(leg: Leg, cited: set[bytes], confirm: bytes, commit_by_ms: int) -> bytes | None:
     for commit in leg.commits:
-        if commit.id in named and commit.body.refs[1] == confirm and commit.at_ms <= commit_by_ms:
+        if commit.id in cited and commit.body.refs[1] == confirm and commit.at_ms <= commit_by_ms:
             return commit.id
     return None
 
 
-def _others_releases(trade: Trade, mine: Mine, author: bytes) -> set[bytes]:
+def _others_releases(trade: Trade, by_type: Mine, author: bytes) -> set[bytes]:
     """Return the ids of the releases written by the trade's sellers other than `author`.
 
     A non-party's release is not a valid cause, or a second identity could excuse any broken commit.
@@ -350,7 +350,7 @@ def _others_releases(trade: Trade, mine: Mine, author: bytes) -> set[bytes]:
     listers = {leg.lister for leg in trade.legs}
     return {
         entry.id
-        for entry in mine.get(EntryType.RELEASE, ())
+        for entry in by_type.get(EntryType.RELEASE, ())
         if entry.author != author and entry.author in listers
     }
 
@@ -360,7 +360,7 @@ def _must_wait(trade: Trade, named: set[bytes]) -> bool:
     return bool(named & trade.unshown) or (bool(named) and any(not leg.offer for leg in trade.legs))
 
 
-def _of_releases(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
+def _release_faults(trade: Trade, by_type: Mine) -> Iterator[TradeFault | CallOff]:
     """Yield the faults and call-offs that involve a seller's release.
 
     The breaches are releasing after a commit, committing after a release, and releasing while
@@ -372,47 +372,49 @@ def _of_releases(trade: Trade, mine: Mine) -> Iterator[TradeFault | CallOff]:
     for leg in trade.legs:
         if not leg.releases:
             continue
-        returns = {entry.id for up in trade.bringing_to(leg) for entry in up.returns}
-        allowed = cancels | returns | _others_releases(trade, mine, leg.releases[0].author)
+        returns = {entry.id for upstream in trade.bringing_to(leg) for entry in upstream.returns}
+        valid_causes = cancels | returns | _others_releases(trade, by_type, leg.releases[0].author)
         first_commits = {entry.body.refs[2]: entry for entry in reversed(leg.commits)}
         last_commits = {entry.body.refs[2]: entry for entry in leg.commits}
         for release in leg.releases:
             reserve = release.body.refs[1]
-            last = last_commits.get(reserve)
-            if last is not None and release.seq < last.seq:
+            last_commit = last_commits.get(reserve)
+            if last_commit is not None and release.seq < last_commit.seq:
                 rule = "committed after releasing"
-                yield TradeFault(release.author, rule, (release.id, last.id))
-            named = set(causes(release))
-            if _must_wait(trade, named):
+                yield TradeFault(release.author, rule, (release.id, last_commit.id))
+            cited = set(causes(release))
+            if _must_wait(trade, cited):
                 continue
-            first = first_commits.get(reserve)
+            first_commit = first_commits.get(reserve)
             if (
-                first is not None
-                and first.seq < release.seq
+                first_commit is not None
+                and first_commit.seq < release.seq
                 and release.at_ms <= leg.handover_until_ms
-                and not named & allowed
+                and not cited & valid_causes
             ):
                 if says_call_off(release):
                     before_ms = leg.handover_until_ms - release.at_ms
                     yield CallOff(release.author, release.id, before_ms)
                 else:
                     rule = "released after commit"
-                    yield TradeFault(release.author, rule, (first.id, release.id))
+                    yield TradeFault(release.author, rule, (first_commit.id, release.id))
             if release.at_ms < leg.kept_until_ms:
-                yield from _of_custody(trade, leg, release, named)
+                yield from _custody_faults(trade, leg, release, cited)
 
 
-def _of_custody(trade: Trade, leg: Leg, release: Entry, named: set[bytes]) -> Iterator[TradeFault]:
+def _custody_faults(
+    trade: Trade, leg: Leg, release: Entry, cited: set[bytes]
+) -> Iterator[TradeFault]:
     reserve = release.body.refs[1]
-    for up in trade.bringing_to(leg):
+    for upstream in trade.bringing_to(leg):
         # One return covers all handovers of a leg. Otherwise a giver could write two with the same
         # secret, and the second would incriminate a carrier who had returned the goods.
-        if any(entry.id in named for entry in up.returns):
+        if any(entry.id in cited for entry in upstream.returns):
             continue
-        for brought in up.handovers:
-            if brought.body.refs[2] == reserve:
+        for handover in upstream.handovers:
+            if handover.body.refs[2] == reserve:
                 rule = "released with goods in custody"
-                yield TradeFault(release.author, rule, (brought.id, reserve, release.id))
+                yield TradeFault(release.author, rule, (handover.id, reserve, release.id))
 
 
 # Custody: which party has the goods of a trade, according to the signed handovers.
@@ -448,28 +450,32 @@ def brought_to(trade: Trade, leg: Leg) -> list[Leg]:
 
     Excludes the goods that the buyer gives in a swap, because their receiver keeps them.
     """
-    return [up for up in trade.bringing_to(leg) if up.lister != trade.taker]
+    return [upstream for upstream in trade.bringing_to(leg) if upstream.lister != trade.taker]
 
 
 def _follow(trade: Trade, goods: Leg) -> Custody:
-    leg, by = goods, None
+    leg, last_handover = goods, None
     # Each handover advances one party. A valid proposal has no cycles, so this terminates.
     for _ in trade.legs:
         if leg.returned is not None:
             return Custody(goods.number, leg.number, leg.returned)
         if leg.handover is None:
             break
-        by = leg.handover
+        last_handover = leg.handover
         if leg.to == TAKER or leg.lister == trade.taker:
-            return Custody(goods.number, leg.to, by)
+            return Custody(goods.number, leg.to, last_handover)
         leg = trade.legs[leg.to - 1]
-    return Custody(goods.number, leg.number, by)
+    return Custody(goods.number, leg.number, last_handover)
 
 
 def carried(trade: Trade, leg: Leg) -> tuple[list[Entry], int]:
     """Return the unreturned handovers to the carrier of `leg`, and their total amount."""
-    brought = [up.handover for up in brought_to(trade, leg) if up.handover and not up.returned]
-    return brought, sum(uint_fact(entry, 1) for entry in brought)
+    handovers = [
+        upstream.handover
+        for upstream in brought_to(trade, leg)
+        if upstream.handover and not upstream.returned
+    ]
+    return handovers, sum(uint_fact(entry, 1) for entry in handovers)
 
 
 def may_hold_goods(trade: Trade, leg: Leg, now_ms: int) -> bool:
@@ -483,6 +489,8 @@ def may_hold_goods(trade: Trade, leg: Leg, now_ms: int) -> bool:
     return (
         now_ms <= leg.kept_until_ms
         and trade.confirm is not None
-        and all(each.commits for each in trade.legs)
-        and any(not up.releases and not up.handovers for up in trade.bringing_to(leg))
+        and all(other.commits for other in trade.legs)
+        and any(
+            not upstream.releases and not upstream.handovers for upstream in trade.bringing_to(leg)
+        )
     )
