@@ -1,4 +1,4 @@
-"""A thing that somebody has, as files of other programs, codes, forms and trades bring it."""
+"""Drafts of new inventory items, as produced by imports, barcodes, forms and trades."""
 
 from __future__ import annotations
 
@@ -13,27 +13,28 @@ from passby.protocol.item_events import Happened
 from passby.protocol.product_description import Detail, Product
 
 ScannedPart = Literal["name", "best_before", "repairs", "recalls", "battery", "give_back", "offer"]
-"""What others can be shown of a thing."""
+"""A detail of an item that its owner can reveal to people who scan its label."""
 
 
 class ThingNotes(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """What only the owner's own node knows of a thing. It never leaves the home.
+    """The owner's private notes on an item, which are not part of its history.
 
-    The one exception is `give_back`, where `scan_shows` names it.
+    They are not sent to peers. `give_back` is shown to people who scan the item's label if
+    `scan_shows` includes it.
 
     Attributes:
-        place: where it lies, the widest first: ("Cellar", "Shelf 2").
-        text: in the owner's words.
-        tags: by which the owner sorts.
-        paid_minor, currency: what it cost, in minor units of an ISO 4217 currency.
-        bought_ms, bought_at: when, Unix milliseconds, and where.
-        least: how much should be there, in the product's unit; less is too little.
-        pictures: photos, each by its hash and sketch in hex as offers name them, or by file name.
-        fields: further columns of the program that it came from, as text.
-        source: the program and the thing's id there, by which a second import finds it.
-        scan_shows: what whoever scans the code on it sees; nothing unless the owner says so.
-        give_back: how somebody who has found it gives it back.
-        imported_ms: by which import it came: when that began, Unix milliseconds.
+        place: the storage location, broadest part first, such as ("Cellar", "Shelf 2").
+        text: a free-text note.
+        tags: the owner's labels for organising items.
+        paid_minor, currency: the price paid, in minor units of an ISO 4217 currency.
+        bought_ms, bought_at: when (in Unix milliseconds) and where the item was bought.
+        least: the minimum quantity to keep in stock, in the product's unit.
+        pictures: photos, each as its hash and sketch in hex (as in offers) or as a file name.
+        fields: additional fields from the program that the item was imported from, as text.
+        source: the origin and the item's id there, by which a repeated import recognises the item.
+        scan_shows: the details that scanning the item's label reveals. By default there are none.
+        give_back: instructions for someone who finds the item on how to return it.
+        imported_ms: the start time, in Unix milliseconds, of the import that added the item.
     """
 
     place: tuple[str, ...] = ()
@@ -53,7 +54,10 @@ class ThingNotes(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
 
 
 class DraftEvent(msgspec.Struct, frozen=True, kw_only=True):
-    """Something that has happened to it since; see `protocol.life`."""
+    """An event to record in a draft item's history after its creation.
+
+    See `protocol.item_events`.
+    """
 
     kind: Happened
     at_ms: int
@@ -62,23 +66,24 @@ class DraftEvent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ThingDraft(msgspec.Struct, frozen=True, kw_only=True):
-    """A thing to be written down at home. Nothing of it is offered or published by that."""
+    """An item to be added to the inventory. Adding it does not offer or publish anything."""
 
     product: Product
     amount: Annotated[int, Meta(ge=1)] = 1
-    """In the product's unit."""
+    """The item's initial quantity, in the product's unit."""
     at_ms: int | None = None
-    """Since when the owner has it; None: now."""
+    """The time at which the owner acquired the item, in Unix milliseconds. None means now."""
     events: tuple[DraftEvent, ...] = ()
     notes: ThingNotes = ThingNotes()
     mint: bytes = b""
-    """The maker's entry that bears out its serial number, as it is signed."""
+    """The raw signed mint entry that proves the item's serial number, or empty for none."""
     copy_of: bytes | None = None
-    """Where its history is read from a file: the id that it has there, or 32 zeros."""
+    """For an imported history, the item's id in the source file, or 32 zero bytes if it had none.
+    """
 
 
 class BadThing(msgspec.Struct, frozen=True):
-    """A row that is no thing, and why."""
+    """A row or event that could not be imported as an item, with its number and the reason."""
 
     line: int
     reason: str
@@ -86,22 +91,22 @@ class BadThing(msgspec.Struct, frozen=True):
 
 
 class NothingThere(BadThing, frozen=True):
-    """A row of something that is used up, sold or thrown away. It is no mistake."""
+    """An import row skipped because its item is used up, sold or discarded. It is not an error."""
 
 
-# Something that came by a trade, as the local API writes it down among one's things.
+# Goods received in a trade, in the form that the HTTP API accepts for a new item.
 
 _SAID: Final = ("brand", "gtin", "best_before_ms", "category")
-"""What a thing has of its offer."""
+"""Fields that are copied from an offer into the description of the purchased item."""
 
 
 def bought_thing(trade: Json, leg: Json, lot: Json) -> Json:
-    """Return the goods of a leg as a new thing, with its price, day and photos.
+    """Return the API request body for a purchased item, with its price, date and photos.
 
     Args:
-        trade: of the local API.
-        leg: one of its legs that has brought goods to this person.
-        lot: the offer; empty if it is no longer held.
+        trade: the trade's API JSON.
+        leg: the leg of that trade that delivered the goods to the user.
+        lot: the offer's API JSON, or an empty dict if the offer is no longer stored.
     """
     notes: dict[str, Any] = {
         "bought_ms": trade["at_ms"],
