@@ -96,7 +96,7 @@ class NothingThere(BadThing, frozen=True):
 
 # Goods received in a trade, in the form that the HTTP API accepts for a new item.
 
-_SAID: Final = ("brand", "gtin", "best_before_ms", "category")
+_OFFER_FIELDS: Final = ("brand", "gtin", "best_before_ms", "category")
 """Fields that are copied from an offer into the description of the purchased item."""
 
 
@@ -119,9 +119,9 @@ def bought_thing(trade: Json, leg: Json, lot: Json) -> Json:
         paid = leg["total_minor"] if leg["paid_minor"] is None else leg["paid_minor"]
         notes |= {"paid_minor": paid, "currency": leg["currency"]}
     name = leg["name"] or lot.get("name") or _("Something")
-    said = {key: lot[key] for key in _SAID if lot.get(key)}
+    offer_fields = {key: lot[key] for key in _OFFER_FIELDS if lot.get(key)}
     return {
-        "product": {"name": name, "unit": leg["unit"], **said},
+        "product": {"name": name, "unit": leg["unit"], **offer_fields},
         "amount": leg["received_amount"] or leg["amount"],
         "notes": notes,
     }
