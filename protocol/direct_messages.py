@@ -417,7 +417,7 @@ class MailBack:
 
 @dataclass(frozen=True, slots=True)
 class MailFetch:
-    """Request to collect the messages for `owner`. The client must then prove that it has the key."""
+    """Request to collect the messages for `owner`. The client must then authenticate."""
 
     owner: bytes
 

@@ -229,7 +229,7 @@ def signed_notice(record: Record) -> SignedNotice:
 
 
 def _verified_devices(payload: MakerNotice, author: bytes) -> Iterator[bytes]:
-    """Yield the keys of the maker's other devices, verifying that each has the author's root key."""
+    """Yield the keys of the maker's other devices, verifying that they share its root key."""
     if not payload.devices:
         return
     author_certificate = Certificate.parse(payload.certificate or b"")

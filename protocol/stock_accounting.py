@@ -101,7 +101,7 @@ class StockRule(StrEnum):
 
 
 class StockBreach(msgspec.Struct, frozen=True, gc=False):
-    """A violation of a stock rule. `accused` lists the seqs of the entries that prove it, in order."""
+    """A violation of a stock rule. `accused` has the sorted seqs of the entries proving it."""
 
     rule: StockRule
     accused: tuple[int, ...]

@@ -49,7 +49,7 @@ OPEN_STATES: Final = frozenset(
 
 
 class TradeFault(NamedTuple):
-    """A breach of the trade rules by `accused`, proven by the entries with the ids in `evidence`."""
+    """A breach of the trade rules by `accused`, proven by the entries in `evidence`."""
 
     accused: bytes
     rule: str
@@ -441,7 +441,7 @@ class Custody(NamedTuple):
 
 
 def custody_of(trade: Trade) -> list[Custody]:
-    """Return who has the goods of each offer according to the handovers, skipping carriers' legs."""
+    """Return which party has the goods of each offer, skipping the legs of carriers."""
     return [_follow(trade, leg) for leg in trade.legs if not brought_to(trade, leg)]
 
 

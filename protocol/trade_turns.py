@@ -222,7 +222,7 @@ def release_causes(trade: Trade, leg: Leg) -> tuple[bytes, ...]:
 
 
 def cancel_names(trade: Trade) -> tuple[bytes, ...]:
-    """Return the entry ids that the buyer's cancel cites: a seller's release, or else the commits."""
+    """Return the ids that the buyer's cancel cites: a seller's release, or else the commits."""
     for leg in trade.legs:
         if leg.releases and leg.lister != trade.taker:
             return (leg.releases[0].id,)
