@@ -1,6 +1,6 @@
-"""audit and proof: check every chain again, from its bytes, or let others check what is here.
+"""The `audit` and `proof` commands, which verify the ledger and export verifiable evidence.
 
-Both ask no running node, and trust none.
+Both read the database directly. They do not need a running node and do not trust its checks.
 """
 
 from __future__ import annotations
@@ -32,8 +32,10 @@ if TYPE_CHECKING:
     from passby.protocol.entry import Record
 
 AUDIT_SHARE_MIN: Final = 100_000
-"""Entries for which an audit starts a process: it reads them in a second, and takes half of one to
-start."""
+"""Minimum number of ledger entries per worker process in a parallel audit.
+
+A worker reads this many in about a second, and takes half a second to start.
+"""
 
 __all__ = ["audit_command", "proof_command"]
 
@@ -114,7 +116,7 @@ def audit_command(
     if quiet and session.as_json:
         raise click.UsageError("Use --quiet or --json, not both.")
     if page is not None and page.exists() and not force:
-        # Now, not after minutes of work.
+        # Fail before the audit, which can take minutes.
         raise click.UsageError(
             _("{page} exists already. Choose another name, or add --force.", page=page)
         )
@@ -138,7 +140,7 @@ def audit_command(
         loss = own_loss(session.home, reader)
         total = None if named else _count(reader)
         is_watched = sys.stderr.isatty() and not session.as_json and not quiet
-        # One state of the ledger from here on: the running node may go on writing.
+        # Read from one snapshot, because a running node may keep writing.
         with _held_still(reader, total or 0, signatures=signatures) as replayed:
             scope = find_scope(session, reader, *named[0]) if named else None
             with _progress(total, is_watched=is_watched) as progress:
@@ -173,7 +175,10 @@ def audit_command(
 
 @contextmanager
 def _held_still(reader: SqliteReader, entries: int, *, signatures: bool) -> Iterator[Replayed]:
-    """Hold the reader still; of a large ledger, let several processes replay the chains."""
+    """Pin the reader to a database snapshot, and replay a large ledger in worker processes.
+
+    Yields a function that returns the replay result for an author, or None if there is none.
+    """
     count = min(os.cpu_count() or 1, entries // AUDIT_SHARE_MIN)
     if count < 2:
         reader.hold_still()
@@ -207,7 +212,7 @@ def _pruned(reader: SqliteReader, author: bytes) -> list[tuple[int, int]]:
     try:
         return [(last - BLOCK + 1, last) for last in sorted(reader.pruned(author).blocks)]
     except DamagedError:
-        # The audit itself has reported it.
+        # The audit has already reported the corruption.
         return []
 
 
@@ -236,12 +241,12 @@ def _audit_bundle(session: Session, path: Path, page: Path | None, *, quiet: boo
 
 
 def _damaged(error: DamagedError) -> LocalError:
-    """Return the error for a ledger too damaged to be audited. Only here its exit code is 2."""
+    """Convert a database corruption error to exit code 2, which means "corrupt" in an audit."""
     return LocalError(error.message, error.hint, Exit.USAGE)
 
 
 def _count(reader: SqliteReader) -> int | None:
-    """Return how many entries there are; None if even that is damaged."""
+    """Return the number of entries in the ledger, or None if corruption prevents counting."""
     try:
         return reader.counts().entries
     except DamagedError:
@@ -260,7 +265,7 @@ def _write_page(
 
 @contextmanager
 def _progress(total: int | None, *, is_watched: bool) -> Iterator[Callable[[int], None]]:
-    """Show on a terminal how far an audit is. Yield the function to call with each count."""
+    """Show a progress bar if `is_watched`, and yield a callback that advances it by a count."""
     if not is_watched:
         yield lambda _: None
         return
@@ -274,7 +279,7 @@ def _progress(total: int | None, *, is_watched: bool) -> Iterator[Callable[[int]
         yield lambda entries: bar.advance(task, entries)
 
 
-# --- what was found ------------------------------------------------------------------------
+# --- text output ---------------------------------------------------------------------------
 
 
 def _lines(report: Report) -> list[str]:
@@ -300,11 +305,17 @@ def _lines(report: Report) -> list[str]:
     return [*lines, *findings_text.counted(report), _(findings_text.VERDICT[report.exit_code])]
 
 
-# --- What `passby audit` looks at: a chain, a lot, a trade or an item, found by id or name -------
+# --- resolving the audit scope (a chain, offer, trade or item) from an id or name ----------
 
 
 def find_scope(session: Session, reader: SqliteReader, kind: str, text: str) -> AuditScope:
-    """Return what `text` names: an author, a lot, a trade or an item, as `kind` says."""
+    """Resolve an id or name from the command line to the scope of an audit.
+
+    `kind` is "author", "lot", "trade" or "item".
+
+    Raises:
+        LocalError: `text` is unknown, ambiguous or of the wrong kind (exit code 64).
+    """
     from passby.ledger import audit
     from passby.protocol.entry_types import TRADE_TYPES, EntryType
 
@@ -337,8 +348,8 @@ def find_scope(session: Session, reader: SqliteReader, kind: str, text: str) -> 
 def _item_id(prefix: str, record: Record | None) -> bytes:
     if record is not None:
         return record.entry.id
-    # Entries that name an item may be here without the entry that made it.
-    if len(prefix) != 64:  # the hex digits of an id
+    # The ledger may have entries that reference an item without having the item's own entry.
+    if len(prefix) != 64:  # a full id in hex
         raise RefusedError(
             _("Your node holds no entry {prefix}.", prefix=prefix),
             "Give the whole id of the item.",
@@ -347,7 +358,7 @@ def _item_id(prefix: str, record: Record | None) -> bytes:
 
 
 def _author(reader: SqliteReader, text: str) -> bytes:
-    """Return the key that begins with `text`, or whose owner has this name."""
+    """Return the author whose key starts with `text` in hex, or whose display name is `text`."""
     from passby.node.trust.display_names import held_name
 
     authors = [author for author, _ in reader.heads()]

@@ -1,9 +1,10 @@
-"""Placing the marks of the picture: a lane for each chain, columns for time, and strips of columns.
+"""Layout of the chain diagram in the HTML audit report.
 
-Columns are not to scale, so that a minute of trade can be read beside a month of silence: an entry
-stands to the right of the entries it refers to, and never left of an earlier one. The columns are
-cut into strips, one below the other, like the lines of a text. Long rows of unimportant entries are
-drawn as one mark (a run).
+Each chain has a horizontal lane, and each symbol (mark) is placed in a column. Columns are ordered
+by time but are not to scale, so that a minute of trading is readable next to a month of inactivity.
+An entry is always to the right of the entries that it references, and otherwise never to the left
+of an earlier one. The columns wrap into strips, like lines of text. Long sequences of unimportant
+entries are collapsed into one mark, called a run.
 """
 
 from __future__ import annotations
@@ -27,21 +28,30 @@ from passby.node.features.audit.diagram_selection import (
 from passby.protocol.entry_types import TRADE_TYPES
 
 PICTURE_MARKS_MAX: Final = 480
-"""Marks in a picture, divided among its lanes: some twenty strips, half a megabyte of page."""
+"""Maximum number of symbols in the audit diagram, shared equally among its lanes.
+
+That makes about 20 strips and half a megabyte of HTML.
+"""
 PICTURE_LINKS_MAX: Final = 800
-"""Lines between marks, some for each: a confirm of six lots draws seven."""
+"""Maximum number of reference lines in the audit diagram.
+
+One symbol can have several: a confirm for six offers has seven.
+"""
 COLUMNS: Final = 24
-"""Columns of one strip: what fits the width of a screen and of a printed page."""
+"""Number of columns in one strip of the diagram, to fit a screen and a printed page."""
 RUN_LEAST: Final = 3
-"""Entries in a row that become one mark; two take no more room than the mark would."""
+"""Minimum number of consecutive entries that are collapsed into one symbol.
+
+Collapsing only two would save no space.
+"""
 _ITEMS: Final = 64
-"""Entry types from here on are not about lots, trades or devices."""
+"""First entry type code that is not about listings, trades or devices."""
 _PLAIN: Final = 3
-"""The weight of an entry that matters least."""
+"""Priority value of the least important entries. Lower values are more important."""
 
 
 class DrawnMarkKind(StrEnum):
-    """What a mark stands for."""
+    """Kind of symbol in the audit diagram. A stray is an entry known only from a proof."""
 
     ENTRY = "entry"
     RUN = "run"
@@ -50,11 +60,11 @@ class DrawnMarkKind(StrEnum):
 
 
 class DrawnMark(msgspec.Struct, frozen=True):
-    """One thing that is drawn: an entry, a run of entries, a gap, or a stray.
+    """One symbol in the audit diagram: an entry, a run of entries, a gap or a stray entry.
 
-    `refs` are the entries that it names. `column` counts within the strip; both are known once all
-    marks are placed. `findings` are the numbers, from 1, of the findings about it; `above` marks an
-    entry above its chain's seal.
+    `refs` are the ids that its entries reference. `strip` and `column` (within the strip) are set
+    once all marks are placed. `findings` are the 1-based numbers of the related findings. `above`
+    is true if it comes after the point at which the device was revoked.
     """
 
     lane: int
@@ -72,14 +82,15 @@ class DrawnMark(msgspec.Struct, frozen=True):
 
     @property
     def count(self) -> int:
-        """For how many entries it stands."""
+        """The number of entries that this symbol represents."""
         return self.to_seq - self.from_seq + 1
 
 
 class MarkLink(msgspec.Struct, frozen=True):
-    """A line between two marks, by their places among the marks: `source` refers to `target`.
+    """A line in the diagram from the mark `source` to the mark `target` that it references.
 
-    It is grave if `source` is proven to break a rule.
+    Both are indexes into `Picture.marks`. `grave` is true if the source is part of proven
+    misbehaviour.
     """
 
     source: int
@@ -88,24 +99,24 @@ class MarkLink(msgspec.Struct, frozen=True):
 
 
 class Tick(msgspec.Struct, frozen=True):
-    """The time at a column of a strip: that of the earliest mark there."""
+    """Time label for a column of the diagram: the timestamp of its earliest mark."""
 
     column: int
     at_ms: int
 
 
 class Strip(msgspec.Struct, frozen=True):
-    """A stretch of time: the lanes that have marks in it, and its times."""
+    """One horizontal section of the wrapped diagram, with its non-empty lanes and time labels."""
 
     number: int
     lanes: tuple[int, ...]
     branches: frozenset[int]
-    """Its lanes with a stray, which need a second row."""
+    """The lanes that need a second row in this strip because they have a stray entry."""
     ticks: tuple[Tick, ...]
 
 
 class Picture(msgspec.Struct, frozen=True):
-    """All that is drawn. `collapsed` counts the entries within runs."""
+    """The complete layout of the audit diagram. `collapsed` counts the entries inside runs."""
 
     traces: tuple[ChainTrace, ...]
     marks: tuple[DrawnMark, ...]
@@ -113,11 +124,11 @@ class Picture(msgspec.Struct, frozen=True):
     strips: tuple[Strip, ...]
     collapsed: int
     unlinked: int
-    """Links beyond PICTURE_LINKS_MAX."""
+    """Number of links left out because of PICTURE_LINKS_MAX."""
 
 
 def lay_out(traced: Traced) -> Picture:
-    """Return the picture of `traced`; the same for the same."""
+    """Compute the diagram layout for the selected chains. The result is deterministic."""
     findings = _Findings(traced)
     most = PICTURE_MARKS_MAX // max(1, len(traced.traces))
     drafts: list[DrawnMark] = []
@@ -146,7 +157,7 @@ def lay_out(traced: Traced) -> Picture:
 
 
 class _Findings:
-    """Finds the numbers of findings, from 1, about an entry or a part of a chain."""
+    """Index of the 1-based numbers of audit findings, by entry and by position in a chain."""
 
     def __init__(self, traced: Traced) -> None:
         self._by_id: dict[bytes, list[int]] = {}
@@ -165,12 +176,12 @@ class _Findings:
                     place += self._by_id[point.id]
 
     def of(self, author: bytes, point: DrawnEntry) -> tuple[int, ...]:
-        """Return those about an entry, or about its place in the chain."""
+        """Return the numbers of the findings about an entry or its position in the chain."""
         place = self._by_place.get((author, point.seq), ())
         return tuple(sorted({*self._by_id.get(point.id, ()), *place}))
 
     def within(self, author: bytes, from_seq: int, to_seq: int) -> tuple[int, ...]:
-        """Return those about any entry between two numbers."""
+        """Return the numbers of the findings about an inclusive range of an author's chain."""
         found = (
             numbers
             for (whose, seq), numbers in self._all.items()
@@ -179,11 +190,11 @@ class _Findings:
         return tuple(sorted({number for numbers in found for number in numbers}))
 
 
-# --- what is drawn alone, and what in a run ----------------------------------------------
+# --- choosing between individual marks and collapsed runs --------------------------------
 
 
 def _kept(trace: ChainTrace, grave: set[int], most: int) -> set[int]:
-    """Return the entries that are drawn alone, by number: the most important, the newest first."""
+    """Return the seqs of the entries to draw individually, preferring important and new ones."""
     strays = {stray.seq for stray in trace.strays}
     marked = grave | strays | {seq - 1 for seq in strays} | {1, trace.head_seq}
     if trace.word is not None:
@@ -198,12 +209,12 @@ def _kept(trace: ChainTrace, grave: set[int], most: int) -> set[int]:
 
     if len(trace.points) <= most:
         return {point.seq for point in trace.points if weight(point)[0] < _PLAIN}
-    # Between two of them there may be a run, or two entries that are too few for one.
+    # Leave room between any two for a run, or for two entries that are too few to form one.
     return {point.seq for point in sorted(trace.points, key=weight)[: most // 4]}
 
 
 def _squeezed(drafts: list[DrawnMark], most: int) -> list[DrawnMark]:
-    """If a lane has too many marks, replace the oldest by one gap."""
+    """Replace the oldest marks of a lane with a single gap if it exceeds its limit."""
     chain = [draft for draft in drafts if draft.kind is not DrawnMarkKind.STRAY]
     if len(chain) <= most:
         return drafts
@@ -216,7 +227,7 @@ def _squeezed(drafts: list[DrawnMark], most: int) -> list[DrawnMark]:
 
 
 def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]:
-    """Yield the marks of a chain in order, then its strays."""
+    """Yield the unplaced marks of a chain in order, followed by its stray entries."""
     strays = sorted(trace.strays, key=lambda stray: (stray.seq, stray.id))
     pieces: list[DrawnEntry | Gap] = sorted(
         [*trace.points, *trace.gaps],
@@ -243,7 +254,7 @@ def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]
 
 
 def _unplaced(lane: int, *fields: Any, **named: Any) -> DrawnMark:
-    """Return a mark that has no strip and column yet."""
+    """Return a mark whose strip and column are not assigned yet."""
     return DrawnMark(lane, 0, 0, *fields, **named)
 
 
@@ -268,7 +279,7 @@ def _run(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark
 
 
 def _owners(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> dict[bytes, int]:
-    """Return entry id -> the mark in which it is drawn."""
+    """Return a mapping from entry id to the index of the mark that represents the entry."""
     owner: dict[bytes, int] = {}
     runs: dict[tuple[int, int], int] = {}
     for number, draft in enumerate(drafts):
@@ -284,7 +295,10 @@ def _owners(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> dict[b
 
 
 def _before(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[set[int]]:
-    """Return for each mark those to its left: those it refers to, and the last of its own chain."""
+    """Return, for each mark, the indexes of the marks that must be to its left.
+
+    These are the marks that it references and the previous mark of its own chain.
+    """
     before: list[set[int]] = []
     last: dict[int, int] = {}
     for at, draft in enumerate(drafts):
@@ -305,10 +319,11 @@ def _before(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[set[in
 
 
 def _columns(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[int]:
-    """Return a column for each mark: to the right of those before it, and in order of time.
+    """Assign a column to each mark by a topological sort that is otherwise in time order.
 
-    Clocks differ, so an entry may be dated earlier than one it refers to; then the reference
-    counts. Runs can refer to each other in a circle; then the earliest of them is placed first.
+    Clocks differ, so an entry may be dated before one that it references. The reference then takes
+    precedence. Runs can reference each other in a cycle, which is broken by placing the earliest
+    first.
     """
     before = _before(drafts, owner)
     after: dict[int, list[int]] = {}
@@ -357,7 +372,7 @@ def _links(
     marks: Sequence[DrawnMark],
     findings: Sequence[Finding],
 ) -> tuple[tuple[MarkLink, ...], int]:
-    """Return the lines between lanes, each once, and how many are left out."""
+    """Return the distinct links between lanes, and the number left out because of the limit."""
     found: dict[tuple[int, int], None] = {}
     for at, draft in enumerate(drafts):
         for ref in draft.refs:

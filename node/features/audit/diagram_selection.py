@@ -1,8 +1,9 @@
-"""Choosing what a report draws: which chains, and which of their entries and gaps.
+"""Selects the chains, entries and gaps that the audit report's diagram shows.
 
-First step of the picture: traces (which entries) -> layout (where) -> drawing (SVG). Chains of
-those who broke a rule come first, then those they dealt with. Further chains are only counted. Of a
-long chain the newest entries are read, and those that findings name.
+This is the first of three stages: selection, layout (`diagram_layout`) and SVG rendering
+(`html_report`). The chains of authors who broke a rule come first, followed by those of their
+trading partners. Chains beyond the limit are only counted. From a long chain, only the newest
+entries and those that findings mention are read.
 """
 
 from __future__ import annotations
@@ -27,19 +28,19 @@ from passby.protocol.limits import CREDIT_MAX
 from passby.protocol.payloads import Genesis, decode_payload
 
 REPORT_FINDINGS_MAX: Final = 200
-"""Findings on a report's page: a reader needs the gravest, and the exit code."""
+"""Maximum number of findings in an HTML report. Readers only need the most severe ones."""
 PICTURE_LANES_MAX: Final = 16
-"""Chains in an audit's picture: more lanes than fit a screen are no picture."""
+"""Maximum number of chains in the audit diagram. More lanes would not fit on a screen."""
 PICTURE_READ_MAX: Final = 5000
-"""Entries of one chain that are read for a picture; older ones are drawn as one gap."""
+"""Maximum number of entries read from one chain for the diagram. Older ones form a gap."""
 ORDER: Final = (Severity.PROVEN, Severity.CORRUPT, Severity.INCOMPLETE, Severity.NOTED)
-"""Findings are listed, and chains chosen, in this order: the gravest first."""
+"""Severities of findings, most severe first. Determines the order of findings and chains."""
 _PARTNER_REFS: Final = 100
-"""References looked up to find out with whom an author has dealt."""
+"""Number of a chain's latest references that are looked up to find its trading partners."""
 
 
 class GapKind(StrEnum):
-    """Why a part of a chain has no entries to draw."""
+    """Reason why the diagram has no entries for a range of a chain."""
 
     MISSING = "missing"
     DAMAGED = "unreadable"
@@ -49,7 +50,7 @@ class GapKind(StrEnum):
 
 
 class Gap(msgspec.Struct, frozen=True):
-    """A part of a chain without entries to draw, both ends included."""
+    """An inclusive range of a chain for which the diagram has no entries."""
 
     from_seq: int
     to_seq: int
@@ -57,7 +58,7 @@ class Gap(msgspec.Struct, frozen=True):
 
 
 class DrawnEntry(msgspec.Struct, frozen=True):
-    """What the picture needs of an entry; `name` is that of an offer or a request."""
+    """The fields of an entry that the diagram needs. `name` is a listing's title, or ""."""
 
     seq: int
     at_ms: int
@@ -68,10 +69,11 @@ class DrawnEntry(msgspec.Struct, frozen=True):
 
 
 class ChainTrace(msgspec.Struct, frozen=True):
-    """One chain: its entries in order, its gaps, and `strays`.
+    """The entries, gaps and stray entries that the diagram shows for one chain.
 
-    Strays are entries that only proofs show: the other branch of a fork, and entries that broke a
-    rule and were not appended.
+    `points` are the entries in order. `strays` are entries known only from proofs: the other branch
+    of a fork, and entries that were rejected for breaking a rule. `word` describes a revocation or
+    fork resolution of the chain, if any.
     """
 
     author: bytes
@@ -84,12 +86,12 @@ class ChainTrace(msgspec.Struct, frozen=True):
 
 
 class Traced(msgspec.Struct, frozen=True):
-    """The chains that are drawn, and how many are not."""
+    """The chains selected for the audit diagram. `undrawn` counts those left out."""
 
     traces: tuple[ChainTrace, ...]
     undrawn: int
     findings: tuple[Finding, ...]
-    """The report's, the gravest first, REPORT_FINDINGS_MAX at most."""
+    """The report's findings, most severe first, limited to REPORT_FINDINGS_MAX."""
 
 
 def trace_store(
@@ -97,12 +99,13 @@ def trace_store(
     report: Report,
     trusted: Callable[[bytes], Iterable[tuple[int, int]]] = lambda _: (),
 ) -> Traced:
-    """Return what is drawn of the chains that `report` is about.
+    """Select the chains and entries to draw for an audit of the local ledger.
 
     Args:
-        source: what was audited.
-        report: what the audit found; its `authors` are the chains to choose from.
-        trusted: gives stretches of an author's chain that only witnesses vouch for.
+        source: the ledger that was audited.
+        report: the audit's result, whose `authors` are the candidate chains.
+        trusted: returns the inclusive seq ranges of an author's chain that were pruned and rest
+            only on witnesses.
     """
     findings = graver_first(report.findings)
     named = _places(source, findings)
@@ -125,13 +128,16 @@ def trace_store(
         trace = _trace(source, author, heads.get(author), seqs, words, trusted)
         chosen[author] = trace
         if not rank.get(author):
-            # Next to the worst, draw those they dealt with.
+            # Draw the trading partners of a proven cheater next.
             queue.extendleft(reversed(_partners(source, trace, set(authors))))
     return Traced(tuple(chosen.values()), len(authors) - len(chosen), findings)
 
 
 def trace_bundle(bundle: Bundle, report: Report) -> Traced:
-    """Return what is drawn of a bundle, which holds only parts of chains: its gaps are no fault."""
+    """Select the chains and entries to draw for an audit of a proof bundle.
+
+    A bundle contains only parts of chains, so its gaps are not shown as missing entries.
+    """
     findings = graver_first(report.findings)
     rank = dict(_gravity(findings, {}, {}))
     records = [record for run in bundle.runs for record in run]
@@ -170,16 +176,16 @@ def trace_bundle(bundle: Bundle, report: Report) -> Traced:
 
 
 def graver_first(findings: Iterable[Finding]) -> tuple[Finding, ...]:
-    """Return the findings to list, the gravest first."""
+    """Return up to REPORT_FINDINGS_MAX findings, most severe first."""
     ordered = sorted(findings, key=lambda finding: ORDER.index(finding.severity))
     return tuple(ordered[:REPORT_FINDINGS_MAX])
 
 
-# --- which chains, which entries ---------------------------------------------------------
+# --- selecting chains and entries --------------------------------------------------------
 
 
 def _places(source: SqliteReader, findings: Sequence[Finding]) -> dict[bytes, set[int]]:
-    """Return author -> the numbers of its entries that findings name."""
+    """Return, for each author, the seqs of the entries that the findings mention."""
     named: dict[bytes, set[int]] = {}
     for finding in findings:
         if finding.author is not None:
@@ -199,7 +205,7 @@ def _gravity(
     named: Mapping[bytes, set[int]],
     words: Mapping[bytes, RootWord],
 ) -> Iterator[tuple[bytes, int]]:
-    """Yield (author, rank); the last one of an author counts, and is its gravest."""
+    """Yield (author, rank) pairs such that each author's last pair is its most severe (lowest)."""
     for author in (*named, *words):
         yield author, len(ORDER)
     for finding in reversed(findings):
@@ -208,7 +214,7 @@ def _gravity(
 
 
 def _heads(source: SqliteReader) -> dict[bytes, Head]:
-    """Return the heads that can be read; damage is among the findings already."""
+    """Return the readable chain heads, ignoring corruption that the audit has reported."""
     heads: dict[bytes, Head] = {}
     try:
         heads.update(source.heads())
@@ -218,7 +224,7 @@ def _heads(source: SqliteReader) -> dict[bytes, Head]:
 
 
 def _partners(source: SqliteReader, trace: ChainTrace, among: set[bytes]) -> list[bytes]:
-    """Return the authors whose entries the newest ones of a chain refer to."""
+    """Return the authors in `among` whose entries the chain's newest entries reference."""
     refs = [ref for point in (*trace.points, *trace.strays) for ref in point.refs]
     found: dict[bytes, None] = {}
     for ref in refs[-_PARTNER_REFS:]:
@@ -257,7 +263,7 @@ def _trace(
             _read(source, author, seq, found, damaged)
         seq += len(run) or 1
     points = tuple(_point(found[seq]) for seq in sorted(found))
-    undrawn = [(2, first - 1)] if first > 2 else []  # the genesis is drawn
+    undrawn = [(2, first - 1)] if first > 2 else []  # the genesis is always drawn
     ranges = [(start, end, GapKind.TRUSTED) for start, end in trusted(author)]
     ranges += [(start, end, GapKind.UNDRAWN) for start, end in undrawn]
     return ChainTrace(
@@ -294,7 +300,7 @@ def _gaps(
     ranges: Sequence[tuple[int, int, GapKind]],
     otherwise: GapKind,
 ) -> Iterator[Gap]:
-    """Yield the gaps between entries, cut where their reason changes."""
+    """Yield the gaps between a chain's drawn entries, split wherever their reason changes."""
     edges = {edge for start, end, _ in ranges for edge in (start, end + 1)}
     edges.update(edge for seq in damaged for edge in (seq, seq + 1))
     before = 0

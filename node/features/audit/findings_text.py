@@ -1,4 +1,4 @@
-"""What an audit found, in sentences and as JSON."""
+"""Formats the result of an audit as text and as JSON."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ VERDICT: Final = {
     2: "What lies on this disk is not what was written: run passby doctor.",
     3: "Incomplete: not everything needed is held here yet.",
 }
-"""By exit code."""
+"""The one-line verdict of an audit for each exit code."""
 
 
 def plain(report: Report, scope: AuditScope | None = None) -> dict[str, Any]:
-    """Return a report as JSON has it; docs/API.md describes each key."""
+    """Return an audit report as a JSON object. docs/reference/api/ describes the keys."""
     kind, subject = scope_of(scope)
     return {
         "exit": int(report.exit_code),
@@ -71,7 +71,7 @@ def _plain_finding(finding: Finding) -> dict[str, Any]:
 
 
 def scope_of(scope: AuditScope | None) -> tuple[str, bytes | None]:
-    """Return what an audit looked at: its kind, and the id or key of it."""
+    """Return an audit scope's kind, such as "trade", and its id or key (None for "all")."""
     match scope:
         case None | AllScope():
             return "all", None
@@ -86,7 +86,7 @@ def scope_of(scope: AuditScope | None) -> tuple[str, bytes | None]:
 
 
 def counted(report: Report) -> list[str]:
-    """Return sentences with the counts that are not 0."""
+    """Return sentences that summarise an audit's counts, leaving out optional ones that are 0."""
     told = {
         "entries": count(report.verified + report.unverified, "entry", "entries"),
         "chains": count(report.chains, "chain"),
@@ -123,7 +123,7 @@ def counted(report: Report) -> list[str]:
 
 
 def sealed_and_healed(report: Report) -> list[tuple[bytes, str]]:
-    """Return (author, text) for each chain that was sealed or healed by its root."""
+    """Return (author, description) for each revocation and fork resolution in the report."""
     said: list[tuple[bytes, str]] = []
     for word in report.root_words:
         if word.sealed_at is not None:

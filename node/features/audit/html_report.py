@@ -1,6 +1,6 @@
-"""The report of an audit as one HTML file: verdict, findings, a picture of the chains, and tables.
+"""Renders an audit as a self-contained HTML file with its verdict, findings and a chain diagram.
 
-What the picture draws also stands in a table, for people who cannot see it.
+For accessibility, the content of the diagram is also listed in a table.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ BRANCH_PX: Final = 36
 TOP_PX: Final = 34
 WIDTH_PX: Final = LABEL_PX + COLUMNS * COLUMN_PX + 8
 NAME_MAX: Final = 18
-"""Characters of a name beside its lane; the table has the whole name."""
+"""Maximum number of characters of an author's name in a lane label. The table has it in full."""
 TICK_LEAST: Final = 4
-"""The fewest columns between two times."""
+"""Minimum number of columns between two time labels in the diagram."""
 _DATED_MAX_MS: Final = 253_402_300_799_999
-"""The end of the year 9999; Python has no dates after it."""
+"""The end of the year 9999 in Unix milliseconds, the latest date that Python supports."""
 _GAPS_TOLD: Final = 4
 
 GLYPHS: Final[dict[int, tuple[str, str, str]]] = {
@@ -57,7 +57,7 @@ GLYPHS: Final[dict[int, tuple[str, str, str]]] = {
     EntryType.CANCEL: ("N", "end", "cancel"),
     EntryType.STATEMENT: ("S", "chain", "statement"),
 }
-"""Entry type -> its letter, its family (which gives it shape and colour), and its name."""
+"""Maps an entry type to its letter, its CSS class (shape and colour) and its name."""
 _GAPS: Final = {
     GapKind.MISSING: ("?", "entries that are missing"),
     GapKind.DAMAGED: ("!", "unreadable"),
@@ -65,13 +65,14 @@ _GAPS: Final = {
     GapKind.UNDRAWN: ("…", "entries that are not drawn"),
     GapKind.ELSEWHERE: ("…", "entries that are not in the bundle"),
 }
-"""The sign of a gap, and what the legend says of it."""
+"""Maps each kind of gap to its symbol in the diagram and its text in the legend."""
 
 
 def page(report: Report, traced: Traced, *, about: str, now_ms: int, bundle: bool = False) -> str:
-    """Return the whole file; the same for the same arguments.
+    """Render the complete HTML report of an audit. The output is deterministic.
 
-    Of a `bundle` it says that a file cannot show what came later.
+    `about` describes what was audited. If `bundle` is true, the report notes that a proof bundle
+    cannot show later entries.
     """
     picture = lay_out(traced)
     said: dict[bytes, list[str]] = {}
@@ -118,7 +119,7 @@ def _remarks(trace: ChainTrace, said: list[str]) -> str:
 
 
 def _legend(picture: Picture) -> Iterator[tuple[str, str, str]]:
-    """Yield letter, family and meaning of what occurs in the picture."""
+    """Yield (symbol, CSS class, description) for each kind of mark that the diagram uses."""
     types = {mark.point.type for mark in picture.marks if mark.point is not None}
     kinds, gaps = ({getattr(mark, of) for mark in picture.marks} for of in ("kind", "gap"))
     yield from (GLYPHS[kind] for kind in sorted(types & GLYPHS.keys()))
@@ -137,35 +138,35 @@ def _family(gap: GapKind) -> str:
     return f"gap {gap.name.lower()}"
 
 
-# --- in words ------------------------------------------------------------------------------
+# --- text labels ---------------------------------------------------------------------------
 
 
 def moment(at_ms: int) -> str:
-    """Return a time in UTC, or its number if it is beyond the year 9999."""
+    """Format a timestamp in UTC, or as raw milliseconds if it is after the year 9999."""
     if at_ms > _DATED_MAX_MS:
         return f"{at_ms} ms"
     return f"{datetime.fromtimestamp(at_ms // 1000, UTC):%Y-%m-%d %H:%M:%S}"
 
 
 def type_name(kind: int) -> str:
-    """Return what a type is called."""
+    """Return the display name of an entry type code."""
     return GLYPHS[kind][2] if kind in GLYPHS else f"type {kind}"
 
 
 def called(trace: ChainTrace) -> str:
-    """Return the name of a chain's author and the beginning of its key."""
+    """Return a label for a chain: its author's name, if known, and the start of its key."""
     key = trace.author.hex()[:8]
     return f"{trace.name} ({key})" if trace.name else key
 
 
 def cut(text: str, most: int) -> str:
-    """Return text without hidden characters, cut to `most` characters."""
+    """Sanitise `text` for display and truncate it to `most` characters with an ellipsis."""
     shown = clean(text)
     return shown if len(shown) <= most else shown[: most - 1] + "…"
 
 
 def compact(number: int) -> str:
-    """Return a count in few characters, rounded down: 37, 1k, 45k, 3M."""
+    """Abbreviate a count, rounding down: 37, 1k, 45k, 3M."""
     for size, letter in ((1_000_000_000, "G"), (1_000_000, "M"), (1000, "k")):
         if number >= size:
             return f"{number // size}{letter}"
@@ -173,7 +174,7 @@ def compact(number: int) -> str:
 
 
 def words_of(picture: Picture, mark: DrawnMark) -> str:
-    """Return what a mark stands for, as a sentence would."""
+    """Return a one-line text description of a mark in the diagram."""
     who = called(picture.traces[mark.lane])
     places = f"#{mark.from_seq}" if mark.count == 1 else f"#{mark.from_seq} to #{mark.to_seq}"
     if mark.point is not None:
@@ -186,11 +187,11 @@ def words_of(picture: Picture, mark: DrawnMark) -> str:
     return f"{who} {places}: {kind}"
 
 
-# --- the picture ---------------------------------------------------------------------------
+# --- SVG rendering -------------------------------------------------------------------------
 
 
 class Drawing:
-    """Draws the strips of one picture as SVG."""
+    """Renders the strips of an audit diagram as SVG."""
 
     def __init__(self, picture: Picture, findings: tuple[Finding, ...]) -> None:
         self._picture = picture
@@ -218,7 +219,7 @@ class Drawing:
             ways=[*self._links(tops, here), *(self._branch(one, tops) for one in strays)],
             width=WIDTH_PX,
         )
-        return Markup(drawn)  # noqa: S704  # a template has escaped what others wrote
+        return Markup(drawn)  # noqa: S704 - the template has escaped all untrusted text
 
     @staticmethod
     def _x(column: int) -> int:
@@ -229,7 +230,7 @@ class Drawing:
         return self._x(mark.column), tops[mark.lane] + below
 
     def _ticks(self, strip: Strip) -> Iterator[tuple[int, str, str]]:
-        """Yield place, time and, where it is another, the date."""
+        """Yield (x, time, date) for each time label. The date is "" if it has not changed."""
         shown, day, before = -TICK_LEAST, "", ""
         for tick in strip.ticks:
             date, _, time = moment(tick.at_ms).partition(" ")
@@ -277,7 +278,7 @@ class Drawing:
             x, y = self._place(here[link.source], tops)
             kind = "link grave" if link.grave else "link"
             if link.target not in here:
-                # The other end is in another strip: only the beginning of the line is drawn.
+                # The target is in another strip, so draw only a stub.
                 yield f"M {x - 10} {y - 7} q -9 -4 -13 -13", f"{kind} stub"
                 continue
             from_x, from_y = self._place(here[link.target], tops)
@@ -285,7 +286,7 @@ class Drawing:
             yield f"M {from_x} {from_y} C {from_x + bend} {from_y} {x - bend} {y} {x} {y}", kind
 
     def _branch(self, mark: DrawnMark, tops: dict[int, int]) -> tuple[str, str]:
-        """Return the line on which a stray branches off its chain."""
+        """Return the SVG path and CSS class of the line from a chain to one of its stray entries."""
         (x, y), main = self._place(mark, tops), tops[mark.lane]
         before = (
             self._x(other.column)
