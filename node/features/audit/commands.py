@@ -107,9 +107,9 @@ def audit_command(
     computer are damaged; 3 something is missing; 64 wrong use; 74 a file cannot be read or
     written; 78 there is no home, or the policy cannot be read.
     """
-    given = {"author": author, "lot": lot, "trade": trade, "item": item}
-    named = [(kind, text) for kind, text in given.items() if text is not None]
-    if len(named) + (bundle is not None) + everything > 1:
+    options = {"author": author, "lot": lot, "trade": trade, "item": item}
+    selectors = [(kind, text) for kind, text in options.items() if text is not None]
+    if len(selectors) + (bundle is not None) + everything > 1:
         raise click.UsageError(
             "Use only one of --author, --lot, --trade, --item, --bundle and --all."
         )
@@ -130,20 +130,22 @@ def audit_command(
     from passby.node.home.rollback_guard import own_loss
 
     now_ms = formatting.now_ms()
-    policy = _policy(policy_file or session.home.policy_path, must_exist=policy_file is not None)
+    policy = _load_policy(
+        policy_file or session.home.policy_path, must_exist=policy_file is not None
+    )
     try:
         connection = open_reader(path)
     except DamagedError as error:
-        raise _damaged(error) from error
+        raise _corruption_error(error) from error
     try:
         reader = SqliteReader(path, connection)
         loss = own_loss(session.home, reader)
-        total = None if named else _count(reader)
-        is_watched = sys.stderr.isatty() and not session.as_json and not quiet
+        total = None if selectors else _count_entries(reader)
+        show_progress = sys.stderr.isatty() and not session.as_json and not quiet
         # Read from one snapshot, because a running node may keep writing.
-        with _held_still(reader, total or 0, signatures=signatures) as replayed:
-            scope = find_scope(session, reader, *named[0]) if named else None
-            with _progress(total, is_watched=is_watched) as progress:
+        with _snapshot(reader, total or 0, signatures=signatures) as replayed:
+            scope = find_scope(session, reader, *selectors[0]) if selectors else None
+            with _progress_bar(total, is_watched=show_progress) as progress:
                 report = audit(
                     reader,
                     now_ms,
@@ -155,42 +157,42 @@ def audit_command(
                 )
         if loss is not None and (scope is None or loss.author in report.authors):
             report.add(loss)
-        traced = None
+        selection = None
         if page is not None:
             from passby.node.features.audit.diagram_selection import trace_store
 
-            traced = trace_store(reader, report, lambda author: _pruned(reader, author))
+            selection = trace_store(reader, report, lambda author: _pruned_ranges(reader, author))
     except DamagedError as error:
-        raise _damaged(error) from error
+        raise _corruption_error(error) from error
     finally:
         connection.close()
     if not quiet:
-        session.out(findings_text.plain(report, scope), lambda: _lines(report))
-    if page is not None and traced is not None:
+        session.out(findings_text.plain(report, scope), lambda: _report_lines(report))
+    if page is not None and selection is not None:
         kind, subject = findings_text.scope_of(scope)
-        about = _("everything held") if subject is None else f"{kind} {subject.hex()[:8]}"
-        _write_page(page, report, traced, about, now_ms)
+        description = _("everything held") if subject is None else f"{kind} {subject.hex()[:8]}"
+        _write_page(page, report, selection, description, now_ms)
     return report.exit_code
 
 
 @contextmanager
-def _held_still(reader: SqliteReader, entries: int, *, signatures: bool) -> Iterator[Replayed]:
+def _snapshot(reader: SqliteReader, entry_count: int, *, signatures: bool) -> Iterator[Replayed]:
     """Pin the reader to a database snapshot, and replay a large ledger in worker processes.
 
     Yields a function that returns the replay result for an author, or None if there is none.
     """
-    count = min(os.cpu_count() or 1, entries // AUDIT_SHARE_MIN)
-    if count < 2:
+    process_count = min(os.cpu_count() or 1, entry_count // AUDIT_SHARE_MIN)
+    if process_count < 2:
         reader.hold_still()
         yield lambda _: None
         return
     from passby.node.features.audit.parallel_replay import audit_processes
 
-    with audit_processes(reader.path, count) as processes:
+    with audit_processes(reader.path, process_count) as processes:
         yield processes.replay(reader, signatures=signatures)
 
 
-def _policy(path: Path, *, must_exist: bool) -> Policy | None:
+def _load_policy(path: Path, *, must_exist: bool) -> Policy | None:
     from passby.ledger.witness_policy import parse_policy
     from passby.node.trust.policy_file import read_policy
 
@@ -206,7 +208,7 @@ def _policy(path: Path, *, must_exist: bool) -> Policy | None:
         ) from None
 
 
-def _pruned(reader: SqliteReader, author: bytes) -> list[tuple[int, int]]:
+def _pruned_ranges(reader: SqliteReader, author: bytes) -> list[tuple[int, int]]:
     from passby.ledger.merkle import BLOCK
 
     try:
@@ -224,28 +226,28 @@ def _audit_bundle(session: Session, path: Path, page: Path | None, *, quiet: boo
     if not quiet:
         session.out(
             findings_text.plain(report) | {"scope": "bundle"} | proof.plain(checked),
-            lambda: [*proof.lines(checked), *_lines(report)],
+            lambda: [*proof.lines(checked), *_report_lines(report)],
         )
     if page is not None:
         from passby.node.features.audit.diagram_selection import trace_bundle
 
         bundle = checked.bundle
-        about = _(
+        description = _(
             "a bundle about {name} {subject}",
             name=bundle.about.name.lower(),
             subject=bundle.subject.hex()[:8],
         )
-        traced = trace_bundle(bundle, report)
-        _write_page(page, report, traced, about, formatting.now_ms(), bundle=True)
+        selection = trace_bundle(bundle, report)
+        _write_page(page, report, selection, description, formatting.now_ms(), bundle=True)
     return report.exit_code
 
 
-def _damaged(error: DamagedError) -> LocalError:
+def _corruption_error(error: DamagedError) -> LocalError:
     """Convert a database corruption error to exit code 2, which means "corrupt" in an audit."""
     return LocalError(error.message, error.hint, Exit.USAGE)
 
 
-def _count(reader: SqliteReader) -> int | None:
+def _count_entries(reader: SqliteReader) -> int | None:
     """Return the number of entries in the ledger, or None if corruption prevents counting."""
     try:
         return reader.counts().entries
@@ -254,17 +256,17 @@ def _count(reader: SqliteReader) -> int | None:
 
 
 def _write_page(
-    path: Path, report: Report, traced: Traced, about: str, now_ms: int, *, bundle: bool = False
+    path: Path, report: Report, selection: Traced, about: str, now_ms: int, *, bundle: bool = False
 ) -> None:
     from passby.node.features.audit.html_report import page
 
-    text = page(report, traced, about=about, now_ms=now_ms, bundle=bundle)
+    html = page(report, selection, about=about, now_ms=now_ms, bundle=bundle)
     with writing(path):
-        path.write_text(text, encoding="utf-8")
+        path.write_text(html, encoding="utf-8")
 
 
 @contextmanager
-def _progress(total: int | None, *, is_watched: bool) -> Iterator[Callable[[int], None]]:
+def _progress_bar(total: int | None, *, is_watched: bool) -> Iterator[Callable[[int], None]]:
     """Show a progress bar if `is_watched`, and yield a callback that advances it by a count."""
     if not is_watched:
         yield lambda _: None
@@ -282,7 +284,7 @@ def _progress(total: int | None, *, is_watched: bool) -> Iterator[Callable[[int]
 # --- text output ---------------------------------------------------------------------------
 
 
-def _lines(report: Report) -> list[str]:
+def _report_lines(report: Report) -> list[str]:
     from passby.node.features.audit import findings_text
 
     lines = [
@@ -321,7 +323,7 @@ def find_scope(session: Session, reader: SqliteReader, kind: str, text: str) -> 
 
     try:
         if kind == "author":
-            return audit.AuthorScope(_author(reader, text))
+            return audit.AuthorScope(_resolve_author(reader, text))
         prefix = session.identity(text)
         record = reader.find(prefix)
         if kind == "item":
@@ -357,7 +359,7 @@ def _item_id(prefix: str, record: Record | None) -> bytes:
     return bytes.fromhex(prefix)
 
 
-def _author(reader: SqliteReader, text: str) -> bytes:
+def _resolve_author(reader: SqliteReader, text: str) -> bytes:
     """Return the author whose key starts with `text` in hex, or whose display name is `text`."""
     from passby.node.trust.display_names import held_name
 
@@ -369,15 +371,15 @@ def _author(reader: SqliteReader, text: str) -> bytes:
         if len(prefix) >= formatting.PREFIX_MIN and key.hex().startswith(prefix)
     ]
     if not keys:
-        wanted = folded(text.strip())
-        keys = [key for key in authors if folded(held_name(reader, key) or "") == wanted]
+        folded_name = folded(text.strip())
+        keys = [key for key in authors if folded(held_name(reader, key) or "") == folded_name]
     if len(keys) == 1:
         return keys[0]
     if keys:
-        several = ", ".join(formatting.short(key.hex()) for key in keys[:8])
+        candidates = ", ".join(formatting.short(key.hex()) for key in keys[:8])
         raise RefusedError(
             _("{number} chains answer to {text}.", number=len(keys), text=text),
-            _("Give the key: {several}.", several=several),
+            _("Give the key: {several}.", several=candidates),
         )
     raise RefusedError(
         _("No chain answers to {text}.", text=text), "`passby ledger heads` lists them."

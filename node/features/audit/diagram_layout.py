@@ -44,9 +44,9 @@ RUN_LEAST: Final = 3
 
 Collapsing only two would save no space.
 """
-_ITEMS: Final = 64
+_FIRST_ITEM_TYPE: Final = 64
 """First entry type code that is not about listings, trades or devices."""
-_PLAIN: Final = 3
+_LOWEST_PRIORITY: Final = 3
 """Priority value of the least important entries. Lower values are more important."""
 
 
@@ -129,20 +129,26 @@ class Picture(msgspec.Struct, frozen=True):
 
 def lay_out(traced: Traced) -> Picture:
     """Compute the diagram layout for the selected chains. The result is deterministic."""
-    findings = _Findings(traced)
-    most = PICTURE_MARKS_MAX // max(1, len(traced.traces))
+    findings = _FindingIndex(traced)
+    marks_per_lane = PICTURE_MARKS_MAX // max(1, len(traced.traces))
     drafts: list[DrawnMark] = []
     for lane, trace in enumerate(traced.traces):
-        grave = {point.seq for point in trace.points if findings.of(trace.author, point)}
-        drafts += _squeezed(list(_drafts(lane, trace, _kept(trace, grave, most))), most)
-    owner = _owners(traced.traces, drafts)
-    columns = _columns(drafts, owner)
-    order = sorted(range(len(drafts)), key=lambda at: (columns[at], drafts[at].lane, at))
-    place = {at: number for number, at in enumerate(order)}
-    marks = tuple(
-        _mark(drafts[at], columns[at], traced.traces[drafts[at].lane], findings) for at in order
+        flagged_seqs = {point.seq for point in trace.points if findings.of(trace.author, point)}
+        drafts += _truncate_lane(
+            list(_chain_marks(lane, trace, _individual_seqs(trace, flagged_seqs, marks_per_lane))),
+            marks_per_lane,
+        )
+    mark_of_entry = _index_marks(traced.traces, drafts)
+    columns = _assign_columns(drafts, mark_of_entry)
+    order = sorted(
+        range(len(drafts)), key=lambda index: (columns[index], drafts[index].lane, index)
     )
-    links, unlinked = _links(drafts, owner, place, marks, traced.findings)
+    sorted_index = {index: position for position, index in enumerate(order)}
+    marks = tuple(
+        _mark(drafts[index], columns[index], traced.traces[drafts[index].lane], findings)
+        for index in order
+    )
+    links, unlinked = _links(drafts, mark_of_entry, sorted_index, marks, traced.findings)
     return Picture(
         traced.traces,
         marks,
@@ -156,77 +162,77 @@ def lay_out(traced: Traced) -> Picture:
 # --- findings ----------------------------------------------------------------------------
 
 
-class _Findings:
+class _FindingIndex:
     """Index of the 1-based numbers of audit findings, by entry and by position in a chain."""
 
     def __init__(self, traced: Traced) -> None:
         self._by_id: dict[bytes, list[int]] = {}
-        self._by_place: dict[tuple[bytes, int], list[int]] = {}
+        self._by_position: dict[tuple[bytes, int], list[int]] = {}
         for number, finding in enumerate(traced.findings, 1):
             for entry_id in finding.entries:
                 self._by_id.setdefault(entry_id, []).append(number)
             if finding.author is not None and not finding.entries:
                 for seq in finding.seqs:
-                    self._by_place.setdefault((finding.author, seq), []).append(number)
-        self._all = {place: list(numbers) for place, numbers in self._by_place.items()}
+                    self._by_position.setdefault((finding.author, seq), []).append(number)
+        self._all = {position: list(numbers) for position, numbers in self._by_position.items()}
         for trace in traced.traces:
             for point in trace.points:
                 if point.id in self._by_id:
-                    place = self._all.setdefault((trace.author, point.seq), [])
-                    place += self._by_id[point.id]
+                    position_findings = self._all.setdefault((trace.author, point.seq), [])
+                    position_findings += self._by_id[point.id]
 
     def of(self, author: bytes, point: DrawnEntry) -> tuple[int, ...]:
         """Return the numbers of the findings about an entry or its position in the chain."""
-        place = self._by_place.get((author, point.seq), ())
-        return tuple(sorted({*self._by_id.get(point.id, ()), *place}))
+        by_position = self._by_position.get((author, point.seq), ())
+        return tuple(sorted({*self._by_id.get(point.id, ()), *by_position}))
 
     def within(self, author: bytes, from_seq: int, to_seq: int) -> tuple[int, ...]:
         """Return the numbers of the findings about an inclusive range of an author's chain."""
-        found = (
+        matches = (
             numbers
-            for (whose, seq), numbers in self._all.items()
-            if whose == author and from_seq <= seq <= to_seq
+            for (chain_author, seq), numbers in self._all.items()
+            if chain_author == author and from_seq <= seq <= to_seq
         )
-        return tuple(sorted({number for numbers in found for number in numbers}))
+        return tuple(sorted({number for numbers in matches for number in numbers}))
 
 
 # --- choosing between individual marks and collapsed runs --------------------------------
 
 
-def _kept(trace: ChainTrace, grave: set[int], most: int) -> set[int]:
+def _individual_seqs(trace: ChainTrace, flagged_seqs: set[int], max_marks: int) -> set[int]:
     """Return the seqs of the entries to draw individually, preferring important and new ones."""
     strays = {stray.seq for stray in trace.strays}
-    marked = grave | strays | {seq - 1 for seq in strays} | {1, trace.head_seq}
+    essential = flagged_seqs | strays | {seq - 1 for seq in strays} | {1, trace.head_seq}
     if trace.word is not None:
-        marked |= {seq for seq in (trace.word.sealed_at, trace.word.healed_at) if seq}
+        essential |= {seq for seq in (trace.word.sealed_at, trace.word.healed_at) if seq}
 
-    def weight(point: DrawnEntry) -> tuple[int, int]:
-        if point.seq in marked:
+    def priority(point: DrawnEntry) -> tuple[int, int]:
+        if point.seq in essential:
             return 0, point.seq
         if point.type in TRADE_TYPES:
             return 1, -point.seq
-        return (2 if point.type < _ITEMS else _PLAIN), -point.seq
+        return (2 if point.type < _FIRST_ITEM_TYPE else _LOWEST_PRIORITY), -point.seq
 
-    if len(trace.points) <= most:
-        return {point.seq for point in trace.points if weight(point)[0] < _PLAIN}
+    if len(trace.points) <= max_marks:
+        return {point.seq for point in trace.points if priority(point)[0] < _LOWEST_PRIORITY}
     # Leave room between any two for a run, or for two entries that are too few to form one.
-    return {point.seq for point in sorted(trace.points, key=weight)[: most // 4]}
+    return {point.seq for point in sorted(trace.points, key=priority)[: max_marks // 4]}
 
 
-def _squeezed(drafts: list[DrawnMark], most: int) -> list[DrawnMark]:
+def _truncate_lane(drafts: list[DrawnMark], max_marks: int) -> list[DrawnMark]:
     """Replace the oldest marks of a lane with a single gap if it exceeds its limit."""
     chain = [draft for draft in drafts if draft.kind is not DrawnMarkKind.STRAY]
-    if len(chain) <= most:
+    if len(chain) <= max_marks:
         return drafts
-    old, new = chain[: 1 - most], chain[1 - most :]
+    old, new = chain[: 1 - max_marks], chain[1 - max_marks :]
     first, last = old[0], old[-1]
-    stretch = _unplaced(
+    gap = _unplaced(
         first.lane, DrawnMarkKind.GAP, first.from_seq, last.to_seq, last.at_ms, gap=GapKind.UNDRAWN
     )
-    return [stretch, *new, *(draft for draft in drafts if draft.kind is DrawnMarkKind.STRAY)]
+    return [gap, *new, *(draft for draft in drafts if draft.kind is DrawnMarkKind.STRAY)]
 
 
-def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]:
+def _chain_marks(lane: int, trace: ChainTrace, individual_seqs: set[int]) -> Iterator[DrawnMark]:
     """Yield the unplaced marks of a chain in order, followed by its stray entries."""
     strays = sorted(trace.strays, key=lambda stray: (stray.seq, stray.id))
     pieces: list[DrawnEntry | Gap] = sorted(
@@ -236,10 +242,10 @@ def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]
     run: list[DrawnEntry] = []
     at_ms = 0
     for piece in pieces:
-        if isinstance(piece, DrawnEntry) and piece.seq not in kept:
+        if isinstance(piece, DrawnEntry) and piece.seq not in individual_seqs:
             run.append(piece)
             continue
-        yield from _run(lane, run, at_ms)
+        yield from _run_marks(lane, run, at_ms)
         at_ms = max(at_ms, *(point.at_ms for point in run)) if run else at_ms
         run = []
         if isinstance(piece, Gap):
@@ -247,26 +253,26 @@ def _drafts(lane: int, trace: ChainTrace, kept: set[int]) -> Iterator[DrawnMark]
             yield _unplaced(lane, DrawnMarkKind.GAP, gap.from_seq, gap.to_seq, at_ms, gap=gap.kind)
             continue
         at_ms = max(at_ms, piece.at_ms)
-        yield _single(lane, DrawnMarkKind.ENTRY, piece, at_ms)
-    yield from _run(lane, run, at_ms)
+        yield _entry_mark(lane, DrawnMarkKind.ENTRY, piece, at_ms)
+    yield from _run_marks(lane, run, at_ms)
     for stray in strays:
-        yield _single(lane, DrawnMarkKind.STRAY, stray, stray.at_ms)
+        yield _entry_mark(lane, DrawnMarkKind.STRAY, stray, stray.at_ms)
 
 
-def _unplaced(lane: int, *fields: Any, **named: Any) -> DrawnMark:
+def _unplaced(lane: int, *fields: Any, **keywords: Any) -> DrawnMark:
     """Return a mark whose strip and column are not assigned yet."""
-    return DrawnMark(lane, 0, 0, *fields, **named)
+    return DrawnMark(lane, 0, 0, *fields, **keywords)
 
 
-def _single(lane: int, kind: DrawnMarkKind, point: DrawnEntry, at_ms: int) -> DrawnMark:
+def _entry_mark(lane: int, kind: DrawnMarkKind, point: DrawnEntry, at_ms: int) -> DrawnMark:
     return _unplaced(lane, kind, point.seq, point.seq, at_ms, point, refs=point.refs)
 
 
-def _run(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark]:
+def _run_marks(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark]:
     if len(run) < RUN_LEAST:
         for point in run:
             at_ms = max(at_ms, point.at_ms)
-            yield _single(lane, DrawnMarkKind.ENTRY, point, at_ms)
+            yield _entry_mark(lane, DrawnMarkKind.ENTRY, point, at_ms)
         return
     refs = tuple(dict.fromkeys(ref for point in run for ref in point.refs))
     first, last = run[0], run[-1]
@@ -278,90 +284,92 @@ def _run(lane: int, run: Sequence[DrawnEntry], at_ms: int) -> Iterator[DrawnMark
 # --- columns -----------------------------------------------------------------------------
 
 
-def _owners(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> dict[bytes, int]:
+def _index_marks(traces: Sequence[ChainTrace], drafts: Sequence[DrawnMark]) -> dict[bytes, int]:
     """Return a mapping from entry id to the index of the mark that represents the entry."""
-    owner: dict[bytes, int] = {}
+    mark_of_entry: dict[bytes, int] = {}
     runs: dict[tuple[int, int], int] = {}
-    for number, draft in enumerate(drafts):
+    for index, draft in enumerate(drafts):
         if draft.point is not None:
-            owner[draft.point.id] = number
+            mark_of_entry[draft.point.id] = index
         elif draft.kind is DrawnMarkKind.RUN:
-            runs |= {(draft.lane, seq): number for seq in range(draft.from_seq, draft.to_seq + 1)}
+            runs |= {(draft.lane, seq): index for seq in range(draft.from_seq, draft.to_seq + 1)}
     for lane, trace in enumerate(traces):
         for point in trace.points:
             if (lane, point.seq) in runs:
-                owner.setdefault(point.id, runs[lane, point.seq])
-    return owner
+                mark_of_entry.setdefault(point.id, runs[lane, point.seq])
+    return mark_of_entry
 
 
-def _before(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[set[int]]:
+def _predecessors(drafts: Sequence[DrawnMark], mark_of_entry: dict[bytes, int]) -> list[set[int]]:
     """Return, for each mark, the indexes of the marks that must be to its left.
 
     These are the marks that it references and the previous mark of its own chain.
     """
-    before: list[set[int]] = []
-    last: dict[int, int] = {}
-    for at, draft in enumerate(drafts):
-        named = {owner[ref] for ref in draft.refs if ref in owner} - {at}
+    predecessors: list[set[int]] = []
+    last_in_lane: dict[int, int] = {}
+    for index, draft in enumerate(drafts):
+        dependencies = {mark_of_entry[ref] for ref in draft.refs if ref in mark_of_entry} - {index}
         if draft.kind is DrawnMarkKind.STRAY:
-            named |= {
+            dependencies |= {
                 other
-                for other in range(at)
+                for other in range(index)
                 if drafts[other].lane == draft.lane
                 and drafts[other].from_seq < draft.from_seq <= drafts[other].to_seq + 1
             }
-        elif draft.lane in last:
-            named.add(last[draft.lane])
+        elif draft.lane in last_in_lane:
+            dependencies.add(last_in_lane[draft.lane])
         if draft.kind is not DrawnMarkKind.STRAY:
-            last[draft.lane] = at
-        before.append(named)
-    return before
+            last_in_lane[draft.lane] = index
+        predecessors.append(dependencies)
+    return predecessors
 
 
-def _columns(drafts: Sequence[DrawnMark], owner: dict[bytes, int]) -> list[int]:
+def _assign_columns(drafts: Sequence[DrawnMark], mark_of_entry: dict[bytes, int]) -> list[int]:
     """Assign a column to each mark by a topological sort that is otherwise in time order.
 
     Clocks differ, so an entry may be dated before one that it references. The reference then takes
     precedence. Runs can reference each other in a cycle, which is broken by placing the earliest
     first.
     """
-    before = _before(drafts, owner)
-    after: dict[int, list[int]] = {}
-    for at, named in enumerate(before):
-        for other in named:
-            after.setdefault(other, []).append(at)
-    awaited = [len(named) for named in before]
+    predecessors = _predecessors(drafts, mark_of_entry)
+    successors: dict[int, list[int]] = {}
+    for index, dependencies in enumerate(predecessors):
+        for other in dependencies:
+            successors.setdefault(other, []).append(index)
+    pending_counts = [len(dependencies) for dependencies in predecessors]
     columns = [-1] * len(drafts)
-    ready = [(draft.at_ms, at) for at, draft in enumerate(drafts) if not awaited[at]]
+    ready = [
+        (draft.at_ms, index) for index, draft in enumerate(drafts) if not pending_counts[index]
+    ]
     heapify(ready)
-    by_time = sorted((draft.at_ms, at) for at, draft in enumerate(drafts))
-    front = 0
+    by_time = sorted((draft.at_ms, index) for index, draft in enumerate(drafts))
+    current_column = 0
     for _ in drafts:
         while ready and columns[ready[0][1]] >= 0:
             heappop(ready)
-        at = ready[0][1] if ready else next(at for _, at in by_time if columns[at] < 0)
-        placed = (columns[other] for other in before[at])
-        front = columns[at] = max([front, *(column + 1 for column in placed)])
-        for other in after.get(at, ()):
-            awaited[other] -= 1
-            if not awaited[other]:
+        index = ready[0][1] if ready else next(index for _, index in by_time if columns[index] < 0)
+        placed = (columns[other] for other in predecessors[index])
+        current_column = columns[index] = max([current_column, *(column + 1 for column in placed)])
+        for other in successors.get(index, ()):
+            pending_counts[other] -= 1
+            if not pending_counts[other]:
                 heappush(ready, (drafts[other].at_ms, other))
     return columns
 
 
-def _mark(draft: DrawnMark, column: int, trace: ChainTrace, findings: _Findings) -> DrawnMark:
-    sealed_at = trace.word.sealed_at if trace.word is not None else None
+def _mark(draft: DrawnMark, column: int, trace: ChainTrace, findings: _FindingIndex) -> DrawnMark:
+    revoked_at = trace.word.sealed_at if trace.word is not None else None
     if draft.point is not None:
-        found = findings.of(trace.author, draft.point)
+        finding_numbers = findings.of(trace.author, draft.point)
     else:
-        found = findings.within(trace.author, draft.from_seq, draft.to_seq)
-    strip, place = divmod(column, COLUMNS)
+        finding_numbers = findings.within(trace.author, draft.from_seq, draft.to_seq)
+    strip, strip_column = divmod(column, COLUMNS)
     return structs.replace(
         draft,
         strip=strip,
-        column=place,
-        findings=found,
-        above=sealed_at is not None and draft.from_seq > sealed_at,
+        column=strip_column,
+        findings=finding_numbers,
+        above=revoked_at is not None and draft.from_seq > revoked_at,
     )
 
 
@@ -373,12 +381,12 @@ def _links(
     findings: Sequence[Finding],
 ) -> tuple[tuple[MarkLink, ...], int]:
     """Return the distinct links between lanes, and the number left out because of the limit."""
-    found: dict[tuple[int, int], None] = {}
-    for at, draft in enumerate(drafts):
+    pairs: dict[tuple[int, int], None] = {}
+    for index, draft in enumerate(drafts):
         for ref in draft.refs:
-            named = owner.get(ref)
-            if named is not None and drafts[named].lane != draft.lane:
-                found.setdefault((place[at], place[named]))
+            referenced = owner.get(ref)
+            if referenced is not None and drafts[referenced].lane != draft.lane:
+                pairs.setdefault((place[index], place[referenced]))
     proven = {
         number for number, finding in enumerate(findings, 1) if finding.severity is Severity.PROVEN
     }
@@ -388,20 +396,20 @@ def _links(
             target,
             grave=bool(proven.intersection(marks[source].findings)),
         )
-        for source, target in sorted(found)
+        for source, target in sorted(pairs)
     ]
     return tuple(links[:PICTURE_LINKS_MAX]), max(0, len(links) - PICTURE_LINKS_MAX)
 
 
 def _strips(marks: Sequence[DrawnMark]) -> Iterator[Strip]:
     for number in sorted({mark.strip for mark in marks}):
-        here = [mark for mark in marks if mark.strip == number]
-        first: dict[int, int] = {}
-        for mark in here:
-            first[mark.column] = min(first.get(mark.column, mark.at_ms), mark.at_ms)
+        strip_marks = [mark for mark in marks if mark.strip == number]
+        earliest_ms: dict[int, int] = {}
+        for mark in strip_marks:
+            earliest_ms[mark.column] = min(earliest_ms.get(mark.column, mark.at_ms), mark.at_ms)
         yield Strip(
             number,
-            tuple(sorted({mark.lane for mark in here})),
-            frozenset(mark.lane for mark in here if mark.kind is DrawnMarkKind.STRAY),
-            tuple(Tick(column, at_ms) for column, at_ms in sorted(first.items())),
+            tuple(sorted({mark.lane for mark in strip_marks})),
+            frozenset(mark.lane for mark in strip_marks if mark.kind is DrawnMarkKind.STRAY),
+            tuple(Tick(column, at_ms) for column, at_ms in sorted(earliest_ms.items())),
         )

@@ -108,24 +108,24 @@ def trace_store(
             only on witnesses.
     """
     findings = graver_first(report.findings)
-    named = _places(source, findings)
+    mentioned_seqs = _mentioned_seqs(source, findings)
     heads = _heads(source)
-    words = {word.author: word for word in report.root_words}
-    rank = dict(_gravity(findings, named, words))
+    root_status = {status.author: status for status in report.root_words}
+    rank = dict(_severity_ranks(findings, mentioned_seqs, root_status))
 
-    def order(author: bytes) -> tuple[int, int, bytes]:
+    def sort_key(author: bytes) -> tuple[int, int, bytes]:
         head = heads.get(author)
         return rank.get(author, len(ORDER) + 1), -head.at_ms if head else 0, author
 
-    authors = sorted(set(report.authors), key=order)
+    authors = sorted(set(report.authors), key=sort_key)
     chosen: dict[bytes, ChainTrace] = {}
     queue = deque(authors)
     while queue and len(chosen) < PICTURE_LANES_MAX:
         author = queue.popleft()
         if author in chosen:
             continue
-        seqs = named.get(author, set())
-        trace = _trace(source, author, heads.get(author), seqs, words, trusted)
+        seqs = mentioned_seqs.get(author, set())
+        trace = _trace_chain(source, author, heads.get(author), seqs, root_status, trusted)
         chosen[author] = trace
         if not rank.get(author):
             # Draw the trading partners of a proven cheater next.
@@ -139,18 +139,19 @@ def trace_bundle(bundle: Bundle, report: Report) -> Traced:
     A bundle contains only parts of chains, so its gaps are not shown as missing entries.
     """
     findings = graver_first(report.findings)
-    rank = dict(_gravity(findings, {}, {}))
+    rank = dict(_severity_ranks(findings, {}, {}))
     records = [record for run in bundle.runs for record in run]
     by_author = {
-        author: list(chain) for author, chain in groupby(records, lambda one: one.entry.author)
+        author: list(chain)
+        for author, chain in groupby(records, lambda record: record.entry.author)
     }
     strays: dict[bytes, list[DrawnEntry]] = {}
-    held = {record.entry.id for record in records}
+    seen_ids = {record.entry.id for record in records}
     for proof in bundle.proofs:
         for entry in proof.accused:
-            if entry.id not in held:
-                held.add(entry.id)
-                strays.setdefault(entry.author, []).append(_point(Record(entry)))
+            if entry.id not in seen_ids:
+                seen_ids.add(entry.id)
+                strays.setdefault(entry.author, []).append(_drawn_entry(Record(entry)))
     authors = sorted(
         by_author.keys() | strays.keys(),
         key=lambda author: (rank.get(author, len(ORDER)), author),
@@ -159,9 +160,9 @@ def trace_bundle(bundle: Bundle, report: Report) -> Traced:
     for author in authors[:PICTURE_LANES_MAX]:
         chain = by_author.get(author, [])
         head_seq = chain[-1].entry.seq if chain else 0
-        points = tuple(_point(record) for record in chain[-PICTURE_READ_MAX:])
-        cut = len(chain) > len(points)
-        ranges = [(1, points[0].seq - 1, GapKind.UNDRAWN)] if cut else []
+        points = tuple(_drawn_entry(record) for record in chain[-PICTURE_READ_MAX:])
+        is_truncated = len(chain) > len(points)
+        ranges = [(1, points[0].seq - 1, GapKind.UNDRAWN)] if is_truncated else []
         traces.append(
             ChainTrace(
                 author,
@@ -169,7 +170,7 @@ def trace_bundle(bundle: Bundle, report: Report) -> Traced:
                 points,
                 tuple(_gaps(points, head_seq, {}, ranges, GapKind.ELSEWHERE)),
                 tuple(strays.get(author, ())),
-                _name(chain[0] if chain else None),
+                _display_name(chain[0] if chain else None),
             )
         )
     return Traced(tuple(traces), len(authors) - len(traces), findings)
@@ -184,29 +185,29 @@ def graver_first(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 # --- selecting chains and entries --------------------------------------------------------
 
 
-def _places(source: SqliteReader, findings: Sequence[Finding]) -> dict[bytes, set[int]]:
+def _mentioned_seqs(source: SqliteReader, findings: Sequence[Finding]) -> dict[bytes, set[int]]:
     """Return, for each author, the seqs of the entries that the findings mention."""
-    named: dict[bytes, set[int]] = {}
+    seqs_by_author: dict[bytes, set[int]] = {}
     for finding in findings:
         if finding.author is not None:
-            named.setdefault(finding.author, set()).update(finding.seqs)
+            seqs_by_author.setdefault(finding.author, set()).update(finding.seqs)
         for entry_id in finding.entries:
             try:
                 record = source.record(entry_id)
             except DamagedError:
                 continue
             if record is not None:
-                named.setdefault(record.entry.author, set()).add(record.entry.seq)
-    return named
+                seqs_by_author.setdefault(record.entry.author, set()).add(record.entry.seq)
+    return seqs_by_author
 
 
-def _gravity(
+def _severity_ranks(
     findings: Sequence[Finding],
-    named: Mapping[bytes, set[int]],
-    words: Mapping[bytes, RootWord],
+    mentioned_seqs: Mapping[bytes, set[int]],
+    root_status: Mapping[bytes, RootWord],
 ) -> Iterator[tuple[bytes, int]]:
     """Yield (author, rank) pairs such that each author's last pair is its most severe (lowest)."""
-    for author in (*named, *words):
+    for author in (*mentioned_seqs, *root_status):
         yield author, len(ORDER)
     for finding in reversed(findings):
         if finding.author is not None:
@@ -226,44 +227,44 @@ def _heads(source: SqliteReader) -> dict[bytes, Head]:
 def _partners(source: SqliteReader, trace: ChainTrace, among: set[bytes]) -> list[bytes]:
     """Return the authors in `among` whose entries the chain's newest entries reference."""
     refs = [ref for point in (*trace.points, *trace.strays) for ref in point.refs]
-    found: dict[bytes, None] = {}
+    partners: dict[bytes, None] = {}
     for ref in refs[-_PARTNER_REFS:]:
         try:
             record = source.record(ref)
         except DamagedError:
             continue
         if record is not None and record.entry.author in among:
-            found.setdefault(record.entry.author)
-    return list(found)
+            partners.setdefault(record.entry.author)
+    return list(partners)
 
 
-def _trace(
+def _trace_chain(
     source: SqliteReader,
     author: bytes,
     head: Head | None,
-    named: set[int],
-    words: Mapping[bytes, RootWord],
+    mentioned_seqs: set[int],
+    root_status: Mapping[bytes, RootWord],
     trusted: Callable[[bytes], Iterable[tuple[int, int]]],
 ) -> ChainTrace:
     head_seq = head.seq if head is not None else 0
-    first = max(1, head_seq - PICTURE_READ_MAX + 1)
-    wanted = {1, *(seq for seq in named if seq < first)} if head_seq else set()
+    first_seq = max(1, head_seq - PICTURE_READ_MAX + 1)
+    older_seqs = {1, *(seq for seq in mentioned_seqs if seq < first_seq)} if head_seq else set()
     damaged: dict[int, GapKind] = {}
-    found: dict[int, Record] = {}
-    for seq in sorted(wanted)[:PICTURE_READ_MAX]:
-        _read(source, author, seq, found, damaged)
-    seq = first
+    records: dict[int, Record] = {}
+    for seq in sorted(older_seqs)[:PICTURE_READ_MAX]:
+        _read_record(source, author, seq, records, damaged)
+    seq = first_seq
     while seq <= head_seq:
         try:
             run = source.run(author, seq, head_seq, CREDIT_MAX)
         except DamagedError:
             run = []
-        found.update((record.entry.seq, record) for record in run)
+        records.update((record.entry.seq, record) for record in run)
         if not run:
-            _read(source, author, seq, found, damaged)
+            _read_record(source, author, seq, records, damaged)
         seq += len(run) or 1
-    points = tuple(_point(found[seq]) for seq in sorted(found))
-    undrawn = [(2, first - 1)] if first > 2 else []  # the genesis is always drawn
+    points = tuple(_drawn_entry(records[seq]) for seq in sorted(records))
+    undrawn = [(2, first_seq - 1)] if first_seq > 2 else []  # the genesis is always drawn
     ranges = [(start, end, GapKind.TRUSTED) for start, end in trusted(author)]
     ranges += [(start, end, GapKind.UNDRAWN) for start, end in undrawn]
     return ChainTrace(
@@ -271,17 +272,17 @@ def _trace(
         head_seq,
         points,
         tuple(_gaps(points, head_seq, damaged, ranges, GapKind.MISSING)),
-        tuple(_strays(source, author, {record.entry.id for record in found.values()})),
-        _name(found.get(1)),
-        words.get(author),
+        tuple(_strays(source, author, {record.entry.id for record in records.values()})),
+        _display_name(records.get(1)),
+        root_status.get(author),
     )
 
 
-def _read(
+def _read_record(
     source: SqliteReader,
     author: bytes,
     seq: int,
-    found: dict[int, Record],
+    records: dict[int, Record],
     damaged: dict[int, GapKind],
 ) -> None:
     try:
@@ -290,7 +291,7 @@ def _read(
         damaged[seq] = GapKind.DAMAGED
         return
     if record is not None:
-        found[seq] = record
+        records[seq] = record
 
 
 def _gaps(
@@ -298,29 +299,33 @@ def _gaps(
     head_seq: int,
     damaged: Mapping[int, GapKind],
     ranges: Sequence[tuple[int, int, GapKind]],
-    otherwise: GapKind,
+    default_kind: GapKind,
 ) -> Iterator[Gap]:
     """Yield the gaps between a chain's drawn entries, split wherever their reason changes."""
     edges = {edge for start, end, _ in ranges for edge in (start, end + 1)}
     edges.update(edge for seq in damaged for edge in (seq, seq + 1))
-    before = 0
+    previous_seq = 0
     for seq in (*(point.seq for point in points), head_seq + 1):
-        cuts = sorted({before + 1, seq, *(edge for edge in edges if before + 1 < edge < seq)})
-        last: Gap | None = None
+        cuts = sorted(
+            {previous_seq + 1, seq, *(edge for edge in edges if previous_seq + 1 < edge < seq)}
+        )
+        pending_gap: Gap | None = None
         for start, end in pairwise(cuts):
             kind = damaged.get(start) or next(
-                (kind for low, high, kind in ranges if low <= start <= high), otherwise
+                (kind for low, high, kind in ranges if low <= start <= high), default_kind
             )
-            if last is not None and last.kind is not kind:
-                yield last
-                last = None
-            last = Gap(last.from_seq if last is not None else start, end - 1, kind)
-        if last is not None:
-            yield last
-        before = max(before, seq)
+            if pending_gap is not None and pending_gap.kind is not kind:
+                yield pending_gap
+                pending_gap = None
+            pending_gap = Gap(
+                pending_gap.from_seq if pending_gap is not None else start, end - 1, kind
+            )
+        if pending_gap is not None:
+            yield pending_gap
+        previous_seq = max(previous_seq, seq)
 
 
-def _strays(source: SqliteReader, author: bytes, held: set[bytes]) -> Iterator[DrawnEntry]:
+def _strays(source: SqliteReader, author: bytes, seen_ids: set[bytes]) -> Iterator[DrawnEntry]:
     try:
         proofs = source.evidence(author)
     except DamagedError:
@@ -328,19 +333,19 @@ def _strays(source: SqliteReader, author: bytes, held: set[bytes]) -> Iterator[D
     for evidence in proofs:
         for element in evidence.elements:
             for entry in element[:1]:
-                if entry.id not in held:
-                    held.add(entry.id)
-                    yield _point(Record(entry))
+                if entry.id not in seen_ids:
+                    seen_ids.add(entry.id)
+                    yield _drawn_entry(Record(entry))
 
 
-def _point(record: Record) -> DrawnEntry:
+def _drawn_entry(record: Record) -> DrawnEntry:
     body = record.entry.body
-    said = said_in(record)
-    name = said.name if said else ""
+    listing = said_in(record)
+    name = listing.name if listing else ""
     return DrawnEntry(body.seq, body.at_ms, body.type, record.entry.id, body.refs, name)
 
 
-def _name(genesis: Record | None) -> str:
+def _display_name(genesis: Record | None) -> str:
     if genesis is None or genesis.payload is None or genesis.entry.body.type != EntryType.GENESIS:
         return ""
     try:

@@ -46,14 +46,14 @@ def plain(report: Report, scope: AuditScope | None = None) -> dict[str, Any]:
         "heals": report.heals,
         "root_words": [
             {
-                "author": word.author.hex(),
-                "sealed_at": word.sealed_at,
-                "healed_at": word.healed_at,
-                "kept": word.kept.hex() if word.kept else None,
-                "above": word.above,
-                "obliged": word.obliged,
+                "author": status.author.hex(),
+                "sealed_at": status.sealed_at,
+                "healed_at": status.healed_at,
+                "kept": status.kept.hex() if status.kept else None,
+                "above": status.above,
+                "obliged": status.obliged,
             }
-            for word in report.root_words
+            for status in report.root_words
         ],
         "findings": [_plain_finding(finding) for finding in report.findings],
         "unlisted": report.unlisted,
@@ -87,30 +87,35 @@ def scope_of(scope: AuditScope | None) -> tuple[str, bytes | None]:
 
 def counted(report: Report) -> list[str]:
     """Return sentences that summarise an audit's counts, leaving out optional ones that are 0."""
-    told = {
+    values = {
         "entries": count(report.verified + report.unverified, "entry", "entries"),
         "chains": count(report.chains, "chain"),
         "trades": count(report.trades, "trade"),
         "signed": count(report.signatures, "signature"),
         "verified": report.verified,
     }
-    lines = [_("{entries} in {chains}, {trades}; {verified:,} verified by {signed}.", **told)]
+    lines = [_("{entries} in {chains}, {trades}; {verified:,} verified by {signed}.", **values)]
     if report.named:
-        named = count(report.named, "entry names", "entries name")
-        lines.append(_("{named} what was asked for.", named=named))
+        reference_count = count(report.named, "entry names", "entries name")
+        lines.append(_("{named} what was asked for.", named=reference_count))
     if report.handovers:
-        held = count(report.handovers, "hand-over")
-        lines.append(_("{held}, {so:,} with the receiver's secret.", held=held, so=report.secrets))
-    if report.checkpoints:
-        held = count(report.checkpoints, "checkpoint")
+        count_text = count(report.handovers, "hand-over")
         lines.append(
-            _("{held}, {so:,} cosigned as the policy asks.", held=held, so=report.cosigned)
+            _("{held}, {so:,} with the receiver's secret.", held=count_text, so=report.secrets)
+        )
+    if report.checkpoints:
+        count_text = count(report.checkpoints, "checkpoint")
+        lines.append(
+            _("{held}, {so:,} cosigned as the policy asks.", held=count_text, so=report.cosigned)
         )
     if report.statements:
-        said, sealed = count(report.statements, "root statement"), count(report.seals, "chain")
-        told = {"said": said, "sealed": sealed, "heals": report.heals}
-        lines.append(_("{said}: {sealed} sealed, {heals:,} healed.", **told))
-    apart = {
+        statement_count, revoked_count = (
+            count(report.statements, "root statement"),
+            count(report.seals, "chain"),
+        )
+        values = {"said": statement_count, "sealed": revoked_count, "heals": report.heals}
+        lines.append(_("{said}: {sealed} sealed, {heals:,} healed.", **values))
+    separate_counts = {
         _("trusted through witnesses"): report.trusted,
         _("resting on their author's word alone"): report.on_word,
         _("erased"): report.erased,
@@ -118,20 +123,26 @@ def counted(report: Report) -> list[str]:
         _("missing"): report.missing,
         _("unverified"): report.unverified,
     }
-    shown = ", ".join(f"{number:,} {what}" for what, number in apart.items() if number)
-    return [*lines, _("Counted apart: {shown}.", shown=shown)] if shown else lines
+    separate_text = ", ".join(
+        f"{number:,} {label}" for label, number in separate_counts.items() if number
+    )
+    return [*lines, _("Counted apart: {shown}.", shown=separate_text)] if separate_text else lines
 
 
 def sealed_and_healed(report: Report) -> list[tuple[bytes, str]]:
     """Return (author, description) for each revocation and fork resolution in the report."""
-    said: list[tuple[bytes, str]] = []
-    for word in report.root_words:
-        if word.sealed_at is not None:
-            text = f"sealed behind entry {word.sealed_at}"
-            if word.above:
-                text += f"; {word.above:,} above it, {word.obliged:,} of them relied on by others"
-            said.append((word.author, text))
-        if word.healed_at is not None:
-            kept = word.kept.hex()[:8] if word.kept else "a branch"
-            said.append((word.author, f"healed at entry {word.healed_at}, where {kept} is kept"))
-    return said
+    descriptions: list[tuple[bytes, str]] = []
+    for status in report.root_words:
+        if status.sealed_at is not None:
+            text = f"sealed behind entry {status.sealed_at}"
+            if status.above:
+                text += (
+                    f"; {status.above:,} above it, {status.obliged:,} of them relied on by others"
+                )
+            descriptions.append((status.author, text))
+        if status.healed_at is not None:
+            kept_branch = status.kept.hex()[:8] if status.kept else "a branch"
+            descriptions.append(
+                (status.author, f"healed at entry {status.healed_at}, where {kept_branch} is kept")
+            )
+    return descriptions

@@ -39,7 +39,7 @@ TICK_LEAST: Final = 4
 """Minimum number of columns between two time labels in the diagram."""
 _DATED_MAX_MS: Final = 253_402_300_799_999
 """The end of the year 9999 in Unix milliseconds, the latest date that Python supports."""
-_GAPS_TOLD: Final = 4
+_GAPS_LISTED_MAX: Final = 4
 
 GLYPHS: Final[dict[int, tuple[str, str, str]]] = {
     EntryType.GENESIS: ("G", "chain", "genesis"),
@@ -58,7 +58,7 @@ GLYPHS: Final[dict[int, tuple[str, str, str]]] = {
     EntryType.STATEMENT: ("S", "chain", "statement"),
 }
 """Maps an entry type to its letter, its CSS class (shape and colour) and its name."""
-_GAPS: Final = {
+_GAP_SYMBOLS: Final = {
     GapKind.MISSING: ("?", "entries that are missing"),
     GapKind.DAMAGED: ("!", "unreadable"),
     GapKind.TRUSTED: ("w", "pruned behind a checkpoint"),
@@ -75,15 +75,15 @@ def page(report: Report, traced: Traced, *, about: str, now_ms: int, bundle: boo
     cannot show later entries.
     """
     picture = lay_out(traced)
-    said: dict[bytes, list[str]] = {}
+    status_notes: dict[bytes, list[str]] = {}
     for author, text in findings_text.sealed_and_healed(report):
-        said.setdefault(author, []).append(text)
-    linked: dict[int, list[str]] = {}
+        status_notes.setdefault(author, []).append(text)
+    link_labels: dict[int, list[str]] = {}
     for link in picture.links:
         target = picture.marks[link.target]
         kind = "" if target.point is None else f" {type_name(target.point.type)}"
         name = f"{called(picture.traces[target.lane])} #{target.from_seq}{kind}"
-        linked.setdefault(link.source, []).append(name)
+        link_labels.setdefault(link.source, []).append(name)
     return template("report_audit.html").render(
         about=about,
         bundle=bundle,
@@ -93,12 +93,14 @@ def page(report: Report, traced: Traced, *, about: str, now_ms: int, bundle: boo
         findings=traced.findings,
         further=len(report.findings) - len(traced.findings) + report.unlisted,
         legend=list(_legend(picture)),
-        linked=linked,
+        linked=link_labels,
         moment=moment,
         names={trace.author: called(trace) for trace in traced.traces},
         now_ms=now_ms,
         picture=picture,
-        remarks=[_remarks(trace, said.get(trace.author, [])) for trace in picture.traces],
+        remarks=[
+            _chain_remarks(trace, status_notes.get(trace.author, [])) for trace in picture.traces
+        ],
         report=report,
         sentences=findings_text.counted(report),
         undrawn=traced.undrawn,
@@ -107,34 +109,36 @@ def page(report: Report, traced: Traced, *, about: str, now_ms: int, bundle: boo
     )
 
 
-def _remarks(trace: ChainTrace, said: list[str]) -> str:
+def _chain_remarks(trace: ChainTrace, status_notes: list[str]) -> str:
     gaps = [
         f"{gap.to_seq - gap.from_seq + 1:,} {gap.kind}, #{gap.from_seq} to #{gap.to_seq}"
         for gap in trace.gaps
     ]
-    if more := len(gaps[_GAPS_TOLD:]):
-        gaps[_GAPS_TOLD:] = [f"{more:,} more gaps"]
+    if extra_count := len(gaps[_GAPS_LISTED_MAX:]):
+        gaps[_GAPS_LISTED_MAX:] = [f"{extra_count:,} more gaps"]
     strays = [f"{len(trace.strays)} shown by a proof beside it"] if trace.strays else []
-    return "; ".join([*said, *gaps, *strays])
+    return "; ".join([*status_notes, *gaps, *strays])
 
 
 def _legend(picture: Picture) -> Iterator[tuple[str, str, str]]:
     """Yield (symbol, CSS class, description) for each kind of mark that the diagram uses."""
     types = {mark.point.type for mark in picture.marks if mark.point is not None}
-    kinds, gaps = ({getattr(mark, of) for mark in picture.marks} for of in ("kind", "gap"))
+    kinds, gaps = (
+        {getattr(mark, attribute) for mark in picture.marks} for attribute in ("kind", "gap")
+    )
     yield from (GLYPHS[kind] for kind in sorted(types & GLYPHS.keys()))
     if types - GLYPHS.keys():
         yield "·", "other", "another type"
     if DrawnMarkKind.RUN in kinds:
         yield "+3", "run", "so many entries in a row"
-    for gap, (sign, said) in _GAPS.items():
+    for gap, (sign, description) in _GAP_SYMBOLS.items():
         if gap in gaps:
-            yield sign if gap is GapKind.DAMAGED else f"{sign} 3", _family(gap), said
+            yield sign if gap is GapKind.DAMAGED else f"{sign} 3", _gap_class(gap), description
     if DrawnMarkKind.STRAY in kinds:
         yield "O", "market stray", "shown by a proof, not in the chain"
 
 
-def _family(gap: GapKind) -> str:
+def _gap_class(gap: GapKind) -> str:
     return f"gap {gap.name.lower()}"
 
 
@@ -161,8 +165,8 @@ def called(trace: ChainTrace) -> str:
 
 def cut(text: str, most: int) -> str:
     """Sanitise `text` for display and truncate it to `most` characters with an ellipsis."""
-    shown = clean(text)
-    return shown if len(shown) <= most else shown[: most - 1] + "…"
+    cleaned = clean(text)
+    return cleaned if len(cleaned) <= most else cleaned[: most - 1] + "…"
 
 
 def compact(number: int) -> str:
@@ -175,16 +179,16 @@ def compact(number: int) -> str:
 
 def words_of(picture: Picture, mark: DrawnMark) -> str:
     """Return a one-line text description of a mark in the diagram."""
-    who = called(picture.traces[mark.lane])
-    places = f"#{mark.from_seq}" if mark.count == 1 else f"#{mark.from_seq} to #{mark.to_seq}"
+    author_label = called(picture.traces[mark.lane])
+    seq_range = f"#{mark.from_seq}" if mark.count == 1 else f"#{mark.from_seq} to #{mark.to_seq}"
     if mark.point is not None:
-        named = f" “{cut(mark.point.name, 60)}”" if mark.point.name else ""
-        what = f"{type_name(mark.point.type)}{named}"
-        aside = ", not of the chain that is held" if mark.kind is DrawnMarkKind.STRAY else ""
-        above = ", above the seal" if mark.above else ""
-        return f"{who} {places}: {what}{aside}{above}, {moment(mark.point.at_ms)}"
+        title = f" “{cut(mark.point.name, 60)}”" if mark.point.name else ""
+        description = f"{type_name(mark.point.type)}{title}"
+        stray_note = ", not of the chain that is held" if mark.kind is DrawnMarkKind.STRAY else ""
+        revoked_note = ", above the seal" if mark.above else ""
+        return f"{author_label} {seq_range}: {description}{stray_note}{revoked_note}, {moment(mark.point.at_ms)}"
     kind = f"{mark.count:,} entries" if mark.gap is None else f"{mark.count:,} {mark.gap}"
-    return f"{who} {places}: {kind}"
+    return f"{author_label} {seq_range}: {kind}"
 
 
 # --- SVG rendering -------------------------------------------------------------------------
@@ -198,76 +202,83 @@ class Drawing:
         self._findings = findings
 
     def strip(self, strip: Strip) -> Markup:
-        tops: dict[int, int] = {}
+        lane_ys: dict[int, int] = {}
         height = TOP_PX
         for lane in strip.lanes:
-            tops[lane] = height + ROW_PX // 2
+            lane_ys[lane] = height + ROW_PX // 2
             height += ROW_PX + (BRANCH_PX if lane in strip.branches else 0)
-        here = {
-            at: mark for at, mark in enumerate(self._picture.marks) if mark.strip == strip.number
+        strip_marks = {
+            index: mark
+            for index, mark in enumerate(self._picture.marks)
+            if mark.strip == strip.number
         }
-        strays = (mark for mark in here.values() if mark.kind is DrawnMarkKind.STRAY)
-        drawn = template("report_strip.html").render(
+        strays = (mark for mark in strip_marks.values() if mark.kind is DrawnMarkKind.STRAY)
+        svg = template("report_strip.html").render(
             first=moment(strip.ticks[0].at_ms),
             height=height + 4,
-            lanes=[self._lane(lane, tops[lane], strip, here) for lane in strip.lanes],
+            lanes=[self._lane(lane, lane_ys[lane], strip, strip_marks) for lane in strip.lanes],
             last=moment(strip.ticks[-1].at_ms),
-            marks=[self._mark(mark, tops) for mark in here.values()],
+            marks=[self._mark(mark, lane_ys) for mark in strip_marks.values()],
             names=", ".join(called(self._picture.traces[lane]) for lane in strip.lanes),
             number=strip.number,
             ticks=list(self._ticks(strip)),
-            ways=[*self._links(tops, here), *(self._branch(one, tops) for one in strays)],
+            ways=[
+                *self._links(lane_ys, strip_marks),
+                *(self._branch(stray, lane_ys) for stray in strays),
+            ],
             width=WIDTH_PX,
         )
-        return Markup(drawn)  # noqa: S704 - the template has escaped all untrusted text
+        return Markup(svg)  # noqa: S704 - the template has escaped all untrusted text
 
     @staticmethod
     def _x(column: int) -> int:
         return LABEL_PX + column * COLUMN_PX + COLUMN_PX // 2
 
-    def _place(self, mark: DrawnMark, tops: dict[int, int]) -> tuple[int, int]:
-        below = BRANCH_PX if mark.kind is DrawnMarkKind.STRAY else 0
-        return self._x(mark.column), tops[mark.lane] + below
+    def _position(self, mark: DrawnMark, lane_ys: dict[int, int]) -> tuple[int, int]:
+        y_offset = BRANCH_PX if mark.kind is DrawnMarkKind.STRAY else 0
+        return self._x(mark.column), lane_ys[mark.lane] + y_offset
 
     def _ticks(self, strip: Strip) -> Iterator[tuple[int, str, str]]:
         """Yield (x, time, date) for each time label. The date is "" if it has not changed."""
-        shown, day, before = -TICK_LEAST, "", ""
+        last_column, last_date, last_time = -TICK_LEAST, "", ""
         for tick in strip.ticks:
             date, _, time = moment(tick.at_ms).partition(" ")
-            if tick.column - shown < TICK_LEAST or (date, time) == (day, before):
+            if tick.column - last_column < TICK_LEAST or (date, time) == (last_date, last_time):
                 continue
-            yield self._x(tick.column), time, "" if date == day else date
-            shown, day, before = tick.column, date, time
+            yield self._x(tick.column), time, "" if date == last_date else date
+            last_column, last_date, last_time = tick.column, date, time
 
-    def _lane(self, lane: int, y: int, strip: Strip, here: dict[int, DrawnMark]) -> dict[str, Any]:
+    def _lane(
+        self, lane: int, y: int, strip: Strip, strip_marks: dict[int, DrawnMark]
+    ) -> dict[str, Any]:
         trace = self._picture.traces[lane]
         marks = [
             mark
-            for mark in here.values()
+            for mark in strip_marks.values()
             if mark.lane == lane and mark.kind is not DrawnMarkKind.STRAY
         ]
-        ends = [
+        points = [
             (self._x(mark.column), "" if mark.gap is None else mark.gap.name.lower())
             for mark in marks
         ]
-        others = {mark.strip for mark in self._picture.marks if mark.lane == lane}
-        if ends and min(others) < strip.number:
-            ends.insert(0, (LABEL_PX, ends[0][1]))
-        if ends and max(others) > strip.number:
-            ends.append((WIDTH_PX - 4, ends[-1][1]))
-        under = [trace.author.hex()[:8]] if trace.name else []
-        under.append(f"#{trace.head_seq}" if trace.head_seq else "nothing held")
+        lane_strips = {mark.strip for mark in self._picture.marks if mark.lane == lane}
+        if points and min(lane_strips) < strip.number:
+            points.insert(0, (LABEL_PX, points[0][1]))
+        if points and max(lane_strips) > strip.number:
+            points.append((WIDTH_PX - 4, points[-1][1]))
+        subtitle = [trace.author.hex()[:8]] if trace.name else []
+        subtitle.append(f"#{trace.head_seq}" if trace.head_seq else "nothing held")
         if trace.word is not None:
-            under += ["sealed"] * (trace.word.sealed_at is not None)
-            under += ["healed"] * (trace.word.healed_at is not None)
+            subtitle += ["sealed"] * (trace.word.sealed_at is not None)
+            subtitle += ["healed"] * (trace.word.healed_at is not None)
         return {
             "y": y,
             "title": called(trace),
             "name": cut(trace.name, NAME_MAX) if trace.name else trace.author.hex()[:8],
-            "under": " · ".join(under),
+            "under": " · ".join(subtitle),
             "lines": [
                 (from_x, to_x, kind or next_kind or "held")
-                for (from_x, kind), (to_x, next_kind) in pairwise(ends)
+                for (from_x, kind), (to_x, next_kind) in pairwise(points)
             ],
         }
 
@@ -275,20 +286,20 @@ class Drawing:
         for link in self._picture.links:
             if link.source not in here:
                 continue
-            x, y = self._place(here[link.source], tops)
+            x, y = self._position(here[link.source], tops)
             kind = "link grave" if link.grave else "link"
             if link.target not in here:
                 # The target is in another strip, so draw only a stub.
                 yield f"M {x - 10} {y - 7} q -9 -4 -13 -13", f"{kind} stub"
                 continue
-            from_x, from_y = self._place(here[link.target], tops)
+            from_x, from_y = self._position(here[link.target], tops)
             bend = max(14, abs(x - from_x) // 2)
             yield f"M {from_x} {from_y} C {from_x + bend} {from_y} {x - bend} {y} {x} {y}", kind
 
-    def _branch(self, mark: DrawnMark, tops: dict[int, int]) -> tuple[str, str]:
+    def _branch(self, mark: DrawnMark, lane_ys: dict[int, int]) -> tuple[str, str]:
         """Return the SVG path and CSS class of the line from a chain to one of its stray entries."""
-        (x, y), main = self._place(mark, tops), tops[mark.lane]
-        before = (
+        (x, y), lane_y = self._position(mark, lane_ys), lane_ys[mark.lane]
+        parent_xs = (
             self._x(other.column)
             for other in self._picture.marks
             if other.lane == mark.lane
@@ -296,33 +307,37 @@ class Drawing:
             and other.kind is not DrawnMarkKind.STRAY
             and other.from_seq < mark.from_seq <= other.to_seq + 1
         )
-        from_x = next(before, LABEL_PX)
+        from_x = next(parent_xs, LABEL_PX)
         to_x = min(x, from_x + 30)
-        way = f"M {from_x} {main} C {from_x + 18} {main} {from_x + 8} {y} {to_x} {y} L {x} {y}"
-        return way, f"branch {self._gravest(mark) or 'proven'}"
+        path = f"M {from_x} {lane_y} C {from_x + 18} {lane_y} {from_x + 8} {y} {to_x} {y} L {x} {y}"
+        return path, f"branch {self._severity_class(mark) or 'proven'}"
 
-    def _gravest(self, mark: DrawnMark) -> str:
-        found = mark.findings
-        return self._findings[min(found) - 1].severity.name.lower() if found else ""
+    def _severity_class(self, mark: DrawnMark) -> str:
+        finding_numbers = mark.findings
+        return (
+            self._findings[min(finding_numbers) - 1].severity.name.lower()
+            if finding_numbers
+            else ""
+        )
 
-    def _mark(self, mark: DrawnMark, tops: dict[int, int]) -> dict[str, Any]:
+    def _mark(self, mark: DrawnMark, lane_ys: dict[int, int]) -> dict[str, Any]:
         letter, family = "·", "other"
         if mark.point is not None and mark.point.type in GLYPHS:
             letter, family, _ = GLYPHS[mark.point.type]
         elif mark.kind is DrawnMarkKind.RUN:
             letter, family = f"+{compact(mark.count)}", "run"
         elif mark.gap is not None:
-            sign, family = _GAPS[mark.gap][0], _family(mark.gap)
+            sign, family = _GAP_SYMBOLS[mark.gap][0], _gap_class(mark.gap)
             letter = f"{sign} {compact(mark.count)}" if mark.count > 1 else sign
         is_stray = mark.kind is DrawnMarkKind.STRAY
-        classes = (family, "stray" * is_stray, "above" * mark.above, self._gravest(mark))
-        word, root = self._picture.traces[mark.lane].word, ""
-        if word is not None and not is_stray:
-            if word.sealed_at is not None and mark.from_seq <= word.sealed_at <= mark.to_seq:
-                root = "sealed"
-            elif word.healed_at is not None and mark.from_seq <= word.healed_at <= mark.to_seq:
-                root = "kept"
-        x, y = self._place(mark, tops)
+        classes = (family, "stray" * is_stray, "above" * mark.above, self._severity_class(mark))
+        status, status_label = self._picture.traces[mark.lane].word, ""
+        if status is not None and not is_stray:
+            if status.sealed_at is not None and mark.from_seq <= status.sealed_at <= mark.to_seq:
+                status_label = "sealed"
+            elif status.healed_at is not None and mark.from_seq <= status.healed_at <= mark.to_seq:
+                status_label = "kept"
+        x, y = self._position(mark, lane_ys)
         return {
             "x": x,
             "y": y,
@@ -330,5 +345,5 @@ class Drawing:
             "family": " ".join(filter(None, classes)),
             "words": words_of(self._picture, mark),
             "findings": mark.findings,
-            "root": root,
+            "root": status_label,
         }
