@@ -1,4 +1,8 @@
-"""What is noted of the rows of files, while some of them are looked at."""
+"""Tracking of which listing each imported row became, for use by `StockFiles`.
+
+`RowBook` is the in-memory copy of the tracking records during an import. `RowPlan` describes the
+changes for one row. `SameLots` finds existing listings for rows that have no record.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,10 @@ ListedRows = dict[RowKey, ListedRow]
 
 
 class RowBook:
-    """What is noted of rows, while some of them are looked at."""
+    """An in-memory working copy of the records that link imported rows to their listings.
+
+    Records are keyed by `(source file, row key)`.
+    """
 
     def __init__(self, rows: Mapping[RowKey, ListedRow]) -> None:
         self.rows = dict(rows)
@@ -40,7 +47,7 @@ class RowBook:
         self._sources = {source for source, _ in rows}
 
     def put(self, place: RowKey, row: ListedRow | None) -> None:
-        """Note something else of a row; None releases it."""
+        """Set the tracking record of the row `place`, or remove it if `row` is None."""
         if (old := self.rows.pop(place, None)) is not None:
             self._uses[old.lot] -= 1
         if row is not None:
@@ -55,12 +62,15 @@ class RowBook:
         return {key for name, key in self.rows if name == source}
 
     def followed(self, source: str, keys: Collection[str], watched: Collection[str]) -> list[str]:
-        """Return the files that a file takes the place of, the newest first.
+        """Return the earlier files that `source` replaces, newest first.
+
+        A file is replaced if the two files share more than half the row keys of the smaller one. At
+        most `FILES_FOLLOWED_MAX` files are returned.
 
         Args:
-            source: the file.
-            keys: of all its rows.
-            watched: files that no other follows.
+            source: the name of the file being imported.
+            keys: the keys of all its rows.
+            watched: the files in the watched folder, which are never replaced.
         """
         found: list[str] = []
         for former in reversed(dict.fromkeys(name for name, _ in self.rows)):
@@ -72,9 +82,10 @@ class RowBook:
         return found[:FILES_FOLLOWED_MAX]
 
     def move(self, formers: Iterable[str], source: str) -> ListedRows:
-        """Have a file take over the rows of others; return them as they were.
+        """Transfer the rows of the files `formers` to `source`, and return their old records.
 
-        A row that the file has itself stays, and the other's is left where it has another lot.
+        If `source` already tracks a key, its own record is kept. The earlier file then also keeps
+        its record if that points to a different listing.
         """
         moved: ListedRows = {}
         for former in formers:
@@ -87,26 +98,26 @@ class RowBook:
         return moved
 
     def beside(self, place: RowKey) -> Iterator[ListedRow]:
-        """Yield what the same row in other files became."""
+        """Yield the records of rows that have the same key as `place` in other files."""
         for source in sorted(self._sources - {place[0]}):
             if (row := self.rows.get((source, place[1]))) is not None:
                 yield row
 
 
-# What is done about a row of a file, and what is noted of that.
+# Planned changes for rows, and their conversion to database updates.
 
 
 class RowPlan(NamedTuple):
-    """What is done about one row.
+    """The planned changes for one imported row.
 
     Args:
-        done: in a word, for whoever asked.
-        row: what is noted of the row from now on; None releases it. If it names no lot, that is the
-            one that `drafts` open.
-        drafts: the entries to write.
-        before: what was noted of it, if the import changes that lot.
-        left: how much of the lot in `before` is free.
-        after: how much of it is left free; None: the lot ends.
+        done: the action to report to the API client, such as "listed" or "same".
+        row: the row's new tracking record, or None to stop tracking it. If its `lot` is empty, it
+            gets the ID of the listing that `drafts` publish.
+        drafts: the entries to append.
+        before: the row's previous tracking record, if any, for undoing the import.
+        left: the available quantity of the listing in `before`, before the import.
+        after: its available quantity after the import, or None if the import closes it.
     """
 
     done: str
@@ -123,7 +134,11 @@ def noted(
     run: str,
     now_ms: int,
 ) -> NoteChanges:
-    """Return what is noted with the records that were made of the drafts of `plans`."""
+    """Return the tracking records and undo steps to store with the entries for `plans`.
+
+    `records` are the signed entries that were made from the plans' drafts, in order. Undo steps are
+    recorded only if `run` is set.
+    """
     lots = (record for record in records if record.entry.body.type in PLACED_TYPES)
     rows: dict[RowKey, ListedRow | None] = {}
     steps: list[ImportStep] = []
@@ -141,7 +156,7 @@ def noted(
 
 
 def taken_over(moved: ListedRows, source: str, book: RowBook, run: str, now_ms: int) -> NoteChanges:
-    """Return what is noted where a file takes over the rows of others."""
+    """Return the database changes that transfer the `moved` rows of earlier files to `source`."""
     rows: dict[RowKey, ListedRow | None] = dict.fromkeys(moved)
     steps: list[ImportStep] = []
     for (former, key), row in moved.items():
@@ -153,44 +168,49 @@ def taken_over(moved: ListedRows, source: str, book: RowBook, run: str, now_ms: 
 
 
 def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
-    """Return the key under which a row is noted of which nothing is left; None if it is not.
+    """Return the key in `held` under which a sold-out row is tracked, or None if there is none.
 
-    "0" has no unit, though there were 20 kg. Several rows of one name are told apart as before.
+    Row keys include the unit, but an amount that went from "20 kg" to "0" has lost it. So the key
+    is also tried with every unit, keeping any "#2" suffix of a repeated name.
     """
     number = key.removeprefix(keys_of([row])[0])
     units = (keys_of([{**row, "unit": unit.value}])[0] + number for unit in Unit)
     return next((one for one in (key, *units) if one in held), None)
 
 
-# Own lots found by what they say: for rows of files of which nothing is noted.
+# Lookup of the user's own listings by content, for rows that have no tracking record.
 #
-# That is so after a restore by the 24 words alone, and for a file that `passby export` has written.
+# Records are missing after a restore from the recovery phrase alone, and for a file written by
+# `passby export`.
 
 _APART: Final = ("category", "cell", "pictures", "replaces", "first")
-"""A row may leave the first two out: what is said then depends on the day. Few name photos."""
+"""Payload fields that are excluded from the digest of a listing's content.
+
+A row may omit the category and the cell, whose defaults can change over time. Few rows name photos.
+"""
 _PLACES: Final = frozenset({"cell", "lat", "lon"})
 
 
 class SameLots:
-    """Finds own open lots that say what a row says.
+    """An index that finds the user's open listings that have the same content as a row.
 
     Args:
-        chains: holds the chains, of which each entry is read once.
+        chains: the chain store. Each entry is read from it only once, by `read_on`.
     """
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
         self._lots: dict[bytes, list[bytes]] = {}
-        """A digest of what lots say -> the lots that say it."""
+        """Maps a content digest to the IDs of the listings that have that content."""
         self._read_to: dict[bytes, int] = {}
 
     def find(self, row: Json, draft: Draft, now_ms: int) -> Iterator[Record]:
-        """Yield open lots that say the same as a row; how much is left may differ.
+        """Yield the user's open listings that match a row, whatever their remaining quantity.
 
         Args:
-            row: as the local API takes it.
-            draft: the entry that would list it.
-            now_ms: the time.
+            row: the listing in the JSON format of the local API.
+            draft: the entry that would publish the row.
+            now_ms: the current time, in Unix milliseconds.
         """
         wanted = _offered(draft)
         for lot in self._lots.get(_digest(wanted), ()):
@@ -206,9 +226,9 @@ class SameLots:
                 yield record
 
     async def read_on(self, listers: Collection[bytes], now_ms: int) -> None:
-        """Read what the devices of this person have listed since the last time.
+        """Index the listings that the devices `listers` have published since the last call.
 
-        What has ended is left out: a shop lists everything anew each month.
+        Expired listings are skipped, because a shop republishes its whole stock every month.
         """
         for lister in listers:
             head, read_to = self._chains.head_seq(lister), self._read_to.get(lister, 0)
@@ -228,7 +248,10 @@ class SameLots:
 
 
 def is_open(chains: Chains, record: Record, now_ms: int) -> bool:
-    """Tell whether a lot goes on: it has not ended, and not all of it is gone."""
+    """Return whether a listing is still active: not expired, closed, withdrawn or sold out.
+
+    An offer whose stock is all reserved or paused still counts as active.
+    """
     entry = record.entry
     if cell_until(record)[1] < now_ms:
         return False
@@ -241,7 +264,10 @@ def is_open(chains: Chains, record: Record, now_ms: int) -> bool:
 
 
 def says_same(record: Record, draft: Draft, row: Json | None = None) -> bool:
-    """Tell whether a lot says what a draft would; of its place only if the `row` names one."""
+    """Return whether a published listing has the same content as an entry draft.
+
+    Locations are compared only if `row` specifies one, and photos only if the draft has any.
+    """
     said, wanted = said_in(record), _offered(draft)
     if said is None or said.category != wanted.category or _digest(said) != _digest(wanted):
         return False
@@ -266,7 +292,7 @@ def _offered(draft: Draft) -> Offer | Request:
 
 
 def _digest(said: Offer | Request) -> bytes:
-    """Return a digest of what a lot says, in the precision of an exported table."""
+    """Return a digest of a listing's content, at the precision that an exported table has."""
     plain: dict[str, Any] = msgspec.to_builtins(said, builtin_types=(bytes,))
     for name in _APART:
         plain.pop(name, None)
@@ -281,7 +307,7 @@ def _digest(said: Offer | Request) -> bytes:
 
 
 def _reduced(price: Price) -> tuple[Any, ...]:
-    """Return a price so that 60 cents for 2 are 30 for one."""
+    """Return a price in lowest terms, so that 60 cents for two equals 30 cents for one."""
     if price.knots:
         return price.per_amount, price.currency, *price.knots
     shared = gcd(price.minor, price.per_amount)
@@ -289,6 +315,9 @@ def _reduced(price: Price) -> tuple[Any, ...]:
 
 
 def _meet(one: int, other: int) -> bool:
-    """Tell whether one of two cells lies in the other: how exactly a place is told may change."""
+    """Return whether one H3 cell contains the other, since a location's precision may change.
+
+    ~37
+    """
     wider = min(resolution_of(one), resolution_of(other))
     return parent_at(one, wider) == parent_at(other, wider)

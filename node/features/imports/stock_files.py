@@ -1,27 +1,30 @@
-"""Lots that follow a file: each row is listed once, and its lot is kept in step with it.
+"""Synchronisation of listings with files: each row is published once and then kept up to date.
 
-A row has a key: its GTIN, or its name with brand and unit. For each key the ledger's database
-notes, source by source, which lot it became, a digest of what the row said, and the amount it gave.
-At the next reading a row is compared with that:
+Each row has a key: its GTIN, or else its name, brand and unit. For each source file and key, the
+ledger's database stores a tracking record with the listing's ID, a digest of the row's content and
+the row's amount. The next import compares each row with its record:
 
-    says the same                  nothing, whatever was sold of it since
-    gives another amount           the lot's remaining amount is set
-    says something else            the old lot is closed, and a new one is listed in its place
-    gives the amount 0             the lot is closed
-    is not in the file any more    the lot is closed
+    unchanged              nothing happens, even if some stock has been sold since
+    different amount       the listing's remaining amount is updated
+    other changes          the old listing is closed and replaced by a new one
+    amount 0               the listing is closed
+    removed from the file  the listing is closed, if the whole file is being synchronised
 
-A lot that the person has withdrawn by hand stays withdrawn until its row changes.
+A listing that the user has closed manually stays closed until its row changes.
 
-A new file is mostly the next of an old one, under the name of another day. So it follows another
-file if it shares more than half of the rows of the smaller of the two, by their keys: it takes over
-what is noted of that file, and from then on each row is compared as above. Only files of the
-watched folder are kept side by side, as long as they are there. What two of them have alike,
-amounts aside, is one lot: the row that changed last says how much there is, and the lot is closed
-once neither has it. A row of which nothing is noted goes on with an own lot that says the same, or
-that it was exported from.
+A new file is often the next version of an earlier one, saved under a different date. A file
+therefore replaces ("follows") an earlier file if they share more than half the row keys of the
+smaller one. It takes over the earlier file's records, and its rows are then compared as above.
 
-What is noted is written in the transaction of the entries that it is about, and only there: a crash
-at any point leaves both or neither, and the same file again lists the rest.
+Only files in the watched folder are tracked side by side, for as long as they exist. Rows in two
+such files that differ at most in their amount share one listing. The row that changed last
+determines the amount, and the listing is closed once neither file has the row.
+
+A row without a tracking record is linked to an existing listing of the user's if that has the same
+content, or if the row was exported from it.
+
+Tracking records are written in the same transaction as the entries that they describe. A crash at
+any point leaves both or neither, and importing the file again publishes the remaining rows.
 """
 
 from __future__ import annotations
@@ -67,21 +70,28 @@ from passby.protocol.limits import PAYLOAD_MAX
 from passby.protocol.payloads import Offer, decode_payload, encode_payload
 
 _NOT_COMPARED: Final = frozenset({"until_ms", "amount", "exported"})
-"""Fields that may differ though the row says the same: "in 5 weeks" counts from the reading."""
+"""Fields that are excluded from a row's content digest.
+
+They can differ although the row still describes the same listing. For example, an expiry of "in 5
+weeks" depends on the time of the import.
+"""
 
 REPLACED_LOOKED_MAX: Final = 8
-"""Offers that were replaced one after the other and of which something may still be promised: a
-price that changes each day, and a buyer who comes within the week."""
+"""Maximum number of successive versions of an offer that are checked for reserved stock.
+
+Enough for a price that changes daily and a buyer who collects within a week.
+"""
 _NOTHING: Final[Json] = {"amount": 0}
 _NO_ROW: Final = ListedRow(b"", "", 0, 0)
 
 
 class Beginning(NamedTuple):
-    """What a file goes on with.
+    """How a file relates to earlier imports, determined before any of its rows is published.
 
     Args:
-        follows: other files whose rows it takes over.
-        missing: names of what is on offer, was in the file the last time, and is not any more.
+        follows: the earlier files that this file replaces, and whose rows it takes over.
+        missing: the names of open listings whose rows were in the previous version of the file but
+            have been removed.
     """
 
     follows: list[str]
@@ -89,11 +99,12 @@ class Beginning(NamedTuple):
 
 
 class StockFiles:
-    """The rows of files, and the lots that they became.
+    """Keeps the user's listings in sync with the rows of imported files.
 
     Args:
-        path: where an older passby has remembered them: that is taken over, and the file removed.
-        participant: who lists the rows.
+        path: the file in which older versions of passby stored the tracking records. Its records
+            are migrated to the database, and the file is then deleted.
+        participant: the local participant, which publishes the listings.
     """
 
     def __init__(self, path: Path | None, participant: Lister) -> None:
@@ -102,7 +113,7 @@ class StockFiles:
         self._successors = Successors(participant.chains)
         self._same = SameLots(participant.chains)
         self.watched: frozenset[str] = frozenset()
-        """The files of the watched folder, which no other file follows."""
+        """Paths of the files in the watched folder. No other file can take over their rows."""
 
     async def take(
         self,
@@ -115,22 +126,28 @@ class StockFiles:
         run: str = "",
         is_dry: bool = False,
     ) -> list[Json]:
-        """Bring the lots of `source` in step with its rows; return what became of each row.
+        """Create, update or close listings to match rows of a file, and return a result per row.
 
-        A result holds the lot's `id` and what was `done`: "listed", "same", "amount", "replaced",
-        "gone", or "kept" where another watched file still has what is gone; or an `error`. `ended`
-        is there if that took a lot off the market, and `off` if the lot of a row that says the same
-        is not there: it was closed by hand, or all of it is sold. Then come those of rows that are
-        missing.
+        A result has either an `error`, or the listing's `id` and the action that was `done`:
+        "listed", "same", "amount", "replaced", "gone" or "kept". "kept" means that the row is gone
+        but another watched file still has it. `ended` is set if a listing was closed. `off` is set
+        if an unchanged row's listing was closed manually or is sold out. With `whole`, the results
+        for removed rows follow those for `rows`.
 
         Args:
-            source: names the file.
-            rows: a key and a lot as the local API takes it; one of amount 0 needs nothing else.
-            whole: these are all rows of the file: lots of missing rows are closed.
-            still: keys that are not missing although they are not in `rows`.
-            follows: the files whose rows this one takes over, as `begin` has told.
-            run: names the import, so that it can be taken back.
-            is_dry: only tell what would be done.
+            source: the name of the file.
+            rows: pairs of a row key and a listing in the JSON format of the local API. A listing
+                with the amount 0 needs no other fields.
+            whole: whether `rows` is the complete file. If so, the listings of other tracked rows
+                are closed.
+            still: the keys of rows whose listings stay open even though they are not in `rows`.
+            follows: the earlier files whose rows this file takes over, as returned by `begin`.
+            run: the ID of the import, for undoing it. With "", no undo steps are recorded.
+            is_dry: report the results without changing anything.
+
+        Raises:
+            RefusedError: too many rows would be tracked, or another of the user's devices already
+                offers one of the rows.
         """
         async with self._node.chains.moving_stock:
             book = RowBook(await self.rows())
@@ -159,10 +176,10 @@ class StockFiles:
             return results
 
     async def follow(self, listed: Mapping[bytes, bytes]) -> None:
-        """Have rows go on with the lots that this device has listed in the place of others.
+        """Point tracked rows at the listings that this device has published to replace theirs.
 
         Args:
-            listed: old id -> new id.
+            listed: maps the ID of each old listing to the ID of its replacement.
         """
         async with self._node.chains.moving_stock:
             rows = {
@@ -174,11 +191,14 @@ class StockFiles:
                 await self._node.chains.call(lambda store: store.note(NoteChanges(rows=rows)))
 
     async def begin(self, source: str, keys: Sequence[str]) -> Beginning:
-        """Look what a file goes on with, before any of its rows is listed.
+        """Find the earlier files that a file replaces and its removed rows, without changing them.
 
         Args:
-            source: names the file.
-            keys: of all its rows.
+            source: the name of the file.
+            keys: the keys of all its rows.
+
+        Raises:
+            RefusedError: the file would take the number of tracked rows above `STOCK_ROWS_MAX`.
         """
         async with self._node.chains.moving_stock:
             book = RowBook(await self.rows())
@@ -191,7 +211,7 @@ class StockFiles:
             return Beginning(follows, sorted(one.name for one in said if one is not None))
 
     async def known(self, keys: Collection[str]) -> tuple[bool, int]:
-        """Return whether most of these rows were listed before, and for how many there is room."""
+        """Return whether most of these row keys are already tracked, and the free row capacity."""
         async with self._node.chains.moving_stock:
             rows = await self.rows()
         same = {key for _, key in rows}.intersection(keys)
@@ -211,33 +231,37 @@ class StockFiles:
             )
 
     async def rows(self) -> ListedRows:
-        """Return what is noted of all rows whose lots have not ended, each with its newest lot.
+        """Return the tracking records of all rows whose listings have not expired.
 
-        The caller holds `Chains.moving_stock`.
+        Each record refers to the latest version of its listing. The caller must hold the lock
+        `Chains.moving_stock`.
         """
         chains = self._node.chains
         if former := self._file.read():
             taken = {place: self._moved(row, row.lot) for place, row in former.items()}
-            # A crash before the file is removed is safe: no row is listed before that.
+            # A crash before the file is removed is safe, because no row is published until then.
             await chains.call(lambda store: store.note(NoteChanges(rows=taken)))
         self._file.remove()
         found = await chains.read(lambda reader: reader.listed_rows())
         replaced = self._successors.replaced()
         for place, row in found.items():
-            # Its person may have changed the lot since, or it came again.
+            # The user may have edited the listing since, or it may have been published again.
             if row.lot in replaced and (after := self._successors.of(row.lot)) is not None:
                 found[place] = self._moved(row, after)
         now_ms = self._node.clock()
         return {place: row for place, row in found.items() if row.until_ms >= now_ms}
 
     def _moved(self, row: ListedRow, lot: bytes) -> ListedRow:
-        """Return a row that goes on with `lot`."""
+        """Return a copy of a tracking record with the ID and expiry time of the listing `lot`."""
         record = self._node.chains.reader.record(lot)
         until_ms = row.until_ms if record is None else min(cell_until(record)[1], UNTIL_MAX)
         return msgspec.structs.replace(row, lot=lot, until_ms=until_ms)
 
     def _check_device(self, record: Record | None) -> None:
-        """Refuse a row that stands on offer by another device of this person: it would double."""
+        """Raise `RefusedError` if another of the user's devices still offers this listing.
+
+        Importing the row on this device too would duplicate the offer.
+        """
         chains = self._node.chains
         if record is None or record.entry.author == chains.author:
             return
@@ -253,7 +277,7 @@ class StockFiles:
                 ),
             )
 
-    # --- some rows, in one transaction -------------------------------------------------------
+    # --- One batch of rows, in one transaction ---
 
     async def _take(
         self,
@@ -300,7 +324,7 @@ class StockFiles:
     async def _write(
         self, plans: Sequence[tuple[RowKey, RowPlan, Json]], book: RowBook, run: str
     ) -> None:
-        """Write what is planned, and say in the results which lots were opened."""
+        """Write the planned entries and records, and add the IDs of new listings to the results."""
         now_ms = self._node.clock()
 
         def note(records: Sequence[Record]) -> NoteChanges:
@@ -320,7 +344,7 @@ class StockFiles:
                 result |= {"id": row.lot.hex(), "seq": seqs[row.lot]}
 
     def _ended(self, place: RowKey, row: Json, book: RowBook) -> RowPlan:
-        """Return what ends the lot of a row, unless another file has it."""
+        """Plan to close the listing of a sold-out or removed row, unless another file shares it."""
         old = book.rows.get(place)
         if old is None and (record := self._exported(row)) is not None:
             old = ListedRow(record.entry.id, "", 0, 0)
@@ -333,12 +357,12 @@ class StockFiles:
         return RowPlan("gone", None, drafts, old, left, None if drafts else left)
 
     def _planned(self, place: RowKey, row: Json, book: RowBook) -> RowPlan:
-        """Return what brings the market in step with a row."""
+        """Plan the changes that make the published listing match a row."""
         draft, new = self._draft(row)
         held = book.rows.get(place)
         old = held if held and self._is_on(held.lot) else None
         if old is None:
-            # What was closed by hand may be offered again by hand, as a lot of its own.
+            # The user may have closed the listing manually and then published it again.
             known = self._known if held is None else self._alike
             old = known(place, row, draft, new, book) or held
         closing: list[Draft] = []
@@ -372,10 +396,10 @@ class StockFiles:
         return RowPlan("same", now, (), held, left, left)
 
     def _replaced(self, old: ListedRow, row: Json, draft: Draft, new: ListedRow) -> RowPlan:
-        """Return what lists a row anew that says something else, but for what is promised of it."""
+        """Plan to replace the listing of a changed row, deducting any stock that is reserved."""
         left, promised = self.left(old.lot), self._promised(old.lot)
         if promised and promised >= new.amount:
-            # The row is compared with the old terms again once some of it is free.
+            # Keep the old digest, so that the listing is replaced once some stock is free.
             drafts = self._emptied(old.lot)
             kept = msgspec.structs.replace(old, amount=new.amount)
             return RowPlan("amount" if drafts else "same", kept, drafts, old, left, 0)
@@ -385,13 +409,13 @@ class StockFiles:
         return RowPlan("replaced", new, drafts, old, left)
 
     def _draft(self, row: Json) -> tuple[Draft, ListedRow]:
-        """Return the entry that would list a row, and what is noted of the row."""
+        """Return the entry draft that would publish a row, and the row's new tracking record."""
         listed = read_listed(row, self._node.market.meanings.category)
         draft = draft_of(
             listed, self._node.market.home, self._node.clock(), self._node.location_privacy.cell
         )
         said = {name: row[name] for name in sorted(row.keys() - _NOT_COMPARED)}
-        # What names none was once put in this category, and is still the same row.
+        # Stored digests use this category for rows without one, so they must still match.
         said.setdefault("category", UNSAID_CATEGORY)
         if listed.side == "request":
             said["amount"] = listed.amount
@@ -402,7 +426,10 @@ class StockFiles:
     def _known(
         self, place: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
     ) -> ListedRow | None:
-        """Return the own lot with which a row goes on of which nothing is noted, if any."""
+        """Return a record that links an untracked row to an existing listing, or None.
+
+        The listing is the one that the row was exported from, or else one with the same content.
+        """
         if (record := self._exported(row)) is not None:
             self._check_device(record)
             stock = self._node.chains.reader.lot(record.entry.id)
@@ -415,27 +442,30 @@ class StockFiles:
     def _alike(
         self, place: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
     ) -> ListedRow | None:
-        """Return an own open lot that says the same as a row, and is no other row's, if any."""
+        """Return a record for an unclaimed open listing with the same content as a row, or None."""
         node, now_ms = self._node, self._node.clock()
         for record in self._same.find(row, draft, now_ms):
             others = [one.amount for one in book.beside(place) if one.lot == record.entry.id]
-            # One that other rows have is theirs, unless this is the same row in another file.
+            # Skip a listing that other rows use, unless they are the same row in other files.
             if book.uses(record.entry.id) == len(others):
                 self._check_device(record)
                 if record.entry.author == node.chains.author:
                     until_ms = cell_until(record)[1]
-                    # A file of this week may say another amount than that of last week.
+                    # Keep the other file's amount, so that a new amount is seen as a change.
                     amount = new.amount if new.amount in others or not others else others[0]
                     return ListedRow(record.entry.id, new.digest, amount, until_ms)
         return None
 
     def _is_export(self, row: Json, draft: Draft, lot: bytes) -> bool:
-        """Tell whether a row says in the words of an export what another file has said of a lot."""
+        """Return whether a row is an unmodified export of the listing `lot`.
+
+        Such a row can have a different digest from the row that originally published the listing.
+        """
         record = self._exported(row)
         return record is not None and record.entry.id == lot and says_same(record, draft, row)
 
     def _exported(self, row: Json) -> Record | None:
-        """Return the own lot from which `passby export` made a row, as it stands now."""
+        """Return the latest version of the user's listing that a row was exported from, or None."""
         try:
             first = bytes.fromhex(row.get("exported") or "")
         except (TypeError, ValueError):
@@ -446,15 +476,15 @@ class StockFiles:
         is_own = record is not None and record.entry.author in self._node.market.own_devices()
         return record if is_own and said_in(record) is not None else None
 
-    # --- lots ----------------------------------------------------------------------------------
+    # --- Listings ---
 
     def left(self, lot: bytes) -> int:
-        """Return how much of a lot is free; 0 of a request."""
+        """Return the available (unreserved) quantity of an offer, or 0 for a request."""
         stock = self._node.chains.reader.lot(lot)
         return 0 if stock is None else stock.remaining
 
     def _promised(self, lot: bytes) -> int:
-        """Return how much is set aside of an offer, and of those that it has replaced."""
+        """Return the total reserved quantity of an offer and the earlier versions that it replaced."""
         reader, promised, unit = self._node.chains.reader, 0, None
         for __ in range(REPLACED_LOOKED_MAX):
             stock, said = reader.lot(lot), said_in(reader.record(lot))
@@ -467,14 +497,17 @@ class StockFiles:
         return promised
 
     def _emptied(self, lot: bytes) -> list[Draft]:
-        """Return what leaves nothing free of an offer of which the rest is promised."""
+        """Return the entry drafts that set an offer's available quantity to 0 without closing it."""
         stock = self._node.chains.reader.lot(lot)
         if stock is None or stock.closed or not stock.remaining:
             return []
         return [Draft(EntryType.ADJUST, (lot,), move=Change(stock.lot_seq, 0))]
 
     def closing(self, lot: bytes) -> list[Draft]:
-        """Return the entries that take a lot off the market; what is set aside of it stays so."""
+        """Return the entry drafts that close a listing. Existing reservations remain valid.
+
+        Returns an empty list if the listing has nothing left to close or belongs to another device.
+        """
         chains = self._node.chains
         record, stock = chains.reader.record(lot), chains.reader.lot(lot)
         if record is None or record.entry.author != chains.author:
@@ -486,13 +519,13 @@ class StockFiles:
         return [] if is_over else taken_off(record.entry, stock, is_asked=False)
 
     def _replacing(self, draft: Draft, lot: bytes) -> Draft:
-        """Return a draft as one that people see go on in the place of `lot`, if it has room."""
+        """Mark a draft as the replacement of the listing `lot`, unless that makes it too large."""
         record = self._node.chains.reader.record(lot)
         if record is None:
             return draft
         found, old = replacing(draft, record), said_in(record)
         if isinstance(old, Offer) and old.pictures and found.payload is not None:
-            # Where a file names no photos, those that its person has added stay.
+            # If the file names no photos, keep those that the user added to the old listing.
             said = decode_payload(found.payload, Offer)
             said = msgspec.structs.replace(said, pictures=said.pictures or old.pictures)
             found = replace(found, payload=encode_payload(said))
@@ -502,12 +535,12 @@ class StockFiles:
         return is_open(self._node.chains, record, self._node.clock())
 
     def _is_on(self, lot: bytes) -> bool:
-        """Tell whether a lot is on the market, or comes back to it by itself."""
+        """Return whether the listing with this ID is active, even if fully reserved or paused."""
         record = self._node.chains.reader.record(lot) if lot else None
         return record is not None and self._is_open(record)
 
     def _is_over(self, row: ListedRow) -> bool:
-        """Tell whether a row's lot has ended, or belongs to another device."""
+        """Return whether a row's listing is unknown, has expired or belongs to another device."""
         record = self._node.chains.reader.record(row.lot)
         if record is None or record.entry.author != self._node.chains.author:
             return True

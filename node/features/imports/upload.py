@@ -1,4 +1,4 @@
-"""The way of a file's rows from `passby import` to the node, and what is said about it."""
+"""The client side of `passby import`: sends parsed rows to the node and reports the result."""
 
 from __future__ import annotations
 
@@ -27,24 +27,28 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
 BATCH: Final = 500
-"""Offers that the local API takes at once."""
+"""Maximum number of listings that the local API accepts in one request."""
 BATCH_BYTES: Final = 2 * 2**20
-"""And half of what it takes in one request: letters that are no ASCII grow on the way."""
+"""Maximum JSON size in bytes of one batch of listings.
+
+Half of the API's request limit, because non-ASCII characters grow when encoded.
+"""
 DRY_SHOWN: Final = 5
-"""Offers of each kind that a dry run shows, and missing ones that are named."""
+"""Maximum number of listings shown per action in a dry run, and of missing listings named."""
 BAD_ROWS_SHOWN: Final = 20
-"""With a wrong --map every row is bad; --json lists them all."""
+"""Maximum number of bad rows to print. A wrong `--map` fails every row. `--json` lists all."""
 
 
 Row: TypeAlias = tuple[int, str, dict[str, Any]]
-"""The line of a row, its key, and the lot that it says."""
+"""A parsed row: its line number, its row key and its listing as JSON for the local API."""
 
 
 def run_of(file: Path, told: object, *, again: bool) -> str:
-    """Return the name of an import, by which it is taken back as one.
+    """Return the ID of an import, under which its changes are undone together.
 
-    The same file, read in the same way, goes on with the same import: after it broke off, for
-    example. With `again` each one is a new import.
+    The ID depends on the file's path, size and modification time, and on the options in `told`.
+    Repeating an interrupted import therefore continues the same run. With `again`, the ID is always
+    new.
     """
     stat = file.stat()
     known = repr((str(file.absolute()), stat.st_mtime_ns, stat.st_size, told))
@@ -53,14 +57,17 @@ def run_of(file: Path, told: object, *, again: bool) -> str:
 
 
 class Upload:
-    """Sends the rows of a file to the node, and counts what went in and what did not.
+    """Sends the rows of a file to the node in batches, and counts the outcomes.
 
     Args:
-        source: names the file whose rows the lots follow; None lists all anew.
-        run: names the import.
-        cell_of: finds the cell of a place by its name.
-        photos: takes those that a row names.
-        is_dry: only ask what would be done, or only read where the node does not run.
+        session: the CLI session, used for requests and output.
+        source: the file name under which the node tracks the rows. None publishes every row as a
+            new, untracked listing.
+        run: the ID of the import, from `run_of`.
+        cell_of: resolves a place name to an H3 cell.
+        photos: uploads the photos that rows refer to.
+        is_dry: only ask the node what would change. If the node is not running, only parse the
+            rows.
     """
 
     def __init__(
@@ -81,15 +88,16 @@ class Upload:
         self._is_dry = is_dry
         self._is_part = self._is_known = False
         self._named: dict[int, tuple[str, ...]] = {}
-        """The photos that a line of a table names, until it is sent."""
+        """Maps a line number to the photo names in that row, until the row is sent."""
         self._is_asked = True
-        """Whether the node can be asked what a dry run would do."""
+        """Whether to send requests to the node. Cleared if a dry run finds that it is not running.
+        """
         self._keys: Counter[str] = Counter()
         self._done: Counter[str] = Counter()
         self._begun: dict[str, Any] = {"follows": [], "missing": []}
         self._all_keys: list[str] = []
         self._shown: list[dict[str, Any]] = []
-        """What a dry run would do, the first few of each kind."""
+        """Example changes to print for a dry run, up to `DRY_SHOWN` per action."""
         self._unread = 0
         self._told_gone = 0
         self._line = 0
@@ -102,15 +110,16 @@ class Upload:
         advance: Callable[[int], None],
         agree: Callable[[list[dict[str, Any]], list[tuple[int, str]]], None] | None = None,
     ) -> None:
-        """Send what is read from the line `first` on; nothing if there is too much of it.
+        """Send the rows from line `first` onwards to the node. Sends none if there are too many.
 
-        `agree` is called before that with the lots, and with line and reason of the rows that
-        cannot be read; unless most lots were imported before.
+        `advance` is called after each batch with the number of lines processed. Unless most rows
+        were imported before, `agree` is called first with the listings and with the line number and
+        error of each bad row. It can raise an exception to cancel the import.
         """
         self._is_part = first > 1
         rows: Iterable[Row] = self._rows(drafts, first)
         if self._source is not None:
-            # All of it is read before any of it is listed.
+            # Parse the whole file before publishing any of it.
             head = list(islice(rows, BATCH))
             if isinstance(drafts, TableLots) and len(head) == BATCH:
                 self._tell_room(head, drafts.row_count + 1 - first)
@@ -126,7 +135,11 @@ class Upload:
         self._photos.tell_missed()
 
     def _tell_room(self, head: Sequence[Row], count: int) -> None:
-        """Say at once that a table is likely too long; only all its rows show that for sure."""
+        """Warn early if a table probably has more rows than the node can still track.
+
+        `head` is the first batch and `count` is the estimated total. Only the full list of keys
+        gives a definite answer.
+        """
         asked = {"source": self._source, "keys": [key for _, key, _ in head]}
         begun = self._ask("/v1/imports", asked) or {}
         if not begun.get("known") and count > begun.get("room", count):
@@ -159,7 +172,11 @@ class Upload:
         return rows
 
     def end_missing(self) -> None:
-        """End what the file had the last time, and does not have any more."""
+        """Close the listings whose rows have been removed since the file was last imported.
+
+        Closes nothing if any row could not be parsed, because that row may be one of the missing
+        ones.
+        """
         if self._unread:
             self._session.note(
                 _("What is missing stays on offer: it may be in a line that cannot be read.")
@@ -187,10 +204,10 @@ class Upload:
             self._begun["missing"] = []
 
     def _rows(self, drafts: Iterable[LotDraft | BadRow], first: int) -> Iterator[Row]:
-        """Yield each row from the line `first` on that can be read."""
+        """Yield the rows to send from line `first` onwards, and record the bad ones."""
         for row, key, lot in keyed_rows(drafts, self._cell_of, self._keys):
             if row.line < first:
-                continue  # several rows of one name are counted from the first one on
+                continue  # still keyed above, so that repeated names keep their numbers
             if isinstance(row, GoneRow):
                 self._tell_gone(row)
                 if self._source is None:
@@ -204,7 +221,7 @@ class Upload:
             yield row.line, key, lot
 
     def _tell_gone(self, row: GoneRow) -> None:
-        """Say why something is not on offer, where that is more than "sold out"."""
+        """Print why a row is not offered, if the reason is more surprising than "sold out"."""
         if not row.hint:
             return
         if self._session.as_json:
@@ -221,7 +238,7 @@ class Upload:
             )
 
     def _ask(self, path: str, body: dict[str, Any]) -> dict[str, Any] | None:
-        """Return what the node answers; None in a dry run without a node."""
+        """POST to the node and return its response, or None in a dry run without a running node."""
         if self._is_asked:
             try:
                 answer: dict[str, Any] = self._session.post(path, body)
@@ -260,12 +277,12 @@ class Upload:
                 self._show(done, lot)
 
     def _show(self, done: str, lot: dict[str, Any]) -> None:
-        """Keep what a dry run would do about a lot, to be shown as neighbours will see it."""
+        """Record a change as an example for the dry-run output, up to `DRY_SHOWN` per action."""
         if sum(one["done"] == done for one in self._shown) < DRY_SHOWN:
             self._shown.append({"done": done, "price": None, **lot})
 
     def _stopped(self, error: LocalError, line: int) -> LocalError:
-        """Return an error with how far it came, and how to go on."""
+        """Return a copy of `error` that adds the progress so far and how to resume the import."""
         if self._source is not None:
             hint = _("Then type the same again: nothing is listed twice.")
         else:
@@ -282,7 +299,7 @@ class Upload:
 
     @property
     def taken(self) -> int:
-        """How many rows are on the market now, or would be."""
+        """The number of rows that were published, updated or unchanged (or would be in a dry run)."""
         return sum(self._done[each] for each in ("listed", "same", "amount", "replaced"))
 
     def _skip(self, line: int, reason: str, hint: str) -> None:
@@ -292,8 +309,12 @@ class Upload:
             self._session.emit({"line": line, "error": error})
 
     def report(self, seconds: float, told: dict[str, Any]) -> int:
-        """Say how it went, with what was `told` of the file, and return the exit code."""
-        # Rows that the node refused come later than those that could not be read.
+        """Print the result of the import and return the exit code.
+
+        `seconds` is the elapsed time. `told` describes how a table was read (`understood`,
+        `unused`, `doubt`) and is included in the JSON output.
+        """
+        # Sort by line, because the node's rejections were recorded after the parse errors.
         self.bad.sort()
         for line, reason, hint in self.bad[:BAD_ROWS_SHOWN]:
             self._session.note(
@@ -336,7 +357,7 @@ class Upload:
         return Exit.DONE if self.taken or done["gone"] or done["kept"] else Exit.REFUSED
 
     def _tell_file(self) -> None:
-        """Say what the file goes on with, and what of it is otherwise than one may think."""
+        """Print notes on replaced files, and on listings whose state may surprise the user."""
         note, done = self._session.note, self._done
         if self._begun["follows"]:
             names = ", ".join(clean(Path(one).name) for one in self._begun["follows"])
@@ -400,7 +421,7 @@ class Upload:
 
 
 def _shown_line(one: dict[str, Any]) -> str:
-    """Return a line of a dry run: "new: Green kite, 3 pc, 7.00 EUR each"."""
+    """Format one line of dry-run output, such as "new: Green kite, 3 pc, 7.00 EUR each"."""
     if one["done"] == "gone":
         return _("  would end: {name}", name=clean(one["name"]))
     if one["done"] == "listed":
@@ -409,7 +430,7 @@ def _shown_line(one: dict[str, Any]) -> str:
 
 
 def _parts(rows: Iterable[Row]) -> Iterator[list[Row]]:
-    """Yield rows in parts that one request takes."""
+    """Split rows into batches of at most `BATCH` rows and `BATCH_BYTES` bytes of JSON."""
     part: list[Row] = []
     size = 0
     for row in rows:
@@ -424,11 +445,12 @@ def _parts(rows: Iterable[Row]) -> Iterator[list[Row]]:
 
 
 class TablePhotos:
-    """Photos that a table names, as far as they lie beside it.
+    """Uploads the photos that a table refers to, provided that they are in the table's folder.
 
     Args:
-        table: its file.
-        is_dry: only look whether they are there.
+        session: the CLI session, used for requests and output.
+        table: the path of the table.
+        is_dry: only check that the photo files exist.
     """
 
     def __init__(self, session: Session, table: Path, *, is_dry: bool) -> None:
@@ -438,9 +460,10 @@ class TablePhotos:
         self._missed = 0
 
     def are_shown(self, lot: dict[str, Any], names: Sequence[str]) -> bool:
-        """Tell whether these are the copies of the photos that the offer of a row has now.
+        """Return whether `names` are exported copies of the photos that the row's offer still has.
 
-        Taken anew they would be other photos, and the offer another one.
+        Such photos must not be uploaded again. They would count as different photos, and the offer
+        would be replaced.
         """
         if not names or "exported" not in lot:
             return False
@@ -452,7 +475,7 @@ class TablePhotos:
         return bool(is_on and list(map(photo_name, now["pictures"])) == list(names))
 
     def taken(self, names: Iterable[str]) -> list[str]:
-        """Return what a listing says of these photos; those that cannot be had are counted."""
+        """Upload the named photos and return their IDs. Missing or unusable photos are counted."""
         found = []
         for name in names:
             file = photo_file(self._table, name)
@@ -462,14 +485,14 @@ class TablePhotos:
                 elif not self._is_dry:
                     found += taken_photos(self._session, [file])
             except LocalError as error:
-                # One that is no photo, or locked, holds up no import.
+                # An invalid or unreadable photo must not abort the import.
                 if error.exit_code not in (Exit.USAGE, Exit.IO):
                     raise
                 self._missed += 1
         return found
 
     def tell_missed(self) -> None:
-        """Say how many photos were left out, if any were."""
+        """Print how many photos were skipped, if any."""
         if self._missed:
             left_out = gettext_plural(
                 self._missed, "{number} photo was left out", "{number} photos were left out"

@@ -1,4 +1,4 @@
-"""A watched folder: the lots on the market follow the stock files in it."""
+"""Polling of the watched folder, to keep listings in sync with the stock files in it."""
 
 from __future__ import annotations
 
@@ -33,33 +33,35 @@ from passby.protocol.errors import LocalError, UsageError
 from passby.protocol.i18n import gettext as _
 
 STOCK_FILES_MAX: Final = 64
-"""Files of a watched folder; a shop has one."""
+"""Maximum number of files read from the watched folder. A shop typically has one."""
 STOCK_LOOK_S: Final = 5
-"""How often a watched folder is looked at; a file is read once it has not changed in between."""
+"""Seconds between polls of the watched folder. A file is read once two polls find it unchanged."""
 STOCK_AGAIN_S: Final = 3600
-"""How often an unchanged file is read again, to list anew what has run out."""
+"""Seconds after which an unchanged file is imported again, to republish expired listings."""
 DAY_MS: Final = 24 * 3_600_000
 SUFFIXES: Final = frozenset({".csv", ".tsv", ".xlsx", ".ods", ".json", ".jsonld", ".xml"})
 log = logging.getLogger(__name__)
 
 
 class FileStamp(NamedTuple):
-    """By which a changed file is known."""
+    """A file's modification time and size, used to detect changes."""
 
     changed_ns: int
     size: int
 
 
 class FileRows(NamedTuple):
-    """What was read of a file.
+    """The parsed contents of a stock file.
 
     Args:
-        rows: lots with their keys.
-        bad: what cannot be read.
-        still: keys of the lots that `bad` may have been before, which do not end.
-        whole: it is known of each bad row what it may have been.
-        photos: names of photos beside the file, by the key of their lot.
-        doubt: what it looks like, if that is no list of goods.
+        rows: pairs of a row key and a listing in the JSON format of the local API.
+        bad: the rows that could not be parsed.
+        still: the keys that the bad rows may have had in earlier imports. Their listings are not
+            closed.
+        whole: whether the possible keys of every bad row are known, so that the listings of missing
+            rows can safely be closed.
+        photos: the names of each row's photo files, by row key.
+        doubt: a warning if the file does not look like a list of goods, or else "".
     """
 
     rows: list[tuple[str, dict[str, Any]]]
@@ -71,20 +73,22 @@ class FileRows(NamedTuple):
 
 
 class WatchedFolders:
-    """Keeps lots in step with the files of a folder, as long as the node runs.
+    """A background task that keeps listings in sync with the files in the watched folder.
 
-    A file is read once it has looked the same twice, so that none is read half written. A row that
-    cannot be read keeps the lot that it was before. Only where nobody can tell which one that was,
-    as behind an unclosed quote, no lot of the file is closed. Of a file that does not look like
-    goods nothing is listed before the person has imported it once.
+    A file is read only after two polls have found it unchanged, so that it is not read while being
+    written. If a row becomes unreadable, its existing listing stays open. If that listing cannot be
+    identified, for example after an unclosed quote, no listing is closed for being missing from the
+    file. A file that does not look like a list of goods is not published until the user has
+    imported it manually.
 
     Args:
-        config: gives the settings, the folder among them; read at each look.
-        stock: lists the rows.
-        clock: Unix milliseconds.
-        cell_of: finds the cell of a place by its name, for one reading of a file.
-        take_photo: takes a photo; returns what an offer says of it.
-        tell_waiting: is called with such a file, and what it looks like.
+        config: returns the current settings, including the folder. Called on every poll.
+        stock: publishes and tracks the rows.
+        clock: returns the time in Unix milliseconds.
+        cell_of: resolves a place name to an H3 cell.
+        take_photo: stores a photo and returns the ID by which an offer refers to it.
+        tell_waiting: called with the path and the warning when a file is withheld because it does
+            not look like a list of goods.
     """
 
     def __init__(
@@ -106,7 +110,7 @@ class WatchedFolders:
         self._taken: dict[Path, tuple[FileStamp, int]] = {}
 
     async def run(self) -> None:
-        """Look at the folder now and then, until cancelled."""
+        """Poll the watched folder every `STOCK_LOOK_S` seconds until cancelled."""
         while True:
             try:
                 await self.look()
@@ -115,7 +119,10 @@ class WatchedFolders:
             await trio.sleep(STOCK_LOOK_S)
 
     async def look(self) -> None:
-        """Read every file that has changed and is complete."""
+        """Poll the folder once: import changed files, and close the listings of deleted files.
+
+        A changed file is imported only if it has stayed the same since the previous poll.
+        """
         config = self._config()
         if config.stock_folder is None:
             self._stock.watched = frozenset()
@@ -131,7 +138,7 @@ class WatchedFolders:
             if before.get(path) == stamp and (taken != stamp or is_due):
                 self._taken[path] = (stamp, self._clock())
                 await self._take(path, config)
-        # Only a file that is missing twice is gone: one that was renamed has been read by then.
+        # Treat a file as deleted only after two polls, by when a renamed file has been imported.
         for path in self._taken.keys() - files.keys() - before.keys():
             del self._taken[path]
             await self._stock.take(str(path), [], whole=True)
@@ -162,7 +169,10 @@ class WatchedFolders:
             log.info("%s: %s; %s rows cannot be read", path.name, told, len(found.bad))
 
     async def _add_photos(self, table: Path, found: FileRows) -> None:
-        """Say in each lot which photos it has, as far as they lie beside the table."""
+        """Store the photos that the rows refer to, and add their IDs to each row's listing.
+
+        Photos that are not in the table's folder or cannot be read are skipped.
+        """
         if self._take_photo is None:
             return
         named = [(lot, name) for key, lot in found.rows for name in found.photos.get(key, ())]
@@ -176,13 +186,13 @@ class WatchedFolders:
 
 
 def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
-    """Return the stock files of a folder; None where it cannot be looked at."""
+    """Return the stock files in the folder `named` with their stamps, or None if unreadable."""
     folder = Path(named).expanduser()
     try:
         paths = sorted(
             path
             for path in folder.iterdir()
-            # Excel puts such a file beside one that is open.
+            # Skip the lock file that Excel creates next to an open workbook.
             if path.suffix.lower() in SUFFIXES and not path.name.startswith("~$")
         )
         found = {}
@@ -190,14 +200,20 @@ def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
             stat = path.stat()
             found[path] = FileStamp(stat.st_mtime_ns, stat.st_size)
     except OSError as error:
-        # A drive may be unplugged for a moment: that is no reason to close all lots.
+        # A drive may be unplugged briefly, which must not close all the listings.
         log.warning("the stock folder %s cannot be read: %s", folder, error.strerror)
         return None
     return found
 
 
 def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], int]) -> FileRows:
-    """Return what a stock file says."""
+    """Parse a stock file into keyed listings, bad rows and photo names.
+
+    Sold-out rows are omitted, so they count as removed from the file.
+
+    Raises:
+        UsageError: the file cannot be read or has more than `STOCK_ROWS_MAX` rows.
+    """
     since_ms = written_ms(path, now_ms)
     days = (now_ms - since_ms) // DAY_MS + LISTED_FOR_S * 1000 // DAY_MS
     reading = Reading(

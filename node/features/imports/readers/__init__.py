@@ -71,6 +71,6 @@ def written_ms(path: Path, now_ms: int) -> int:
 
 
 def line_count(path: Path) -> int:
-    """Return the number of lines in a file, as the total for tracking progress by `LotDraft.line`."""
+    """Return the number of lines in a file, for measuring progress with `LotDraft.line`."""
     with path.open("rb") as file:
         return sum(chunk.count(b"\n") for chunk in iter(lambda: file.read(1 << 16), b"")) + 1

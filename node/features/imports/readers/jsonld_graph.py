@@ -1,13 +1,16 @@
-"""Finding what is on offer in a schema.org document, wherever it stands.
+"""Traversal of a schema.org JSON-LD document to find all of its offers and demands.
 
-A page says it in many forms: an Offer with its itemOffered; a Product with its offers; a
-ProductGroup with variants; lists, catalogues and feeds of them; a shop that makesOffer. Parts may
-stand elsewhere in the document and be named by their @id. What is related to a product, or reviews
-it, is not looked at.
+Offers come in many shapes: an Offer with its itemOffered, a Product with its offers, a ProductGroup
+with variants, lists, catalogues and feeds of these, or a shop with makesOffer. An object may be
+defined elsewhere in the document and referenced by its @id. Related products and reviews are
+ignored.
+
+This module also has helpers to read JSON-LD values, to extract JSON-LD from HTML, and to parse JSON
+with line numbers.
 
 https://schema.org/offers, https://schema.org/hasVariant, https://schema.org/itemListElement,
 https://schema.org/OfferCatalog, https://schema.org/makesOffer, https://schema.org/seeks,
-https://schema.org/DataFeedItem; https://www.w3.org/TR/json-ld11/#node-identifiers
+https://schema.org/DataFeedItem, https://www.w3.org/TR/json-ld11/#node-identifiers
 """
 
 from __future__ import annotations
@@ -25,30 +28,33 @@ from passby.node.parsing.numbers import shown
 from passby.protocol.errors import UsageError
 from passby.protocol.limits import AMOUNT_MAX
 
-# The many ways in which JSON-LD says the same thing: a word, an object, a list of either.
+# Helpers that normalise the many ways in which JSON-LD can express one value.
 #
-# A text may be a text, a number, {"@value": ...}, a named thing, or a list of them. A term may have
-# a prefix, or be the whole address of itself: InStock, schema:InStock, https://schema.org/InStock.
+# Text can be a string, a number, {"@value": ...}, an object with a name, or a list of these. A term
+# can be bare, prefixed or a full URL: InStock, schema:InStock, https://schema.org/InStock. See
 # https://www.w3.org/TR/json-ld11/#value-objects and https://schema.org/docs/gs.html.
 
 
 def one(value: Any) -> Any:
-    """Return the first of a list, or the value itself."""
+    """Return the first element of a list (None if empty), or any other value unchanged."""
     if isinstance(value, list):
         return value[0] if value else None
     return value
 
 
 def many(value: Any) -> list[Any]:
-    """Return a list, or a list of the one value; empty for None."""
+    """Return a JSON-LD value as a list: a list unchanged, None as `[]`, else `[value]`."""
     if isinstance(value, list):
         return value
     return [] if value is None else [value]
 
 
 def text_in(value: Any) -> str:
-    """Return the words of a text, number, @value, @id or named thing; "" where there are none."""
-    if value is None:  # most fields of most things
+    """Return the text of a JSON-LD value, or "" if it has none.
+
+    An object gives its `@value`, `name` or `@id`. A list gives the text of its first element.
+    """
+    if value is None:  # fast path: most properties are absent
         return ""
     value = one(value)
     if isinstance(value, Mapping):
@@ -58,9 +64,10 @@ def text_in(value: Any) -> str:
 
 
 def term(value: Any) -> str:
-    """Return the last part of a term's address, in lower case: "https://schema.org/InStock".
+    """Normalise a schema.org term: "https://schema.org/InStock" becomes "instock".
 
-    Blanks, hyphens and underscores are left out: "in stock" is the same.
+    Takes the last part of the URL in lower case, without spaces, hyphens and underscores, so "in
+    stock" gives the same result.
     """
     value = one(value)
     named = value.get("@id") or value.get("name") if isinstance(value, Mapping) else value
@@ -68,37 +75,47 @@ def term(value: Any) -> str:
     return _last_part(text) if text else ""
 
 
-@lru_cache(maxsize=256)  # a document names the same few terms again and again
+@lru_cache(maxsize=256)  # documents repeat the same few terms
 def _last_part(text: str) -> str:
     return re.sub(r"[\s_-]", "", re.split(r"[/#:]", text)[-1].casefold())
 
 
 def kinds(thing: Mapping[str, Any]) -> frozenset[str]:
-    """Return the names of a thing's types, in lower case."""
+    """Return the `@type` names of a JSON-LD object, in lower case and without prefixes."""
     return frozenset(map(term, many(thing.get("@type"))))
 
 
 def object_in(value: Any, name: str) -> Mapping[str, Any]:
-    """Return `value`, which is called `name`."""
+    """Return `value` if it is a JSON object, or else raise a `UsageError` that mentions `name`."""
     if isinstance(value, Mapping):
         return value
     raise UsageError(f"{name} is not an object", "write it as {...}, with an @type")
 
 
 def maybe_object(value: Any, name: str) -> Mapping[str, Any]:
-    """Return `value` or the first of a list, an empty object for None."""
+    """Return the JSON object in an optional property, or an empty object if it is absent.
+
+    For a list, returns the first element.
+
+    Raises:
+        UsageError: the value is not an object. The message calls the property `name`.
+    """
     found = one(value)
     return {} if found is None else object_in(found, name)
 
 
 def plain_number(text: str) -> str:
-    """Return the JSON number 4.1e1 as 41, and any other text as it is."""
+    """Expand a number in exponent notation ("4.1e1" to "41"). Other text is returned as is."""
     is_shortened = re.fullmatch(r"[0-9]+(?:\.[0-9]+)?[eE][+-]?[0-9]{1,2}", text)
     return f"{Decimal(text):f}" if is_shortened else text
 
 
 def number_in(text: str) -> Fraction:
-    """Return the number in `text`, exactly; a comma is no decimal sign in schema.org."""
+    """Parse a non-negative schema.org number exactly. The decimal separator must be a point.
+
+    Raises:
+        UsageError: the text is not such a number, or the number exceeds `AMOUNT_MAX`.
+    """
     plain = plain_number(text)
     if len(plain) > _DIGITS_MAX or not re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", plain):
         raise UsageError(f'"{shown(text)}" is not a number', 'write it like "value": 0.5')
@@ -111,7 +128,7 @@ def number_in(text: str) -> Fraction:
 _DIGITS_MAX: Final = 64
 
 
-# The schema.org data in a saved web page.
+# Extraction of the JSON-LD that is embedded in a saved web page.
 #
 # https://www.w3.org/TR/json-ld11/#embedding-json-ld-in-html-documents
 
@@ -122,9 +139,10 @@ _SCRIPT: Final = re.compile(
 
 
 def scripts_in(text: str) -> str | None:
-    """Return the data in a saved page, or in a part of its source, as one list on the same lines.
+    """Return the JSON-LD scripts of an HTML page as one JSON array, or None if it has none.
 
-    None where there is none.
+    `text` may also be a fragment of a page. Each script keeps its original line numbers, so that
+    errors refer to the right lines.
     """
     parts: list[str] = []
     at = 0
@@ -142,19 +160,20 @@ _HOLDING: Final = (
     "itemListElement", "item", "mainEntity", "hasOfferCatalog", "makesOffer", "seeks", "hasMenu",
     "hasMenuSection", "hasMenuItem", "dataFeedElement", "department", "@graph", "@included",
 )  # fmt: skip
-"""Properties of things that are on no offer themselves, under which others are."""
+"""Properties through which containers (lists, pages, shops) can hold offers or products."""
 _DEEP_MAX: Final = 64
-"""Levels of lists within lists: catalogues have a few."""
+"""Maximum nesting depth that is searched for offers. Real catalogues have only a few levels."""
 
 
 class Offered(NamedTuple):
-    """Something on offer or wanted.
+    """An offer or demand found in a JSON-LD document, together with its product.
 
     Args:
-        terms: the Offer or Demand; empty for a product that nothing offers.
-        item: the product that has these offers; empty where only `terms` names it.
-        among: how many offers that product has.
-        known_by: by which it is known when it is met again; None where nothing names it.
+        terms: the Offer or Demand object. Empty for a product without offers.
+        item: the product that contains the offer. Empty if only `terms` describes the product.
+        among: the number of offers that the product has.
+        known_by: an `(@id, index)` pair for recognising the same offer elsewhere in the document,
+            or None if no @id applies.
     """
 
     terms: Mapping[str, Any]
@@ -164,7 +183,7 @@ class Offered(NamedTuple):
 
 
 class LinkedThing(dict[str, Any]):
-    """An object whose values are looked up where they only name something by its @id."""
+    """A JSON-LD object that resolves `@id` references in its values when they are accessed."""
 
     __slots__ = ("_graph",)
 
@@ -181,10 +200,10 @@ class LinkedThing(dict[str, Any]):
 
 
 class JsonGraph:
-    """The things of one document, by their @id.
+    """An index of a JSON-LD document's objects by `@id`, for resolving references.
 
     Args:
-        entries: its objects; they are kept as long as this.
+        entries: the document's top-level values. The index keeps their contents in memory.
     """
 
     def __init__(self, entries: Iterable[Any] = ()) -> None:
@@ -214,7 +233,10 @@ class JsonGraph:
                     self._holders.setdefault(held["@id"], thing)
 
     def linked(self, value: Any) -> Any:
-        """Return a value with what is known of it elsewhere in the document."""
+        """Return a JSON-LD value merged with the document's definition of its `@id`, if any.
+
+        References nested in the result are resolved on access.
+        """
         if not self._things:
             return value
         if isinstance(value, list):
@@ -225,13 +247,13 @@ class JsonGraph:
         return LinkedThing(self, value if known is None or known is value else {**known, **value})
 
     def offered(self, entry: Mapping[str, Any]) -> Iterator[Offered]:
-        """Yield all that an entry of the document offers or wants, each once."""
+        """Yield every offer and demand that is reachable from a top-level entry of the document."""
         yield from self._walk(entry, {}, 1, None, 0)
 
     def _whole(self, value: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Return a thing with what else is known of it, the first time that it is met.
+        """Merge an object with the definition of its `@id`, but only on the first visit.
 
-        Later on it is what stands there, so that things which name each other come to an end.
+        Later visits return the object as written, so that circular references terminate.
         """
         name = _name(value)
         if name not in self._things or name in self._opened:
@@ -277,11 +299,11 @@ class JsonGraph:
         within: list[Any],
         deep: int,
     ) -> Iterator[Offered]:
-        """Yield what a product, a list, a page or a shop has on offer."""
+        """Yield the offers of a product and its variants, or those within a list, page or shop."""
         name = _name(thing)
         if name and not group:
             group = self._holders.get(name, {})
-        # A variant is of the brand and category of its group, and may have no name of its own.
+        # A variant inherits its group's brand and category, and may have no name of its own.
         shared = {key: group[key] for key in _SHARED if key in group and key not in thing}
         if "name" in shared:
             told = [text_in(shared["name"]), *(text_in(thing.get(key)) for key in _VARYING)]
@@ -298,7 +320,7 @@ class JsonGraph:
             known_by = (name, place) if name else None
             yield from self._walk(each, product, len(within), known_by, deep + 1)
         if not within and is_product(thing) and name not in self._named:
-            # Some write the price of a product into the product itself.
+            # Some sites put the price directly on the product.
             terms = product if "price" in thing else {}
             yield Offered(self.linked(terms), self.linked(product))
         for key in _HOLDING:
@@ -319,18 +341,21 @@ _SAID_ONCE: Final = (
     "priceCurrency", "availability", "priceValidUntil", "validThrough", "businessFunction",
     "itemCondition", "seller",
 )  # fmt: skip
-"""What an AggregateOffer may say for all of its offers."""
+"""Properties of an AggregateOffer that apply to each of its offers."""
 _VARYING: Final = ("color", "size", "material", "pattern")
-"""In what variants differ: https://schema.org/variesBy."""
+"""Properties that distinguish the variants of a product: https://schema.org/variesBy."""
 
 
 def is_product(thing: Mapping[str, Any]) -> bool:
-    """Tell whether a thing is one of those that have a price: a product of any kind."""
+    """Return whether a JSON-LD object is a Product or a related type such as ProductGroup."""
     return any("product" in kind for kind in kinds(thing))
 
 
 def graph_of(text: str, entries: Iterable[Any]) -> JsonGraph:
-    """Return the graph of a document; without references in its text, nothing is kept of it."""
+    """Return the `@id` index for a document, given its source `text` and parsed `entries`.
+
+    If the text contains no references, the index is left empty to save memory.
+    """
     return JsonGraph(entries if _REFERENCE.search(text) else ())
 
 
@@ -339,33 +364,36 @@ def _name(thing: Mapping[str, Any]) -> str:
     return name if isinstance(name, str) else ""
 
 
-# Reading a JSON document entry by entry, so that the line of each entry is known.
+# Parsing of a JSON document entry by entry, to find the line number of each entry.
 #
-# The entries are those of a top-level array, the members of `@graph`, or the document itself.
-# Python's own parser reads each of them; only what stands around them is read here.
+# The entries are the elements of a top-level array, the members of `@graph`, or else the document
+# itself. The standard library parses each entry. Only the enclosing structure is parsed here.
 
 _PREFIX: Final = re.compile(r"(?:schema:|https?://(?:www\.)?schema\.org/)(?=[A-Za-z]+\Z)")
 _PREFIXED: Final = re.compile(r'"(?:schema:|https?://(?:www\.)?schema\.org/)[A-Za-z]+"\s*:')
-"""A property by its whole address, as https://www.w3.org/TR/json-ld11/#compact-iris allows."""
+"""Matches a property name that is written with a "schema:" prefix or as a full URL.
+
+See https://www.w3.org/TR/json-ld11/#compact-iris.
+"""
 _SPACE: Final = re.compile(r"[ \t\r\n]*")
 _REST_UNREAD: Final = "correct it there; nothing after it was read"
 
 
 class JsonNumber(str):
-    """A number as it stands in the file, so that 4.1 stays exactly 4.1."""
+    """A JSON number kept as its source text, so that 4.1 is not rounded to a float."""
 
     __slots__ = ()
 
 
 class JsonEntry(NamedTuple):
-    """An entry, and the line on which it starts, from 1."""
+    """A top-level entry of a JSON document, and the 1-based line number on which it starts."""
 
     line: int
     value: Any
 
 
 def json_entries(text: str) -> Iterator[JsonEntry | BadRow]:
-    """Yield each entry; where the text is no longer JSON, a last BadRow says so."""
+    """Yield the top-level entries of a JSON document. A syntax error yields a final `BadRow`."""
     scan = _Scan(text)
     try:
         yield from scan.document()
@@ -378,7 +406,7 @@ def json_entries(text: str) -> Iterator[JsonEntry | BadRow]:
 
 
 class _Scan:
-    """Walks through the text of a document; `at` is where it has come."""
+    """Splits the text of a JSON document into entries. `at` is the current character offset."""
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -392,7 +420,7 @@ class _Scan:
         self._counted = (0, 1)
 
     def line_at(self, at: int) -> int:
-        """Return the line of position `at`, which must not go backwards."""
+        """Return the line number of the offset `at`, which must not decrease between calls."""
         before, line = self._counted
         self._counted = (at, line + self.text.count("\n", before, at))
         return self._counted[1]
@@ -438,7 +466,7 @@ class _Scan:
         self._take("]")
 
     def _object(self) -> Iterator[JsonEntry]:
-        """Yield the members of `@graph`, or the object itself if it has none."""
+        """Yield the members of `@graph`, or the object itself if it has no `@graph` array."""
         line = self.line_at(self.at)
         whole: dict[str, Any] = {}
         graph = False
@@ -461,5 +489,5 @@ class _Scan:
 
 
 def _short(thing: dict[str, Any]) -> dict[str, Any]:
-    """Return an object whose properties have schema.org's bare names."""
+    """Return a copy of a JSON object with schema.org prefixes removed from its keys."""
     return {_PREFIX.sub("", key): value for key, value in thing.items()}

@@ -1,7 +1,7 @@
-"""What all readers share: the draft of a lot, and how its fields are cleaned and checked.
+"""Types and field parsers shared by all listing readers.
 
-A reader has `draft_lot` make a `LotDraft` of what it has read. The functions below it read one
-field each.
+A reader passes the fields that it has parsed to `draft_lot`, which validates them and returns a
+`LotDraft`. Most other functions here clean and validate a single field.
 """
 
 from __future__ import annotations
@@ -38,11 +38,11 @@ from passby.protocol.payloads import (
 )
 from passby.protocol.units import Unit
 
-# Opening the files of an import; what is wrong with one is said in plain words.
+# Helpers that open import files and turn failures into readable errors.
 
 
 def check_size(path: Path) -> None:
-    """Refuse a file above IMPORT_FILE_MAX."""
+    """Raise a `UsageError` if the file is larger than `IMPORT_FILE_MAX` bytes."""
     size = path.stat().st_size
     if path.is_file() and size > IMPORT_FILE_MAX:
         raise UsageError(
@@ -53,7 +53,7 @@ def check_size(path: Path) -> None:
 
 @contextmanager
 def reading_of(path: Path) -> Iterator[None]:
-    """Raise a `UsageError` that says why `path` cannot be read, for what goes wrong within."""
+    """Convert an `OSError` or `ValueError` in the block to a `UsageError` about `path`."""
     try:
         yield
     except (OSError, ValueError) as error:
@@ -64,34 +64,34 @@ def reading_of(path: Path) -> Iterator[None]:
 TEXT_MAX: Final = 1500
 FITS_MAX: Final = 16
 _ALWAYS_FITS: Final = 500
-"""With a text of so many characters a payload fits into PAYLOAD_MAX, whatever its letters."""
+"""Length in characters up to which a description always fits within `PAYLOAD_MAX` bytes."""
 _CELL_BYTES: Final = 9
-"""Room for the cell, which a draft does not have yet."""
+"""Bytes to reserve in a payload for its H3 cell, which a draft does not have yet."""
 SideName = Literal["offer", "request"]
 
 
 class LatLon(NamedTuple):
-    """Degrees, WGS 84."""
+    """A latitude and longitude in degrees (WGS 84)."""
 
     lat: float
     lon: float
 
 
 class LotDraft(msgspec.Struct, frozen=True, kw_only=True):
-    """A lot that lacks only its cell.
+    """A listing parsed from a file, complete except for its H3 cell.
 
     Args:
-        line: the line on which its entry starts, from 1.
-        payload: everything else; its cell is 0.
-        amount: how much is offered or wanted, in the payload's unit.
-        until_ms: when it ends: as the file says, but not after an offer's best-before or the end of
-            its window.
-        at: where it is; the home cell if neither this nor `place` is given.
-        place: the name of a place or a cell as written, for the caller to look up. Beside `at`
-            it is a cell, which counts if `at` lies in it.
-        who: the household it belongs to, if the file names one.
-        exported: the id of the offer that `passby export` made the entry from.
-        photos: names of files beside the table.
+        line: the 1-based line number on which its entry in the file starts.
+        payload: the offer or request, with `cell` set to 0.
+        amount: the quantity offered or wanted, in the payload's unit.
+        until_ms: the expiry time in Unix milliseconds. Never later than an offer's best-before date
+            or the end of the pickup window.
+        at: the coordinates. If neither `at` nor `place` is given, the home cell is used.
+        place: a place name or H3 cell as written, for the caller to resolve. If `at` is also given,
+            this is a cell and is used only if it contains `at`.
+        who: the household or person that the listing belongs to, if the file names one.
+        exported: the ID of the listing from which `passby export` wrote this entry.
+        photos: the names of photo files in the table's folder.
     """
 
     line: int
@@ -105,12 +105,12 @@ class LotDraft(msgspec.Struct, frozen=True, kw_only=True):
     photos: tuple[str, ...] = ()
 
     def in_cell(self, cell: int) -> Offer | Request:
-        """Return the payload as it stands in `cell`."""
+        """Return a copy of the payload with its location set to the H3 cell `cell`."""
         return msgspec.structs.replace(self.payload, cell=cell)
 
 
 UNSAID_CATEGORY: Final = "goods"
-"""That of an entry that names none."""
+"""Default category for an imported listing that does not specify one."""
 
 
 def draft_lot(
@@ -125,18 +125,22 @@ def draft_lot(
     photos: tuple[str, ...] = (),
     **said: Any,
 ) -> LotDraft:
-    """Return the lot that an entry says, after checking the bounds of the format.
+    """Build a `LotDraft` from parsed fields and validate it against the protocol's limits.
 
     Args:
-        line: see `LotDraft`.
-        side: which of the two it is.
-        amount: how much there is, or is wanted.
-        until_ms: when it ends, if nothing of it ends before.
-        at: see `LotDraft`.
-        place: see there.
-        who: see there.
-        photos: see there.
-        said: fields of an `Offer` or a `Request`. Those that only the other has are left out.
+        line: the 1-based line number on which the entry starts.
+        side: "offer" or "request".
+        amount: the quantity offered or wanted.
+        until_ms: the expiry time. An earlier best-before date or window end takes precedence.
+        at: the coordinates, if known.
+        place: a place name or H3 cell as written.
+        who: the household or person that the listing belongs to.
+        photos: the names of photo files. Ignored for a request.
+        said: fields of `Offer` or `Request`. Those that do not apply to `side` are ignored.
+
+    Raises:
+        UsageError: the minimum or step exceeds the amount, a field is out of range, or the payload
+            is too large.
     """
     kind = Offer if side == "offer" else Request
     said |= {"unit": amount.unit, "amount": amount.value, "cell": 0}
@@ -174,7 +178,7 @@ def draft_lot(
 
 
 class BadRow(NamedTuple):
-    """An entry that cannot be read: where it starts, why, and what to do about it."""
+    """A row that could not be parsed: its line number, the error message and a hint to fix it."""
 
     line: int
     reason: str
@@ -182,10 +186,11 @@ class BadRow(NamedTuple):
 
 
 class GoneRow(BadRow):
-    """An entry of something that is sold out or no longer sold. It is no mistake.
+    """A row for a product that is sold out or no longer sold. This is not an error.
 
-    `lot` names it as `listed.keys_of` wants it, with the amount 0: what the entry has become before
-    ends. Whoever does not know this class leaves the entry out, as a `BadRow`.
+    `lot` holds the fields that `api_payloads.keys_of` needs to identify the listing, with the
+    amount 0, so that importing the row closes any earlier listing for it. Code that does not check
+    for this subclass skips the row like any other `BadRow`.
     """
 
     lot: Mapping[str, Any] = {}
@@ -203,9 +208,9 @@ class GoneRow(BadRow):
         gtin: str | None = None,
         hint: str = "",
     ) -> GoneRow:
-        """Return the entry that starts on `line`, and why it is not on offer.
+        """Create a `GoneRow` for the product on `line`, where `reason` says why it is not offered.
 
-        A `hint` says what to do where that may surprise the person; a plain "sold out" has none.
+        Pass a `hint` only if the outcome may surprise the user. A plain "sold out" needs none.
         """
         found = cls(line, reason, hint)
         named = {"side": side, "name": name, "unit": unit.value, "brand": brand, "gtin": gtin}
@@ -214,17 +219,18 @@ class GoneRow(BadRow):
 
 
 class Reading(NamedTuple):
-    """What a reader must know that the file does not say.
+    """Context and defaults that a reader needs for values which the file does not specify.
 
     Args:
-        now_ms: from when "5 weeks" counts, Unix milliseconds.
-        tz: the time zone of times that name none.
-        measure: which quarts are meant.
-        currency: of prices that name none.
-        until: how long a lot stays open if its entry does not say.
-        habits: how numbers and dates are written; what the file itself shows comes first.
-        cell_of: finds the cell of a place by its name; without it, only degrees and cells are read.
-        rows_max: a table with more rows is refused at once; None for what a file may hold.
+        now_ms: the reference time for relative dates such as "5 weeks", in Unix milliseconds.
+        tz: the time zone for times that do not state one.
+        measure: whether quarts, pints and gallons are US or imperial.
+        currency: the currency for prices that do not state one.
+        until: how long a listing stays open if its row has no expiry.
+        habits: the user's number and date conventions. Evidence in the file takes precedence.
+        cell_of: resolves a place name to an H3 cell. If None, only coordinates and cell IDs are
+            accepted.
+        rows_max: the row count above which a file is rejected early. None uses the general limit.
     """
 
     now_ms: int
@@ -238,7 +244,10 @@ class Reading(NamedTuple):
 
 
 def open_text(path: Path) -> TextIO:
-    """Open `path` as UTF-8; other bytes become lone surrogates, which `clean` refuses."""
+    """Open an import file as UTF-8 text, after checking its size.
+
+    Invalid bytes are decoded as lone surrogates, which `clean` rejects later.
+    """
     with reading_of(path):
         check_size(path)
         return path.open(encoding="utf-8-sig", errors="surrogateescape", newline="")
@@ -246,7 +255,7 @@ def open_text(path: Path) -> TextIO:
 
 @contextmanager
 def naming(field: str) -> Iterator[None]:
-    """Put the name of a field before any error that is raised within."""
+    """Prefix the message of any `UsageError` raised in the block with the name `field`."""
     try:
         yield
     except UsageError as error:
@@ -254,7 +263,11 @@ def naming(field: str) -> Iterator[None]:
 
 
 def name_of(text: str) -> str:
-    """Return `text` as a lot's name, cut to 120 characters."""
+    """Clean `text` for use as a listing's name, truncating it to 120 characters.
+
+    Raises:
+        UsageError: the name is empty.
+    """
     name = clean(text, NAME_MAX)
     if not name:
         raise UsageError("the name is empty", "say what it is in a few words")
@@ -262,20 +275,23 @@ def name_of(text: str) -> str:
 
 
 def text_of(text: str, *, is_own: bool) -> str | None:
-    """Return the text of a lot on one line; one that passby has written keeps its lines."""
+    """Clean a listing's description and truncate it to `TEXT_MAX`. Returns None if it is empty.
+
+    Line breaks are kept only if `is_own` is true, which means that passby itself exported the text.
+    """
     lines = text.splitlines() if is_own else [text]
     return "\n".join(clean(line, TEXT_MAX) for line in lines)[:TEXT_MAX].strip() or None
 
 
 def category_of(text: str) -> str:
-    """Return `text` as a category path: "Home & Garden > Tools" is home-garden/tools."""
+    """Convert text to a category path: "Home & Garden > Tools" becomes "home-garden/tools"."""
     levels = re.split("[/>]", clean(text, NAME_MAX))
     path = "/".join(word for word in map(_slug, levels) if word)[:WORD_MAX].strip("-/")
     return parse_category(path)
 
 
 def way_of(text: str) -> str:
-    """Return a way of paying as one word: "http://purl.org/goodrelations/v1#Cash" is cash."""
+    """Return a payment method as a slug: "http://purl.org/goodrelations/v1#Cash" is "cash"."""
     word = _slug(re.split("[/#:]", clean(text, NAME_MAX))[-1])[:WORD_MAX].strip("-")
     if not word:
         raise UsageError(f'"{shown(text)}" is not a way of paying', "use a word, such as cash")
@@ -286,7 +302,7 @@ def _slug(text: str) -> str:
     plain = unicodedata.normalize("NFC", text.lower())
     if plain.isascii():
         return _BETWEEN_WORDS.sub("-", plain).strip("-")
-    # A sign that belongs to no letter is none of a word.
+    # Keep combining marks that are part of a word. Other symbols separate words.
     parted = (letter if letter.isalnum() or is_joined(letter) else "-" for letter in plain)
     return re.sub("-+", "-", "".join(parted)).strip("-")
 
@@ -302,7 +318,7 @@ _CONDITIONS: Final = {
 
 
 def condition_of(text: str) -> Condition:
-    """Return the item condition that `text` names: "used", "UsedCondition" or its address."""
+    """Parse an item condition written as "used", "UsedCondition" or a schema.org URL."""
     last = re.split(r"[/#:]", text.strip().casefold())[-1]
     if last not in _CONDITIONS:
         raise UsageError(
@@ -312,7 +328,11 @@ def condition_of(text: str) -> Condition:
 
 
 def latlon_of(lat: str, lon: str) -> LatLon:
-    """Return the point at two numbers of degrees."""
+    """Parse a latitude and a longitude in degrees, with a decimal point or comma.
+
+    Raises:
+        UsageError: either value is not a number or is out of range.
+    """
     try:
         point = LatLon(float(lat.replace(",", ".")), float(lon.replace(",", ".")))
     except ValueError:
@@ -326,12 +346,12 @@ def latlon_of(lat: str, lon: str) -> LatLon:
 
 
 def span_s_of(text: str, moment: Callable[[str], int], now_ms: int) -> int | None:
-    """Return for how many seconds something is lent, None for no text.
+    """Return the length of a loan period in seconds (at least 1), or None if `text` is empty.
 
     Args:
-        text: such as "1 day".
-        moment: returns the moment that lies so far ahead.
-        now_ms: the time.
+        text: the period, such as "1 day".
+        moment: converts such a period to the Unix milliseconds at which it ends.
+        now_ms: the time at which the period starts.
     """
     if not text:
         return None
@@ -340,7 +360,7 @@ def span_s_of(text: str, moment: Callable[[str], int], now_ms: int) -> int | Non
 
 
 def place_of(text: str) -> tuple[LatLon | None, str | None]:
-    """Return the point in "52.375,4.884", or the cleaned words of any other place."""
+    """Parse a location as `(coordinates, None)` if like "52.375,4.884", else `(None, name)`."""
     if re.fullmatch(r"\s*-?[0-9.]+\s*[,;]\s*-?[0-9.]+\s*", text):
         lat, lon = re.split("[,;]", text)
         return latlon_of(lat, lon), None
@@ -348,13 +368,13 @@ def place_of(text: str) -> tuple[LatLon | None, str | None]:
 
 
 def fits_of(texts: Iterable[str]) -> tuple[str, ...]:
-    """Return the names of things that a lot fits, each once; empty ones are skipped."""
+    """Return up to `FITS_MAX` distinct, non-empty names of products that a listing fits."""
     found = (clean(text, WORD_MAX) for text in texts)
     return tuple(dict.fromkeys(name for name in found if name))[:FITS_MAX]
 
 
 def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
-    """Return what is taken for a lot: "6 pieces of food/eggs; 1 l of food/milk"."""
+    """Parse the goods accepted in exchange: "6 pieces of food/eggs; 1 l of food/milk"."""
     found = []
     for part in filter(None, map(str.strip, text.split(";"))):
         much, of, category = part.partition(" of ")
@@ -369,36 +389,37 @@ def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
 
 
 def until_of(text: str, reading: Reading) -> int:
-    """Return when a lot ends; an empty `text` means the reading's default."""
+    """Parse a listing's expiry time as Unix milliseconds. Empty text means `reading.until`."""
     month_first = reading.habits.month_first
     return parse_until(text or reading.until, reading.now_ms, reading.tz, month_first=month_first)
 
-
-# The fields that a table may hold.
 
 FIELDS: Final = (
     *("name", "amount", "unit", "price", "currency", *COLUMNS),
     *("at", "lat", "lon", "side", "who", "photo"),
 )
-"""What a column may hold. `side` is "offer" or "request"; `unit` is the unit of an amount without
-one; `price` may move, as on the command line; several things in `fits` or `swap` are parted by a
-semicolon; `carry_to` is where room on somebody's way goes; `photo` names files beside the table."""
+"""Names of the listing fields that a table column can hold.
+
+`side` is "offer" or "request". `unit` applies to amounts that have no unit. `price` may change over
+time, as on the command line. Multiple values of `fits` or `swap` are separated by semicolons.
+`carry_to` is the destination of an offer to carry goods. `photo` names files in the table's folder.
+"""
 DEFAULTS: Final = {"amount": "1", "category": UNSAID_CATEGORY, "side": "offer"}
 
 
-# The mark by which `passby export` names the offer that an entry was made from.
+# The URN that `passby export` writes to identify the listing that a row was exported from.
 
 _MARK: Final = re.compile(r"urn:passby:([0-9a-f]{64})")
 
 
 def exported_id(cells: Iterable[str]) -> str | None:
-    """Return the id of the offer that one of `cells` names, if any."""
+    """Return the hex ID from the first "urn:passby:..." value in `cells`, or None."""
     found = (_MARK.fullmatch(cell.strip()) for cell in cells if "urn:" in cell)
     return next((mark[1] for mark in found if mark), None)
 
 
 def known_as(exported: str | None, found: LotDraft | BadRow) -> LotDraft | BadRow:
-    """Return what a row says with the offer that it was exported from, if any."""
+    """Attach to a parsed row the ID of the listing that it was exported from, if there is one."""
     if exported is not None and isinstance(found, LotDraft):
         return msgspec.structs.replace(found, exported=exported)
     if exported is not None and isinstance(found, GoneRow):
@@ -406,30 +427,33 @@ def known_as(exported: str | None, found: LotDraft | BadRow) -> LotDraft | BadRo
     return found
 
 
-# Photos that a table names: files beside it, and none from anywhere else.
+# Photos named in a table must be files inside the table's folder.
 #
-# A table may be somebody else's. So it cannot have a photo published that lies elsewhere on this
-# machine, and nothing is fetched from the internet.
+# The table may come from someone else. It must not be able to publish a photo from elsewhere on
+# this machine, and nothing is downloaded from the internet.
 
 _NAME: Final = re.compile(r"(?!\w+:)[^;|]+\.(?:jpe?g|png|webp|gif|avif)", re.IGNORECASE)
 
 
 def is_photo(cell: str) -> bool:
-    """Tell whether a cell names photos, and no address on the internet."""
+    """Return whether a cell contains only image file names, and no URLs."""
     return all(_NAME.fullmatch(name.strip()) for name in re.split("[;|]", cell) if name.strip())
 
 
 def photos_in(cell: str) -> tuple[str, ...]:
-    """Return the names of the photos in a cell, parted by semicolons."""
+    """Return up to `PICTURES_MAX` photo file names from a cell, separated by ";" or "|".
+
+    Returns an empty tuple if the cell contains anything else, such as a URL.
+    """
     names = tuple(name.strip() for name in re.split("[;|]", cell) if name.strip())
     return names[:PICTURES_MAX] if is_photo(cell) else ()
 
 
 def photo_file(table: Path, name: str) -> Path | None:
-    """Return the file that a table names; None if it is not in the table's folder."""
+    """Resolve a photo name from a table. Returns None unless it is a file within its folder."""
     folder = table.parent.resolve()
     try:
         file = (folder / name.replace("\\", "/")).resolve()
         return file if file.is_relative_to(folder) and file.is_file() else None
-    except (OSError, ValueError, RuntimeError):  # no file can have the name; links in a circle
+    except (OSError, ValueError, RuntimeError):  # invalid file name, or a symlink loop
         return None

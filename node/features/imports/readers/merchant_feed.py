@@ -1,15 +1,15 @@
-"""Reading product feeds for Google's shops: RSS 2.0 or Atom, with the elements of its namespace.
+"""Reader for Google Merchant product feeds: RSS 2.0 or Atom with Google's namespace.
 
-The names are those of https://support.google.com/merchants/answer/7052112:
+These attributes of https://support.google.com/merchants/answer/7052112 are read:
 
     title, description, brand, gtin, condition
-    product_type, google_product_category       the shop's own category goes first
-    price, sale_price                           the sale price counts in its
-    sale_price_effective_date                   effective date, or always if there is none
-    availability                                what cannot be had now is a `GoneRow`
-    expiration_date                             until when the lot is open
-    quantity, sell_on_google_quantity           of local inventories; a feed without it has one each
-    color, size, material, pattern              parts a variant from others of its item_group_id
+    product_type, google_product_category   the shop's own product_type is preferred
+    price, sale_price                       the sale price applies during its effective
+    sale_price_effective_date               period, or always if there is none
+    availability                            an unavailable product becomes a `GoneRow`
+    expiration_date                         the expiry time of the listing
+    quantity, sell_on_google_quantity       from local inventory feeds, 1 by default
+    color, size, material, pattern          distinguish variants that have the same title
 """
 
 from __future__ import annotations
@@ -57,9 +57,12 @@ _NO_FEED: Final = "give a feed with an <item> or <entry> for each product"
 
 
 def read_merchant_feed(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
-    """Return an iterator over the products of the feed at `path`."""
-    open_text(path).close()  # refuses at once what is no file or too large
-    # Variants often have one title: those names need more words.
+    """Return an iterator over the products in a Google Merchant feed.
+
+    Malformed XML or a feed without products gives a single `BadRow`.
+    """
+    open_text(path).close()  # fail early if the file is unreadable or too large
+    # Count the titles first. Variants often share a title, and then need longer names.
     names: Counter[str] = Counter()
     try:
         for number, record in enumerate(_records(path), start=1):
@@ -92,7 +95,11 @@ def _drafts(path: Path, reading: Reading, names: Counter[str]) -> Iterator[LotDr
 
 
 def _resaved(path: Path) -> str | None:
-    """Return the encoding of a file that says UTF-8, or nothing, and was saved in another."""
+    """Return a feed's actual encoding if it must override the XML declaration, else None.
+
+    An override is needed if the file is not UTF-8 but declares UTF-8, UTF-16 or no encoding, for
+    example after an editor has saved it again.
+    """
     with path.open("rb") as file:
         told = _DECLARED.search(file.read(_CHUNK).replace(b"\0", b""))
     if told is not None and told[1].lower() not in {b"utf-8", b"utf8", b"utf-16"}:
@@ -145,7 +152,7 @@ def _draft(record: XmlRecord, reading: Reading, names: Counter[str]) -> LotDraft
         amount,
         until_ms if sale_ends_ms is None else min(until_ms, sale_ends_ms),
         name=name,
-        # Google's own categories may be given by their number alone, which tells people nothing.
+        # A Google category may be given as a bare number, which means nothing to users.
         category=category_of(UNSAID_CATEGORY if category.isdecimal() or not category else category),
         price=typed,
         gtin=gtin,
@@ -156,7 +163,7 @@ def _draft(record: XmlRecord, reading: Reading, names: Counter[str]) -> LotDraft
 
 
 def _price(fields: Mapping[str, str], reading: Reading) -> tuple[str, int | None]:
-    """Return what a product costs now, and when that ends; None where nothing says it."""
+    """Return a product's current price, and the Unix milliseconds when it changes or None."""
     price, sale = fields.get("price", ""), fields.get("sale_price", "")
     if not (price or sale):
         raise UsageError("price: there is none", "a feed needs <g:price>")
@@ -169,5 +176,5 @@ def _price(fields: Mapping[str, str], reading: Reading) -> tuple[str, int | None
         ends_ms = parse_moment(ends.strip(), reading.now_ms, reading.tz)
     if starts_ms <= reading.now_ms < ends_ms:
         return sale, ends_ms
-    # The regular price holds until the sale begins.
+    # The regular price applies until the sale begins.
     return price or sale, starts_ms if starts_ms > reading.now_ms else None

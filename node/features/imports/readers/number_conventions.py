@@ -1,4 +1,10 @@
-"""How a table writes numbers, dates and prices, as all cells of its columns show it together."""
+"""Inference of a table's number, date and price conventions, and cleanup of such cells.
+
+A single cell is often ambiguous, so each convention is inferred from all cells of a column.
+Examples are the decimal separator, the order of day and month, the currency that "$" stands for,
+and the quantity that a bare price refers to. A bare price is one that does not state a unit, such
+as "3.00".
+"""
 
 from __future__ import annotations
 
@@ -21,14 +27,13 @@ from passby.node.parsing.table_loader import folded, meanings_of
 from passby.node.parsing.table_loader import folded_words as words
 from passby.protocol.units import TO_BASE, Unit
 
-# What a price is for that does not say it, and whose dollars are meant: all cells show it.
 
-# What people write into the cell of a price, brought into the words of one price.
+# Normalisation of free-form price cells to a single price that the parser accepts.
 
 _BARE: Final = re.compile(
     r"[^\w]*(?:[^\W\d_]{1,6}\.?)?\s*[^\w]*[0-9][0-9.,'’\s]*[^\w/]*(?:([^\W\d_]{1,7})\.?)?[^\w]*"
 )
-"""A price that does not say what it is for: "3.00", "EUR 3", "3 euro"."""
+"""Matches the form of a price that may have a currency but no unit: "3.00", "EUR 3", "3 euro"."""
 _HAGGLING: Final = re.compile(
     rf"^(?:{'|'.join(HAGGLING)})\b\.?:?\s*(?=\W?\d)|(?<=[\d\s,.\-€$£])\s*\(?(?:{'|'.join(HAGGLING)})\)?\.?$",
     re.IGNORECASE,
@@ -38,7 +43,7 @@ _RANGE: Final = re.compile(
     r"(?:[-–—]|\b(?:to|bis|tot|à|a)\b)\s*(?=\D{0,5}?([0-9]+(?:[.,][0-9]{1,2})?))",
     re.IGNORECASE,
 )
-"""The lower one of two prices."""
+"""Matches the lower bound at the start of a price range such as "10-15 EUR"."""
 _JOINING: Final = r"\s*(?:/|\b(?:per|pro|je|par|por|a|an|la|le|l['’]|die|der|das|de|het|el)\b)?\s*"
 _SPANS: Final = {
     "1 hour": words("hour hr h stunde std uur heure hora hourly"),
@@ -56,9 +61,9 @@ _RENT: Final = re.compile(
 
 
 def plain_price(text: str) -> str:
-    """Return a price without remarks about haggling; of two prices, the higher one.
+    """Remove haggling remarks from a price cell, and reduce a range to its higher price.
 
-    The lower one is what its owner would settle for, which is no buyer's business.
+    The lower price is the least that the seller would accept, which buyers should not see.
     """
     if not any(map(str.isdecimal, text)):
         return text
@@ -80,7 +85,7 @@ def _has_sign(text: str) -> bool:
 
 
 def without_unit(text: str, unit: str) -> str:
-    """Return a price without the name of its unit, which a column of units says already."""
+    """Remove a trailing "per <unit>" from a price cell, where `unit` is the row's own unit."""
     if not unit or not any(map(str.isdecimal, text)):
         return text
     found = re.search(rf"(?<=[\W\d]){_JOINING}{re.escape(unit)}\.?\s*$", text, re.IGNORECASE)
@@ -91,11 +96,11 @@ def without_unit(text: str, unit: str) -> str:
 _FOR_MANY: Final = re.compile(
     r"[0-9].*(?:/|\b(?:per|pro|je|par|por|for|für|voor|pour))\s*[0-9][0-9.,]*$", re.IGNORECASE
 )
-"""A price that says for how many units it is: "3.00 per 100" is nothing without its "g"."""
+"""Matches a price that ends in a quantity, such as "3.00 per 100", and so needs its unit."""
 
 
 def is_bare(text: str) -> bool:
-    """Tell whether a price does not say what it is for."""
+    """Return whether a price lacks a unit or a qualifier such as "each" or "in all"."""
     found = _BARE.fullmatch(text)
     if found is None:
         return False
@@ -108,7 +113,7 @@ def _is_unit(word: str) -> bool:
 
 
 def joined(text: str) -> str:
-    """Return "2 € per kg" for "2 € kg": a unit behind a price is what it is for."""
+    """Insert "per" between a price and a unit that follows it: "2 € kg" becomes "2 € per kg"."""
     found = _BARE.fullmatch(text)
     if found is None or not found[1] or not _is_unit(found[1].casefold()):
         return text
@@ -116,7 +121,7 @@ def joined(text: str) -> str:
 
 
 def rent_in(text: str) -> tuple[str, str] | None:
-    """Return the money for which something is lent, and for how long; None for a sale."""
+    """Split a rental price such as "5 € a day" into ("5 €", "1 day"). None for a sale price."""
     found = _RENT.fullmatch(text.strip())
     if found is None:
         return None
@@ -126,7 +131,7 @@ def rent_in(text: str) -> tuple[str, str] | None:
 
 
 _SMALL: Final = {"GRM": "kg", "MLT": "l", "CLT": "l", "DLT": "l", "MIN": "h"}
-"""Units in which nobody prices one, and the larger ones that prices are for."""
+"""Maps units that are too small to price individually to the larger unit used in prices."""
 _UNIT: Final = re.compile(r"([^\W\d_]+[³3]?)\s*\.?$")
 DOLLARS: Final = CURRENCIES["$"]
 _DOLLAR_WORDS: Final = frozenset(word for word, codes in CURRENCIES.items() if codes == DOLLARS)
@@ -134,13 +139,14 @@ _MONEY_WORD: Final = re.compile(r"[^\W\d_]*\$|[^\W\d_]+")
 
 
 class BarePrices(NamedTuple):
-    """How the prices of a table are meant where a cell leaves something out.
+    """Table-wide conventions for interpreting price cells that omit some detail.
 
     Args:
-        large: what is measured in units that are priced by the one, such as kilograms.
-        is_for_all: every price that says what it is for is for the whole amount.
-        dollar: the currency that "$" stands for; None where nothing shows it.
-        span: for how long most things are lent: "1 day".
+        large: the base units of amounts that the table also gives in a unit suitable for pricing,
+            such as grams if some amounts are in kilograms.
+        is_for_all: whether every price that states its basis is for the whole amount.
+        dollar: the currency code that "$" stands for, or None if it is ambiguous.
+        span: the most common rental period in the table, such as "1 day", or "" if there is none.
     """
 
     large: frozenset[Unit] = frozenset()
@@ -150,7 +156,7 @@ class BarePrices(NamedTuple):
 
 
 def unit_code(text: str) -> str:
-    """Return the code of the unit at the end of an amount or a word, "" for none."""
+    """Return the UN/CEFACT code of the unit at the end of `text`, or "" if there is none."""
     found = _UNIT.search(text.strip())
     if found is None:
         return ""
@@ -159,10 +165,11 @@ def unit_code(text: str) -> str:
 
 
 def priced_unit(text: str, unit: Unit, prices: BarePrices) -> str:
-    """Return the unit of an amount that one price is for; "" if it is for the whole amount.
+    """Return the unit that a bare price refers to, or "" if it is for the whole amount.
 
-    Beside 2 kg, 500 g have the price of a kilogram, too. Where all is in grams, each amount is a
-    packet with its own price.
+    `text` is the row's amount as written, and `unit` is its base unit. If the table also has
+    amounts such as 2 kg, the price of a 500 g row is per kilogram too. If all amounts are in grams,
+    each row is a packet with its own price.
     """
     if prices.is_for_all:
         return ""
@@ -176,12 +183,12 @@ def priced_unit(text: str, unit: Unit, prices: BarePrices) -> str:
 def bare_prices_in(
     cells: Mapping[str, Collection[str]], units: Iterable[str], currency: str | None
 ) -> BarePrices:
-    """Return how a table means its prices.
+    """Infer from a table's cells how to interpret prices that omit their unit or currency.
 
     Args:
-        cells: for each field what its column holds, each text once.
-        units: those that titles name for amounts.
-        currency: that of the home.
+        cells: the distinct cell texts of each field.
+        units: the amount units that are named in column headers.
+        currency: the user's configured currency.
     """
     codes = {unit_code(cell) for cell in (*cells.get("amount", ()), *cells.get("unit", ()), *units)}
     large = {TO_BASE[code.split()[-1]][0] for code in codes if code and code not in _SMALL}
@@ -200,7 +207,11 @@ def bare_prices_in(
 
 
 def _dollar(words: set[str], currency: str | None) -> str | None:
-    """Return which dollars a table means, None for no way to tell."""
+    """Return the currency code that "$" stands for in a table, or None if it is ambiguous.
+
+    Prefers the user's own currency if it is a dollar, then the only dollar currency that `words`
+    name, then the default.
+    """
     if currency in DOLLARS:
         return currency
     known = {
@@ -213,7 +224,7 @@ def _dollar(words: set[str], currency: str | None) -> str | None:
 
 
 def has_dollars(cells: Iterable[str]) -> bool:
-    """Tell whether any cell says dollars and not whose."""
+    """Return whether any cell mentions dollars without saying which country's, as with "$"."""
     return any(
         word.casefold() in _DOLLAR_WORDS for cell in cells for word in _MONEY_WORD.findall(cell)
     )
@@ -222,24 +233,27 @@ def has_dollars(cells: Iterable[str]) -> bool:
 COMPARED: Final = (
     "price", "sale_price", "currency", "amount", "unit", "until", "best_before",
 )  # fmt: skip
-"""Fields whose cells are compared."""
+"""Fields whose cells are scanned to infer a table's number, date and price conventions."""
 _MIDNIGHT: Final = re.compile(
     r"(?<=[0-9])(?:T| +)"
     r"(?:0?0:00(?::00(?:\.0+)?(?:Z|(?!\+00:00)[+-][0-9:]{4,5})?)?|12:00(?::00)? ?AM)\s*$",
     re.IGNORECASE,
 )
-"""The first second of a day; passby itself writes a moment with +00:00 behind it."""
+"""Matches a time of midnight at the end of a date.
+
+Times that end in +00:00 do not match, because passby exports exact times in that form.
+"""
 _THREE: Final = re.compile(r"[0-9]+([.,])[0-9]{3}")
 
 
 class TableHabits(NamedTuple):
-    """How a table writes.
+    """The conventions for numbers, dates and prices that were inferred for a table.
 
     Args:
-        money: what stands before the decimals of prices, and whether months come first.
-        amounts: the same for amounts, which may have another form.
-        days: fields whose times are all 00:00: whole days were meant.
-        prices: what prices are for that do not say it.
+        money: the decimal separator of prices, and whether dates put the month first.
+        amounts: the same for amounts, which may use a different decimal separator.
+        days: the date fields whose times are all 00:00, and which therefore mean whole days.
+        prices: how to interpret prices that omit their unit or currency.
     """
 
     money: Habits
@@ -249,11 +263,11 @@ class TableHabits(NamedTuple):
 
 
 def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabits:
-    """Return how a table writes; as `known` where its cells do not show it.
+    """Infer a table's decimal separator and date order from its cells.
 
     Args:
-        cells: for each field of `COMPARED` what its column holds, each text once.
-        known: how the person writes.
+        cells: the distinct cell texts of each field in `COMPARED`.
+        known: the user's own conventions, used where the cells are inconclusive.
     """
     amounts = cells.get("amount", ())
     own = mark_of(amounts) or _mark_of_thousandths(amounts)
@@ -261,7 +275,7 @@ def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabit
     mark = shown or known.mark
     first = month_first_of([*cells.get("until", ()), *cells.get("best_before", ())])
     if first is None:
-        # Nobody who writes 3,50 begins a date with its month.
+        # Locales with a decimal comma do not put the month first.
         first = False if shown == "," and known.month_first is None else known.month_first
     money = Habits(mark, first, known.has_gaps)
     days = frozenset(
@@ -273,7 +287,10 @@ def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabit
 
 
 def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
-    """Return the mark in a column of 4,000 and 12,000 alone: a till counts with three decimals."""
+    """Return the decimal separator if all amounts have three decimals, like 4,000, else None.
+
+    Tills write quantities with three decimals, so the mark is not a thousands separator.
+    """
     marks = {found[1] for found in map(_THREE.fullmatch, amounts) if found}
     if len(amounts) < 2 or len(marks) != 1 or not all(map(_THREE.fullmatch, amounts)):
         return None
@@ -281,11 +298,11 @@ def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
 
 
 def plain_date(text: str, *, is_day: bool) -> str:
-    """Return a date in a form that `parse_until` reads.
+    """Normalise a date cell to a format that `parse_until` accepts.
 
     Args:
-        text: as the table has it: "2031/12/24", or the 48206 days that a spreadsheet has counted.
-        is_day: leave out the 00:00 behind it.
+        text: the cell, such as "2031/12/24" or the spreadsheet serial date "48206".
+        is_day: whether to remove a trailing time of 00:00.
     """
     if _SERIAL.fullmatch(text):
         days, minutes = divmod(round(float(text.replace(",", ".")) * _DAY_MINUTES), _DAY_MINUTES)
@@ -303,28 +320,28 @@ def plain_date(text: str, *, is_day: bool) -> str:
 
 
 _SERIAL: Final = re.compile("[4-9][0-9]{4}(?:[.,][0-9]+)?")
-"""Days of the years 2009 to 2173; a part of a day is the time."""
+"""Matches a spreadsheet serial date from 2009 to 2173. The fraction is the time of day."""
 _DAY_MINUTES: Final = 24 * 60
 _NAMED_MONTH: Final = re.compile(
     r"([0-9]{1,2})[-/. ]([^\W\d_]{3,})\.?[-/. ]['’]?([0-9]{4}|[0-9]{2})", re.IGNORECASE
 )
-"""24-Jan-27, as spreadsheets show a day."""
+"""Matches a date with a month name, such as "24-Jan-27", as spreadsheets display it."""
 _ZONED: Final = re.compile(
     r"(?:(?P<month>[^\W\d_]{3,4})-(?P<day>[0-9]{1,2})|(?P<first>[0-9]{1,2})-(?P<later>[^\W\d_]{3,4}))"
     r"-(?P<year>[0-9]{2}) (?P<at>[0-9]{2}:[0-9]{2}:[0-9]{2}) (?P<zone>[A-Z]{3,4})"
 )
-"""Dec-24-31 06:09:06 PST, as an auction site writes an end."""
+"""Matches a time such as "Dec-24-31 06:09:06 PST", as an auction site writes end times."""
 _ZONES: Final = meanings_of("""
     -08: PST\n-07: PDT MST\n-06: MDT\n-05: EST\n-04: EDT\n+00: GMT UTC
     +01: BST CET MEZ\n+02: CEST MESZ\n+10: AEST\n+11: AEDT
 """)
-"""Hours ahead of UTC."""
+"""Maps time zone abbreviations to their UTC offset in hours."""
 _DAY_ZERO: Final = date(1899, 12, 30)
 _YEAR_FIRST: Final = re.compile(r"^([0-9]{4})([-/.])([0-9]{1,2})\2([0-9]{1,2})(?![0-9])")
 
 
 def typed_number(text: str) -> str:
-    """Return a number in the digits that everybody types: full-width ones, "1.2E+03"."""
+    """Convert full-width characters to ASCII, and expand exponent notation such as "1.2E+03"."""
     if not text.isascii():
         text = text.translate(_WIDE)
     if SHORTENED.fullmatch(text):
@@ -333,6 +350,6 @@ def typed_number(text: str) -> str:
 
 
 SHORTENED: Final = re.compile(r"[0-9](?:[.,][0-9]+)?E[+-]?[0-9]{1,2}", re.IGNORECASE)
-"""A long number as spreadsheets show it."""
+"""Matches a number in exponent notation, as spreadsheets display long numbers: "1.2E+03"."""
 _WIDE: Final = {0xFEE0 + plain: plain for plain in range(0x21, 0x7F)}
-"""Full-width digits, letters and marks, which Chinese and Japanese keyboards type."""
+"""Translation table to ASCII for the full-width characters of Chinese and Japanese keyboards."""

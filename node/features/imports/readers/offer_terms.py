@@ -1,10 +1,10 @@
-"""What an offer on the web asks for: its price, for keeps or for a time, and whether it still is.
+"""Parsing of a schema.org offer's terms: its price, availability, and sale or rental.
 
-https://schema.org/ItemAvailability         what can be had now
-https://schema.org/BusinessFunction         sold, lent, wanted or repaired; sold if nothing is said
-https://schema.org/PriceTypeEnumeration     the list price is not what it costs
-https://schema.org/priceSpecification       prices with their time, unit and least quantity
-https://schema.org/AggregateOffer           from the lowest to the highest price
+https://schema.org/ItemAvailability       whether the product is available now
+https://schema.org/BusinessFunction       sale (the default), rental, purchase or repair
+https://schema.org/PriceTypeEnumeration   distinguishes list prices from the actual price
+https://schema.org/priceSpecification     prices with a period, unit and minimum quantity
+https://schema.org/AggregateOffer         a range from the lowest to the highest price
 """
 
 from __future__ import annotations
@@ -40,18 +40,21 @@ _NOT_THERE: Final = {
     "backorder": "it has to be ordered first: there is none now",
     "preorder": "it is not there yet",
 }
-"""Availabilities with which nobody can fetch anything now."""
+"""Maps the availability values that rule out a pickup now to an explanation for the user."""
 _LIST_PRICES: Final = frozenset(
     {"listprice", "srp", "msrp", "strikethroughprice", "regularprice", "invoiceprice",
      "minimumadvertisedprice"}
 )  # fmt: skip
 _CHARGES: Final = frozenset({"deliverychargespecification", "paymentchargespecification"})
-"""What is paid for bringing and for paying, and not for the thing."""
+"""Types of price specification that are delivery or payment fees, not the product's price."""
 _SECONDS: Final = {
     "sec": 1, "min": 60, "hur": 3600, "day": 86_400, "wee": 604_800, "mon": 2_629_800,
     "ann": 31_557_600, "hour": 3600, "week": 604_800, "month": 2_629_800, "year": 31_557_600,
 }  # fmt: skip
-"""UNECE Recommendation 20: a month is a twelfth of a year of 365.25 days."""
+"""Seconds per time unit, by UNECE Recommendation 20 code or English name.
+
+As in that standard, a month is a twelfth of a year of 365.25 days.
+"""
 
 
 _DAY_MS: Final = 86_400_000
@@ -60,14 +63,18 @@ _DAY: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
 class OfferDeal(NamedTuple):
-    """Which side an offer is on, and whether the thing comes back."""
+    """Whether a schema.org entry is an offer or a request, and whether it is a rental."""
 
     side: SideName
     is_lent: bool
 
 
 class AskedPrice(NamedTuple):
-    """A price, for how many seconds a thing is lent for it, and the words that say when it ends."""
+    """The price of a schema.org offer.
+
+    `lent_s` is the rental period in seconds that the price covers, or None for a sale. `until` is
+    the price's `validThrough` value as written, or "".
+    """
 
     price: TypedPrice
     lent_s: int | None = None
@@ -75,17 +82,21 @@ class AskedPrice(NamedTuple):
 
 
 def gone(terms: Mapping[str, Any]) -> str | None:
-    """Return why what is offered cannot be had now; None if it can."""
+    """Return why an offer's `availability` makes it unavailable now, or None if it does not."""
     return why_gone(terms.get("availability"))
 
 
 def why_gone(availability: Any) -> str | None:
-    """Return why a thing of this availability cannot be had now; None if it can."""
+    """Return why an availability such as "SoldOut" rules out a sale now, or None otherwise."""
     return _NOT_THERE.get(term(availability))
 
 
 def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
-    """Return what is to happen: sale, rental or purchase."""
+    """Classify a schema.org Offer or Demand as a sale, a rental or a request to buy.
+
+    Raises:
+        UsageError: it is a request to rent, or a job such as a repair whose item is not a Service.
+    """
     what, function = kinds(terms), term(terms.get("businessFunction")) or "sell"
     is_demand = "demand" in what
     if "offerforlease" in what:
@@ -112,13 +123,16 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
 
 
 def asked(terms: Mapping[str, Any], deal: OfferDeal, lend: str, reading: Reading) -> AskedPrice:
-    """Return what is asked now, for somebody who takes one.
+    """Return the price that currently applies to a purchase of one unit of an offer.
 
     Args:
-        terms: the Offer or Demand.
-        deal: what is to happen.
-        lend: for how long it is lent, in the words of an import; "" where they say nothing.
-        reading: the clock, and the currency of prices that name none.
+        terms: the Offer or Demand object.
+        deal: whether it is a sale, a rental or a request.
+        lend: the rental period from the `lend` property, such as "1 day", or "" if there is none.
+        reading: the current time and the default currency.
+
+    Raises:
+        UsageError: the price is missing, invalid or only a range, or a rental has no period.
     """
     spec = _chosen(terms, reading)
     own = text_in(terms.get("price"))
@@ -130,7 +144,7 @@ def asked(terms: Mapping[str, Any], deal: OfferDeal, lend: str, reading: Reading
     if from_spec:
         currency = text_in(spec.get("priceCurrency")).upper() or currency
     price = plain_number(price)
-    if currency and not _CODE.fullmatch(currency):  # a sign or a word
+    if currency and not _CODE.fullmatch(currency):  # a symbol or a name, not an ISO code
         price, currency = f"{price} {currency.lower()}", ""
     typed = parse_price(price, currency or reading.currency, mark=".")
     lent_s = _lent_s(terms, spec, lend, reading) if deal.is_lent else said_lent_s(lend, reading)
@@ -143,13 +157,17 @@ def asked(terms: Mapping[str, Any], deal: OfferDeal, lend: str, reading: Reading
 
 
 def _spoken(terms: Mapping[str, Any], deal: OfferDeal) -> str:
-    """Return the price that an offer or a part of it names; "" where it names none."""
+    """Return the price text of an offer or price specification, or "" if it has none.
+
+    Raises:
+        UsageError: an offer has only a price range.
+    """
     price = text_in(terms.get("price"))
     low = text_in(terms.get("lowPrice")) or text_in(terms.get("minPrice"))
     high = text_in(terms.get("highPrice")) or text_in(terms.get("maxPrice"))
     if price or not (low or high):
         return price
-    if deal.side == "request":  # the most that is paid
+    if deal.side == "request":  # the most that the buyer will pay
         return high or low
     if low and high and plain_number(low) != plain_number(high):
         if number_in(low) != number_in(high):
@@ -166,7 +184,7 @@ def _spoken(terms: Mapping[str, Any], deal: OfferDeal) -> str:
 
 
 def _chosen(terms: Mapping[str, Any], reading: Reading) -> Mapping[str, Any]:
-    """Return the price that somebody pays who takes one now; an empty object where none is told."""
+    """Return the price specification for buying one unit now, or `{}` if there is none."""
     found = [
         spec
         for spec in many(terms.get("priceSpecification"))
@@ -176,7 +194,7 @@ def _chosen(terms: Mapping[str, Any], reading: Reading) -> Mapping[str, Any]:
 
 
 def _is_other(spec: Mapping[str, Any], reading: Reading) -> bool:
-    """Tell whether a price is for something else, for members only, or not of today."""
+    """Return whether a price specification is a fee, for members only, or not valid now."""
     if kinds(spec) & _CHARGES or spec.get("validForMemberTier") is not None:
         return True
     starts, ends = text_in(spec.get("validFrom")), text_in(spec.get("validThrough"))
@@ -188,13 +206,17 @@ def _is_other(spec: Mapping[str, Any], reading: Reading) -> bool:
 
 
 def begins_ms(text: str, reading: Reading) -> int:
-    """Return the Unix milliseconds at which something begins: a day does with its first second."""
+    """Parse a start time as Unix milliseconds. A plain date means the start of that day."""
     at_ms = parse_moment(text, reading.now_ms, reading.tz)
     return at_ms - _DAY_MS + 1 if _DAY.fullmatch(text) else at_ms
 
 
 def _rank(spec: Mapping[str, Any]) -> tuple[bool, int]:
-    """Return what goes first: prices for one before those for many, then what is paid now."""
+    """Return the sort key of a price specification. The smallest key is preferred.
+
+    Single-unit prices come before bulk prices. Within each group, sale prices come first and list
+    prices last.
+    """
     least = text_in(maybe_object(spec.get("eligibleQuantity"), "eligibleQuantity").get("minValue"))
     kind = term(spec.get("priceType"))
     rank = 0 if kind == "saleprice" else 2 if kind in _LIST_PRICES else 1
@@ -202,9 +224,10 @@ def _rank(spec: Mapping[str, Any]) -> tuple[bool, int]:
 
 
 def _goes_before(spec: Mapping[str, Any], terms: Mapping[str, Any]) -> bool:
-    """Tell whether a price goes before the one that stands in the offer itself.
+    """Return whether a price specification overrides the offer's own `price` property.
 
-    A sale price does, and any other where the offer's own is the list price.
+    A sale price does. An ordinary price does if the offer's own price is the list price. A bulk
+    price never does.
     """
     is_many, rank = _rank(spec)
     own = _bare_price(terms)
@@ -217,16 +240,16 @@ def _goes_before(spec: Mapping[str, Any], terms: Mapping[str, Any]) -> bool:
 
 
 def _bare_price(terms: Mapping[str, Any]) -> str:
-    """Return a price without the zeros that may or may not be written."""
+    """Return an object's `price` without trailing decimal zeros, for comparison."""
     price = plain_number(text_in(terms.get("price")))
     return price.rstrip("0").rstrip(".") if "." in price else price
 
 
 def _priced_amount(spec: Mapping[str, Any]) -> TypedAmount | None:
-    """Return for how much a price is; None for one piece, or all that is offered."""
+    """Return the quantity that a price refers to, or None for one piece or the whole amount."""
     reference = maybe_object(spec.get("referenceQuantity"), "referenceQuantity")
     if reference.get("valueReference") is not None:
-        # The price is for the whole package, whose content is told to compare it per litre.
+        # The price is for the whole package. Its content is given only for comparing unit prices.
         return None
     per = measured(reference, ("value",))
     unit = text_in(spec.get("unitCode")) or text_in(reference.get("unitCode"))
@@ -236,7 +259,11 @@ def _priced_amount(spec: Mapping[str, Any]) -> TypedAmount | None:
 def _lent_s(
     terms: Mapping[str, Any], spec: Mapping[str, Any], lend: str, reading: Reading
 ) -> int | None:
-    """Return for how many seconds a thing is lent at its price."""
+    """Return the rental period in seconds that an offer's price covers.
+
+    Raises:
+        UsageError: neither `lend` nor the offer specifies a period.
+    """
     spans = (
         spec.get("referenceQuantity"),
         {"value": "1", "unitCode": spec.get("unitCode")},
@@ -262,7 +289,7 @@ def _lent_s(
 
 
 def said_lent_s(lend: str, reading: Reading) -> int | None:
-    """Return how many seconds "1 day" is; None for no text, since then nothing is lent."""
+    """Convert a rental period such as "1 day" to seconds. Returns None for "", meaning a sale."""
     return span_s_of(
         lend, lambda text: parse_until(text, reading.now_ms, reading.tz), reading.now_ms
     )
@@ -272,7 +299,10 @@ _LENGTHS: Final = ("value", "maxValue", "minValue")
 
 
 def measured(quantity: Mapping[str, Any], keys: tuple[str, ...]) -> TypedAmount | None:
-    """Return the first of a QuantitativeValue's numbers that is there, in its unit."""
+    """Return the amount in the first of `keys` that a QuantitativeValue has, or None.
+
+    The unit comes from `unitCode` or `unitText`, and defaults to pieces.
+    """
     for key in keys:
         text = text_in(quantity.get(key))
         if text:
@@ -282,5 +312,5 @@ def measured(quantity: Mapping[str, Any], keys: tuple[str, ...]) -> TypedAmount 
 
 
 def code_in(unit: str) -> str:
-    """Return the code at the end of a unit's address."""
+    """Return a unit code without any URL or namespace prefix before it."""
     return re.split(r"[/#:]", unit)[-1]

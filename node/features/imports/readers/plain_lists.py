@@ -1,10 +1,10 @@
-"""Lists without columns, as people keep them on a phone: one thing on each line.
+"""Reader for plain-text lists with one item per line, such as notes on a phone.
 
     For sale:                       To give away
     Desk, white - 40 euro           ☐ Box of comics
     2x stool €5 each                ☑ Cat basket
 
-Each line is read as a sentence, and becomes a row like that of a table.
+Each line is parsed as a sentence and converted to a table row for `RowReader`.
 """
 
 from __future__ import annotations
@@ -40,10 +40,10 @@ _FIELDS: Final = (
     "name", "amount", "price", "lend", "until", "window", "per_person", "side", "availability",
 )  # fmt: skip
 _KNOWN: Final = 2
-"""Points of a heading with one title that is understood."""
+"""Score of a header row with one exactly recognised header, enough to mark a file as a table."""
 _PARTING: Final = "\t;|"
 _EVEN: Final = 0.8
-"""Part of the lines with the same number of commas, from which on these part columns."""
+"""Fraction of lines that must have the same number of commas for a file to count as a table."""
 _GIFTS: Final = frozenset(" ".join(folded(gift)) for gift in GIFTS)
 _MONEY: Final = r"\s*(?:[€$£]|eur|euros?|chf|gbp|usd|pounds?|dollars?|fr)(?![^\W\d_])"
 _NUMBER: Final = r"[0-9]+(?:[.,][0-9]{1,2})?"
@@ -52,19 +52,19 @@ _LOWER: Final = re.compile(
     rf"|(?<=[€$£]){_NUMBER}[-–](?={_NUMBER})",
     re.IGNORECASE,
 )
-"""The lower one of two prices, which is what the owner would settle for."""
+"""Matches the lower bound of a price range, which is the least that the seller would accept."""
 _EACH: Final = re.compile(r"(?:(?<!\w)(?:à|á|a|je)|@)\s*$")
-"""What stands before the price of one: "12 jars à 2.50"."""
+"""Matches a trailing word that introduces a price per piece, like "à" in "12 jars à 2.50"."""
 _SIGN: Final = re.compile(rf"[€$£]|[0-9,.-]{_MONEY}", re.IGNORECASE)
 _LAST: Final = re.compile(rf"(?<![\w.,]){_NUMBER}$")
 
 
 def is_list(lines: Sequence[str], heading: Heading | None) -> bool:
-    """Tell whether a text file holds a list and no table.
+    """Return whether a text file is a plain list rather than a table with columns.
 
     Args:
-        lines: its first lines.
-        heading: the titles that its columns would have.
+        lines: the first lines of the file.
+        heading: the header row found when reading the file as a table, if any.
     """
     filled = [line.strip() for line in _unnumbered(lines) if line.strip()]
     if len(filled) < 2 or any(line.count(sign) for line in filled[:1] for sign in "\t|"):
@@ -80,19 +80,22 @@ def is_list(lines: Sequence[str], heading: Heading | None) -> bool:
 
 
 def dollar_in(lines: Sequence[str], reading: Reading) -> str | None:
-    """Return the currency that "$" stands for in a list; None where nothing shows it."""
+    """Return the currency code that "$" stands for in a list, or None if it is ambiguous."""
     return bare_prices_in({"price": lines}, (), reading.currency).dollar
 
 
 def read_list(
     lines: Sequence[str], reading: Reading, constants: Mapping[str, str]
 ) -> Iterator[LotDraft | BadRow]:
-    """Yield what the lines of a list say.
+    """Yield a listing or a bad row for each item line of a plain-text list.
+
+    Section headings such as "Wanted" or "To give away" apply to the lines below them. Ticked items
+    count as sold.
 
     Args:
-        lines: all of them.
-        reading: what the file does not say.
-        constants: field to its text on every line that does not say it.
+        lines: all lines of the file.
+        reading: the reference time, and defaults for values that the file does not state.
+        constants: the default text of each field, for lines that do not specify it.
     """
     lines = _unnumbered(lines)
     titles = {field: Title(field, ((field, 0),)) for field in _FIELDS}
@@ -137,7 +140,7 @@ def read_list(
 
 
 def _is_section(text: str) -> bool:
-    """Tell whether a line only says what becomes of the things below it: "To give away"."""
+    """Return whether a line is a section heading, such as "Wanted" or "To give away"."""
     return side_in(text) is not None or _gives(text)
 
 
@@ -146,13 +149,13 @@ def _gives(text: str) -> bool:
 
 
 def _most(tells: Callable[[str], bool], lines: Iterable[str]) -> bool:
-    """Tell whether something is so on at least half of the lines that say anything."""
+    """Return whether a predicate holds for at least half of the non-blank lines."""
     found = [tells(line.strip()) for line in lines if line.strip()]
     return sum(found) * 2 >= len(found)
 
 
 def _unnumbered(lines: Sequence[str]) -> Sequence[str]:
-    """Return lines that begin with 1., 2., 3. with a dash there."""
+    """Replace list numbers such as "1." with dashes, if at least half of the lines have one."""
     if not _most(lambda line: _NUMBERED.match(line) is not None, lines):
         return lines
     return [_NUMBERED.sub("- ", line.strip()) for line in lines]
@@ -170,7 +173,7 @@ def _has_digits(line: str) -> bool:
 
 
 def _ends_in_prices(lines: Sequence[str]) -> bool:
-    """Tell whether the numbers at the ends of most lines are money, though none says so."""
+    """Return whether most lines end in a bare number, which is then read as a price."""
     return _most(lambda line: _LAST.search(line) is not None, lines)
 
 
@@ -197,7 +200,7 @@ def _sentence(text: str, reading: Reading) -> Sentence:
 
 
 def _given(name: str) -> tuple[str, str]:
-    """Return a name without the words at its end that it costs nothing, and "free" for them."""
+    """Split a suffix that means "free" from a name. Returns `(name, "free")` or `(name, "")`."""
     words = name.split()
     for size in (3, 2, 1):
         if len(words) > size and " ".join(words[-size:]).casefold() in GIFTS:
@@ -206,7 +209,7 @@ def _given(name: str) -> tuple[str, str]:
 
 
 def _cells(said: Sentence, reading: Reading) -> dict[str, str]:
-    """Return what a line says as the cells of a row."""
+    """Convert a parsed sentence to the text cells of a table row, keyed by field."""
 
     def written(at_ms: int) -> str:
         return from_ms(at_ms, reading.tz).isoformat(timespec="seconds")

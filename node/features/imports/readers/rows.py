@@ -1,4 +1,4 @@
-"""One row of a table becomes a lot, the end of one, or a row that cannot be read."""
+"""Conversion of one table row to a listing draft, a sold-out marker or an error."""
 
 from __future__ import annotations
 
@@ -81,19 +81,20 @@ from passby.protocol.units import Unit
 
 _COUNTED: Final = (Unit.PIECE, Unit.SEAT)
 _NOTHING: Final = re.compile(r"[-–—]+|-\s*[0-9].*|0+(?:[.,]0+)?\s*([^\W\d_]*)\.?")
-"""An amount of nothing: 0, 0 kg, a dash, or less than that where more was sold than was there."""
+"""Matches an amount that means no stock: 0, "0 kg", a dash, or a negative (oversold) number."""
 _SUM: Final = re.compile("tot|s[ou]m|samt|ukup", re.IGNORECASE)
-"""What all words of `TOTALS` hold; most names do not."""
+"""Matches a fragment common to the words in `TOTALS`, as a quick pre-check for totals rows."""
 _BESIDE_TOTALS: Final = words("""
     amount value price stock items of goods in eur general netto brutto net gross wert menge
 """)
 
 
 class UnreadRow(BadRow):
-    """An entry that cannot be read, of which it is known what it may have listed before.
+    """A row that could not be parsed, but whose earlier listing can still be identified.
 
-    `lots` names each such lot as `listed.keys_of` wants it. There are none where the entry names
-    nothing, as a total does. So other lots can end, although this entry has a mistake.
+    `lots` holds each listing that the row may have produced in an earlier import, in the form that
+    `api_payloads.keys_of` needs. It is empty if the row names no product, as in a totals row. This
+    lets an import close the listings of removed rows while keeping that of the faulty row.
     """
 
     lots: tuple[Mapping[str, Any], ...] = ()
@@ -102,20 +103,22 @@ class UnreadRow(BadRow):
     def of(
         cls, line: int, reason: str, hint: str = "", *, lots: Iterable[Mapping[str, Any]] = ()
     ) -> UnreadRow:
-        """Return the entry that starts on `line`, what is wrong, and what to do about it."""
+        """Create an `UnreadRow` from a line number, an error message, a hint and its listings."""
         found = cls(line, reason, hint)
         found.lots = tuple(lots)
         return found
 
 
 class RowReader:
-    """Reads the rows of one table.
+    """Converts the rows of one table to listing drafts.
+
+    Rows must be read in order, because the reader keeps running sums to detect a totals row.
 
     Args:
-        layout: which column holds what.
-        habits: how numbers and dates are written.
-        reading: what the file does not say.
-        constants: field to its text in every row whose cell is missing or empty.
+        layout: the role of each column.
+        habits: the table's number, date and price conventions.
+        reading: the reference time, and defaults for values that the file does not state.
+        constants: the default text of each field, for rows whose cell is missing or empty.
     """
 
     def __init__(
@@ -134,9 +137,9 @@ class RowReader:
         self._prices = habits.prices
         self._words = CellParsers(reading, habits)
         self._titles = {field: column.title for field, column in layout.columns.items()}
-        # "yes" below the title "sold" says that a thing is gone.
+        # Note which status columns are inverted: "yes" under "sold" means unavailable.
         self._states = [(column.place, is_gone(column.title.text)) for column in layout.states]
-        # Shop programs write 1 for what is on offer and 2 for what is not.
+        # Shop software uses status 1 for active products and 2 for disabled ones.
         self._numbered = {
             column.place for column in layout.states if "status" in folded(column.title.text)
         }
@@ -178,7 +181,7 @@ class RowReader:
             return UnreadRow.of(row.line, error.message, error.hint, lots=self._meant(own))
 
     def _own(self, row: GridRow) -> dict[str, str]:
-        """Return what the cells of a row say; an apostrophe before a formula is none of it."""
+        """Return a row's normalised cells by field, without the apostrophes that escape formulas."""
         found = {}
         for field, column in self._layout.columns.items():
             text = unquoted(row.cell(column.place))
@@ -195,7 +198,7 @@ class RowReader:
         return own.get(field) or self._rest.get(field, "")
 
     def _total(self, row: GridRow, own: Mapping[str, str]) -> BadRow | None:
-        """Return that a row is called a total, and nothing else."""
+        """Return an error row if the row's label is just "Total" or similar, or else None."""
         name = own.get("name", "")
         cells = [name] if name else [cell for cell in row.cells if cell.strip()][:1]
         for cell in filter(_SUM.search, cells):
@@ -204,7 +207,11 @@ class RowReader:
         return None
 
     def _summed(self, draft: LotDraft) -> LotDraft | BadRow:
-        """Return a lot, or that it is a total: called so, with the sum of the others."""
+        """Add a draft to the running sums and return it, unless it turns out to be a totals row.
+
+        A totals row has a name like "total", and an amount or price equal to the sum of the earlier
+        rows. It is returned as an error row.
+        """
         name, price = draft.payload.name, draft.payload.price
         costs = Fraction(price.minor * draft.amount, price.per_amount)
         is_sum = draft.amount == self._amounts or price.minor in (self._paid, self._costs)
@@ -218,7 +225,7 @@ class RowReader:
         return draft
 
     def _is_off(self, row: GridRow) -> bool:
-        """Tell whether a column says that a thing is sold, hidden or reserved."""
+        """Return whether a status column or a remark marks the row as sold, hidden or reserved."""
         for place, asks_if_gone in self._states:
             state = row.cell(place)
             if state and (is_gone(state) or _NOTHING.fullmatch(state) is not None) != asks_if_gone:
@@ -228,17 +235,17 @@ class RowReader:
         return any(map(says_taken, self._remarks(row)))
 
     def _deposit(self, row: GridRow) -> str:
-        """Return what is paid for a thing and given back, as the file says it: "Deposit: 50 €"."""
+        """Return the row's deposit as text for the description, such as "Deposit: 50 €", or ""."""
         column = self._layout.deposit
         told = row.cell(column.place) if column else ""
         return f"{column.title.text}: {told}" if column and told.strip("0,. -–—€$£") else ""
 
     def _remarks(self, row: GridRow) -> Iterator[str]:
-        """Yield what stands in columns where people note what becomes of a thing."""
+        """Yield the row's non-empty cells that may contain a status remark such as "reserved"."""
         return (cell for place, cell in enumerate(row.cells) if cell and place not in self._silent)
 
     def _gone(self, row: GridRow, own: Mapping[str, str], *, is_off: bool) -> BadRow | None:
-        """Return that nothing is left of what a row names, if it says so."""
+        """Return a `GoneRow` if the row is sold out, reserved or hidden, or else None."""
         amount, price = own.get("amount", ""), own.get("price", "")
         nothing = _NOTHING.fullmatch(amount)
         if not (
@@ -262,11 +269,11 @@ class RowReader:
         )
 
     def _side(self, own: Mapping[str, str]) -> SideName:
-        """Return whether a thing is offered or wanted."""
+        """Return whether the row is an "offer" or a "request"."""
         text, column = self._cell(own, "side"), self._layout.columns.get("side")
         found = side_in(text)
         if found is None and column and not column.is_own and not column.title.fields:
-            return "offer"  # "rental" or "gift", where others are "wanted"
+            return "offer"  # such as "rental" or "gift" in a column with "wanted"
         if found is None:
             raise UsageError(_('"{text}" is not a side', text=shown(text)), "use offer or request")
         return found
@@ -279,16 +286,16 @@ class RowReader:
             return Unit.PIECE
 
     def _gtin(self, own: Mapping[str, str]) -> str | None:
-        """Return the product code of a row; None for one that is mistyped or a shop's own."""
+        """Return the row's GTIN, or None if it is missing, mistyped or an in-house code."""
         try:
             return code_in(self._cell(own, "gtin"), self._layout.columns.get("gtin"))
         except MistypedCode:
             if own.get("gtin"):
-                return None  # the line about the whole table names it
+                return None  # reported once, in the summary of the table
             raise
 
     def _meant(self, own: Mapping[str, str]) -> list[dict[str, Any]]:
-        """Return which lots a row with a mistake may have listed before."""
+        """Return every listing that a faulty row may have produced in an earlier import."""
         name, brand = own.get("name", ""), self._cell(own, "brand")
         try:
             gtin = self._gtin(own)
@@ -306,7 +313,7 @@ class RowReader:
         return [*lots, *({**named, "side": side, "gtin": gtin} for side in sides if gtin)]
 
     def _draft(self, row: GridRow, own: Mapping[str, str], left: int | None) -> LotDraft:
-        """Return the lot of a row, of which only `left` are there if a remark says so."""
+        """Build the listing for a row. `left` is the piece count from a remark like "2 left"."""
 
         def cell(field: str) -> str:
             return self._cell(own, field)
@@ -343,10 +350,14 @@ class RowReader:
         )
 
     def _amount(self, own: Mapping[str, str]) -> tuple[str, str]:
-        """Return an amount and its unit, as the row, the title or the price's title has it."""
+        """Return the texts of a row's amount and unit.
+
+        For a bare number without a unit cell, the unit comes from the header of the amount or price
+        column.
+        """
         text, unit = self._cell(own, "amount"), self._cell(own, "unit")
         if "amount" not in self._layout.columns and own.get("availability", "")[:1].isdecimal():
-            text = own["availability"]  # "2 left" where others say "sold out"
+            text = own["availability"]  # "2 left" in a status column
         if unit or not re.fullmatch(r"[0-9][0-9.,'’\s]*", text):
             return text, unit
         of_price = self._titles.get("price", _UNTITLED)
@@ -355,9 +366,9 @@ class RowReader:
         )
 
     def _parts(self, own: Mapping[str, str]) -> tuple[TypedAmount, str]:
-        """Return an amount, and the size of its pieces if it says one: "4 x 500 g".
+        """Return a row's amount, and its text if it describes packs ("4 x 500 g") or else "".
 
-        Where the price is for a kilogram, it is two kilograms, and else four pieces.
+        "4 x 500 g" is two kilograms if the price is by weight, and otherwise four pieces.
         """
         text, unit = self._amount(own)
         title = self._titles.get("price", _UNTITLED)
@@ -372,8 +383,11 @@ class RowReader:
         return amount, ""
 
     def _price(self, own: Mapping[str, str], amount: TypedAmount) -> tuple[str, str]:
-        """Return a price with what its title says of it, and the currency of its row."""
-        # Shops write 0 for a sale price that there is not.
+        """Return the row's price text, completed with its currency and unit, and its currency cell.
+
+        Uses the sale price while it applies.
+        """
+        # Shops write 0 to mean that there is no sale price.
         is_reduced = own.get("sale_price", "").strip("0., ") and self._is_sale_on(own)
         field = "sale_price" if is_reduced else "price"
         written, currency = self._cell(own, field), self._cell(own, "currency")
@@ -400,13 +414,16 @@ class RowReader:
         return text + (f" per {unit}" if is_said else self._for_what(own, title, amount)), currency
 
     def _is_sale_on(self, own: Mapping[str, str]) -> bool:
-        """Tell whether today is among the days of a sale price, as far as a shop names them."""
+        """Return whether today is within the row's sale period. Missing dates impose no limit."""
         *firsts, last = _DAY.findall(own.get("sale_until", "")) or [self._today]
         firsts += _DAY.findall(own.get("sale_from", ""))
         return bool(max(firsts, default="") <= self._today <= last)
 
     def _for_what(self, own: Mapping[str, str], title: Title, amount: TypedAmount) -> str:
-        """Return what a price is for, as its title says, or else the unit of the amount."""
+        """Return the suffix that completes a bare price, such as " each" or " per kg", or "".
+
+        The price column's header takes precedence over the unit of the amount.
+        """
         if title.is_rent and amount.unit is Unit.PIECE:
             return " each"
         if title.per and (amount.unit in _COUNTED or unit_code(title.per) != "H87"):
@@ -417,7 +434,7 @@ class RowReader:
             return " each"
         counted = " ".join(self._amount(own))
         if amount.unit in _COUNTED:
-            # Who counts dozens has a price for a dozen.
+            # If the amount is in dozens, the price is per dozen.
             return " per dozen" if unit_code(counted) == "DZN" else ""
         per = priced_unit(counted, amount.unit, self._prices)
         return f" per {per}" if per else ""
@@ -425,13 +442,13 @@ class RowReader:
     def _rent(
         self, own: Mapping[str, str], text: str, amount: TypedAmount
     ) -> tuple[str, str] | None:
-        """Return what a thing costs and for how long, where its price says that it is lent."""
+        """Return `(price, period)` if the price text describes a rental, or else None."""
         if amount.unit is not Unit.PIECE or is_work(own.get("name", "")):
             return None
         return rent_in(text)
 
     def _lent_s(self, own: Mapping[str, str], amount: TypedAmount) -> int | None:
-        """Return for how many seconds a thing is lent, None for a sale."""
+        """Return the row's rental period in seconds, or None for a sale."""
         lend, title = self._cell(own, "lend"), self._titles.get("price", _UNTITLED)
         rent = self._rent(own, plain_price(self._cell(own, "price")), amount)
         if rent is not None and not lend:
@@ -446,7 +463,11 @@ class RowReader:
         return span_s_of(lend, self._words.moment, self._words.now_ms)
 
     def _condition(self, text: str) -> Condition | None:
-        """Return a condition; a word that a shop uses in its own column says none."""
+        """Parse a condition cell, or return None if it is empty.
+
+        An unknown value is an error only if it was given explicitly as the `condition` field.
+        Otherwise it is taken to be shop-specific and is ignored.
+        """
         column = self._layout.columns.get("condition")
         if not text:
             return None
@@ -456,7 +477,10 @@ class RowReader:
 
 
 def _place(cell: Callable[[str], str]) -> tuple[LatLon | None, str | None]:
-    """Return the degrees and the named place of a row; its cell stands in for spoilt degrees."""
+    """Return a row's coordinates and its place name or H3 cell. Either may be None.
+
+    If a spreadsheet has corrupted the coordinates, only the H3 cell is returned.
+    """
     if not cell("lat") and not cell("lon"):
         return place_of(cell("at")) if cell("at") else (None, cell("cell") or None)
     if cell("cell") and any(map(_SPOILT.fullmatch, (cell("lat"), cell("lon")))):
@@ -473,13 +497,13 @@ def _total_row(line: int, name: str) -> BadRow:
 
 
 _REMARKS: Final = frozenset({"text", "condition", "availability"})
-"""Fields whose cells may say what becomes of a thing, as those of unused columns do."""
+"""Fields whose cells may contain status remarks such as "reserved", as unused columns can."""
 _TEXTS: Final = frozenset({"name", "text", "brand", "category", "gtin", "who", "at"})
 _DATES: Final = frozenset({"until", "best_before"})
 _FAILED: Final = re.compile(r"#(?:N/A|NV|[A-ZÄÖÜ0/]+[!?])")
-"""What a spreadsheet shows in the place of a result, in any of its languages."""
+"""Matches a spreadsheet formula error such as "#N/A" or "#DIV/0!", in any language."""
 _DAY: Final = re.compile("[0-9]{4}-[0-9]{2}-[0-9]{2}")
 _SPOILT: Final = re.compile(r"-?(?:[0-9]{4,}|[0-9]{1,3}(?:\.[0-9]{3})+)")
-"""Degrees in which a spreadsheet has taken the point for one between thousands: 5.237.512."""
+"""Matches a coordinate whose decimal point a spreadsheet read as grouping, like 5.237.512."""
 _UNTITLED: Final = Title("")
 _SIDES: Final = ("offer", "request")

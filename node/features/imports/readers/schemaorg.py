@@ -1,32 +1,32 @@
-"""Reading schema.org documents: each Offer is an offer, each Demand a request.
+"""Reader for schema.org JSON-LD. Each Offer becomes an offer and each Demand a request.
 
-`json_graph` finds them, also in products, lists and catalogues; `offer_terms` reads what they ask.
-Of each is read:
+`jsonld_graph` finds these objects, including within products, lists and catalogues. `offer_terms`
+parses their prices. The following properties are read:
 
     itemOffered                     name, description, category, brand, gtin, gtin8 to gtin14,
-                                    itemCondition, expires; what it fits is in
+                                    itemCondition, expires, and compatible products from
                                     isAccessoryOrSparePartFor and isConsumableFor
-    inventoryLevel,                 value, minValue, unitCode (UN/CEFACT Recommendation 20); one
-    eligibleQuantity                piece if both are missing
-    availability                    what cannot be had now is a `GoneRow`
-    businessFunction                sold, lent for the eligibleDuration, or wanted
-    price with priceCurrency, or    with referenceQuantity; else the price is for one piece or seat,
-    priceSpecification              or for the whole amount of what is measured
-    validThrough, priceValidUntil   until when the lot is open: the first of them
-    availabilityStarts, ...Ends     together the hours in which it can be fetched
+    inventoryLevel,                 value, minValue, unitCode (UN/CEFACT Recommendation 20).
+    eligibleQuantity                The default is one piece
+    availability                    an unavailable offer becomes a `GoneRow`
+    businessFunction                a sale, a rental for the eligibleDuration, or a request
+    price with priceCurrency, or    per referenceQuantity. Without one, the price is per piece
+    priceSpecification              or seat, or for the whole of a measured amount
+    validThrough, priceValidUntil   the listing expires at the earliest of these
+    availabilityStarts, ...Ends     together, the pickup window
     availableAtOrFrom, areaServed   geo, or a GeoCircle
     acceptedPaymentMethod
     seller, offeredBy, customer     the name
 
-schema.org has no words for some things. They stand in `additionalProperty` of the entry or its
-item, as PropertyValue: bestBefore, neededUntil, window, step, place, swap ("6 pieces of
-food/eggs"), fits, lend ("1 day"), perPerson, perDay, carryTo, and priceTerms, a moving price in
-words, which goes before the other prices.
+Fields that schema.org lacks are read from PropertyValue objects in the `additionalProperty` of the
+entry or its item: bestBefore, neededUntil, window, step, place, swap ("6 pieces of food/eggs"),
+fits, lend ("1 day"), perPerson, perDay, carryTo and priceTerms. The last describes a price that
+changes over time, and overrides all other prices.
 
-Times may be relative, so that a document stays valid: an ISO 8601 duration ("P5W") counts from the
-import, and words are understood as on the command line ("tomorrow 18:00-20:00").
+Times may be relative, so that a document stays valid. An ISO 8601 duration ("P5W") counts from
+`Reading.now_ms`, and phrases are parsed as on the command line ("tomorrow 18:00-20:00").
 
-Numbers are read as they are written, never as floats.
+Numbers are parsed exactly from their text, never as floats.
 """
 
 from __future__ import annotations
@@ -106,10 +106,14 @@ _GTINS: Final = ("gtin", "gtin13", "gtin14", "gtin12", "gtin8")
 
 
 def read_schemaorg(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
-    """Return an iterator over the lots in the JSON-LD document at `path`."""
+    """Return an iterator over the listings in a JSON-LD file, or in HTML that embeds JSON-LD.
+
+    Raises:
+        UsageError: the file is unreadable, has too many offers, or is a page without JSON-LD.
+    """
     with open_text(path) as file:
-        # JSON is UTF-8 (https://www.rfc-editor.org/rfc/rfc8259#section-8.1); some editors save
-        # UTF-16. What else there may be costs only the entries that hold it.
+        # JSON must be UTF-8 (https://www.rfc-editor.org/rfc/rfc8259#section-8.1), but some editors
+        # save UTF-16. With any other encoding, only the entries with invalid bytes fail.
         codec = encoding_of(path).codec
         if codec.startswith(("utf-16", "utf-32")):
             text = file.buffer.read().decode(codec, "replace")
@@ -130,9 +134,9 @@ def read_schemaorg(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
 
 
 def _has_more(text: str, most: int) -> bool:
-    """Tell whether more than `most` things are on offer in a document."""
+    """Return whether a JSON-LD document contains more than `most` offers."""
     if text.count("price") <= most:
-        return False  # each offer names one
+        return False  # every offer contains the word "price"
     entries = (each.value for each in json_entries(text) if isinstance(each, JsonEntry))
     graph = JsonGraph()
     offered = (found for value in entries for found in _offered(value, graph))
@@ -140,7 +144,10 @@ def _has_more(text: str, most: int) -> bool:
 
 
 def _drafts(text: str, reading: Reading) -> Iterator[LotDraft | BadRow]:
-    """Yield what each entry has on offer; where nothing has, why the first has not."""
+    """Yield a parsed row for each offer or demand in a JSON-LD document, without duplicates.
+
+    If the document has none, yields one `BadRow` that explains why its first entry is not an offer.
+    """
     entries = json_entries(text)
     graph = graph_of(
         text, (each.value for each in json_entries(text) if isinstance(each, JsonEntry))
@@ -175,7 +182,10 @@ _WHAT_IS_A_LOT: Final = "give schema.org's Offer or Demand, or a Product with it
 
 
 def _offered(value: Any, graph: JsonGraph) -> Iterator[Offered]:
-    """Yield what an entry has on offer; the entry itself where it is no object."""
+    """Yield the offers in a top-level JSON entry.
+
+    An entry that is not an object is yielded under the key "", for `_row` to report as an error.
+    """
     if isinstance(value, Mapping):
         yield from graph.offered(value)
     elif isinstance(value, list) and value and all(isinstance(each, Mapping) for each in value):
@@ -185,13 +195,13 @@ def _offered(value: Any, graph: JsonGraph) -> Iterator[Offered]:
         yield Offered({"": value}, {})
 
 
-# --- one entry ---------------------------------------------------------------------------
+# --- A single offer or demand ---
 
 
 def _row(
     line: int, number: int, found: Offered, reading: Reading, parse: CellParsers
 ) -> LotDraft | BadRow:
-    """Return the lot that something on offer becomes, or why it becomes none."""
+    """Convert an offer or demand to a listing draft, or to a `BadRow` that explains the error."""
     try:
         if "" in found.terms:
             raise UsageError("the entry is not an object", "write it as {...}, with an @type")
@@ -278,7 +288,7 @@ def _draft(
 
 
 def _item(thing: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return what an offer names as its thing; several together are one, with all their names."""
+    """Return the product that an offer describes. A bundle becomes one product named "A + B"."""
     items = many(thing.get("itemOffered"))
     if not items:
         bundle = [part for part in many(thing.get("includesObject")) if isinstance(part, Mapping)]
@@ -293,24 +303,27 @@ def _item(thing: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def _counted(part: Mapping[str, Any]) -> str:
-    """Return a part of a bundle: "6 x Egg cup"; https://schema.org/TypeAndQuantityNode."""
+    """Return the name of one part of a bundle, with its count: "6 x Egg cup".
+
+    See https://schema.org/TypeAndQuantityNode.
+    """
     count, name = text_in(part.get("amountOfThisGood")), text_in(part.get("typeOfGood"))
     return f"{count} x {name}" if name and count not in ("", "1") else name
 
 
 def _named(found: Offered, item: Mapping[str, Any]) -> str:
-    """Return what the lot is called: as its thing, and if that has several offers, which it is."""
+    """Return a listing's name: that of the product, plus the offer's if there are several offers."""
     name, own = text_in(item.get("name")), text_in(found.terms.get("name"))
     if found.among > 1 and own and name.casefold() != own.casefold():
         return own if name.casefold() in own.casefold() else f"{name}, {own}"
     return name or own
 
 
-# --- how much, and until when ------------------------------------------------------------
+# --- Quantity and validity period ---
 
 
 def _stock(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return how much there is, as a QuantitativeValue; many write a mere number."""
+    """Return the `inventoryLevel` as a QuantitativeValue, even if it is written as a number."""
     level = one(_first(thing, item, "inventoryLevel"))
     if isinstance(level, str):
         return {"value": level}
@@ -318,7 +331,7 @@ def _stock(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Mapping[str, An
 
 
 def _unit(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Unit:
-    """Return in what an offer is counted, also where nothing is left of it."""
+    """Return the base unit of an offer, even if its stock is zero. Defaults to pieces."""
     spec = one(thing.get("priceSpecification"))
     priced = spec.get("referenceQuantity") if isinstance(spec, Mapping) else None
     for quantity in (_stock(thing, item), one(thing.get("eligibleQuantity")), one(priced)):
@@ -332,9 +345,10 @@ def _unit(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Unit:
 def _quantity(
     thing: Mapping[str, Any], item: Mapping[str, Any], side: SideName, priced: object
 ) -> tuple[TypedAmount, int]:
-    """Return (how much there is or is wanted, the least that changes hands).
+    """Return the amount offered or wanted, and the minimum per trade in base units.
 
-    Where nothing says how much there is, it is the least that is sold: one, or what has the price.
+    If no amount is given, it defaults to the minimum, then to the quantity that the price refers to
+    (`priced`), then to one piece.
     """
     eligible = maybe_object(thing.get("eligibleQuantity"), "eligibleQuantity")
     stock = _stock(thing, item)
@@ -350,7 +364,7 @@ def _quantity(
 
 
 def _none_left(thing: Mapping[str, Any], item: Mapping[str, Any]) -> str | None:
-    """Return that nothing is left of an offer, None where something is."""
+    """Return a sold-out message if an offer's `inventoryLevel` is zero, or else None."""
     left = text_in(_stock(thing, item).get("value"))
     if not left or left.strip("0."):
         return None
@@ -358,7 +372,7 @@ def _none_left(thing: Mapping[str, Any], item: Mapping[str, Any]) -> str | None:
 
 
 def _not_now(thing: Mapping[str, Any], reading: Reading) -> str | None:
-    """Return why the time of an offer is over or still to come, None if it is now."""
+    """Return a message if an offer has expired or is not valid yet, or None if it is current."""
     begins = text_in(thing.get("validFrom"))
     with naming("validFrom"):
         if begins and begins_ms(begins, reading) > reading.now_ms:
@@ -376,13 +390,16 @@ _ENDS: Final = ("validThrough", "availabilityEnds", "priceValidUntil")
 
 def _end_ms(field: str, text: str, reading: Reading) -> int:
     if field == "priceValidUntil":
-        # https://schema.org/priceValidUntil is a date: shops that write a time mean its whole day.
+        # https://schema.org/priceValidUntil is a date, so a time of 00:00 means the whole day.
         text = re.sub(r"[T ]00:00(?::00(?:\.0+)?)?(?:Z|[+-][0-9:]+)?$", "", text)
     return parse_moment(text, reading.now_ms, reading.tz)
 
 
 def _until_ms(thing: Mapping[str, Any], price_until: str, side: SideName, reading: Reading) -> int:
-    """Return when a lot ends: with the offer, its availability or its price, whatever is first."""
+    """Return a listing's expiry in Unix milliseconds, or the default if none is given.
+
+    An offer expires when its validity, its availability or its price ends, whichever is first.
+    """
     if side == "request":
         with naming("validThrough"):
             ends = text_in(thing.get("validThrough")) or text_in(thing.get("availabilityEnds"))
@@ -399,12 +416,12 @@ def _until_ms(thing: Mapping[str, Any], price_until: str, side: SideName, readin
 
 
 def _terms(words: str, amount: TypedAmount, reading: Reading) -> Price:
-    """Return a price that moves with time."""
+    """Parse the `priceTerms` property, which describes a price that changes over time."""
     return parse_terms(words, amount, reading.now_ms, reading.tz, reading.currency, reading.measure)
 
 
 def _fitted(item: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the names of the products that an item is a part or a supply for."""
+    """Yield the names of the products for which an item is a spare part or a consumable."""
     for key in ("isAccessoryOrSparePartFor", "isConsumableFor"):
         found = item.get(key)
         for product in found if isinstance(found, list) else [found]:
@@ -412,7 +429,7 @@ def _fitted(item: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _where(thing: Mapping[str, Any]) -> tuple[LatLon | None, int | None]:
-    """Return (the point, the radius in metres) where the entry says them."""
+    """Return an entry's coordinates and radius in metres. Either is None if not given."""
     for key in ("availableAtOrFrom", "areaServed"):
         place = one(thing.get(key))
         if not isinstance(place, Mapping):
@@ -467,7 +484,10 @@ def _who(thing: Mapping[str, Any]) -> str | None:
 
 
 def _extra(thing: Mapping[str, Any]) -> dict[str, str]:
-    """Return the additional properties by name, lower case."""
+    """Return an object's `additionalProperty` values by name.
+
+    Names are in lower case, without underscores or spaces.
+    """
     listed = thing.get("additionalProperty")
     found: dict[str, str] = {}
     for each in listed if isinstance(listed, list) else [listed]:

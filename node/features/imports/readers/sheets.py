@@ -1,4 +1,7 @@
-"""Spreadsheets: which of their sheets holds the table, and its rows."""
+"""Reading a table from a spreadsheet (.xlsx or .ods) and choosing the best sheet.
+
+The .ods parser is in this module. The .xlsx parser is in `excel`.
+"""
 
 from __future__ import annotations
 
@@ -31,15 +34,15 @@ from passby.node.parsing.numbers import shown
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
-# Reading .ods: the cells of its tables (OpenDocument 1.3, part 3, section 9).
+# Parser for the cells of an .ods file (OpenDocument 1.3, part 3, section 9).
 
 CONTENT: Final = "content.xml"
 _SAID: Final = re.compile(r"[-\d.,'’\s]+([^\W\d_][^\d]*)")
-"""What a number is shown with: "20 kg"."""
+"""Matches a number displayed with a unit, such as "20 kg", and captures the unit."""
 
 
 def table_rows(packed: zipfile.ZipFile) -> Iterator[tuple[str, GridRow]]:
-    """Return the rows that hold anything, each with the name of its table."""
+    """Yield `(sheet name, row)` for each non-empty row of an .ods archive."""
     reader = _Tables()
     for __ in parse_part(packed, CONTENT, reader):
         yield from reader.rows
@@ -47,7 +50,7 @@ def table_rows(packed: zipfile.ZipFile) -> Iterator[tuple[str, GridRow]]:
 
 
 class _Tables:
-    """Collects rows. A cell or row that follows several times is written once."""
+    """XML handler that collects the rows of an .ods file, expanding repeated cells and rows."""
 
     def __init__(self) -> None:
         self.rows: list[tuple[str, GridRow]] = []
@@ -114,7 +117,7 @@ class _Tables:
 
 
 _REPEATED: Final = 1000
-"""Equal rows that follow each other; a sheet that is filled to its end has a million."""
+"""Maximum number of copies made of a repeated row. A sheet filled to its end has a million."""
 
 
 def _said(said: Mapping[str, str], name: str) -> str:
@@ -127,7 +130,7 @@ def _times(said: Mapping[str, str], name: str) -> int:
 
 
 def _shown(cell: Mapping[str, str], text: str) -> str:
-    """Return a cell as people see it, its numbers and dates in one form."""
+    """Return the text of an .ods cell, with numbers, dates and booleans in a standard format."""
     match _said(cell, "value-type"):
         case "currency":
             return f"{plain_number(_said(cell, 'value'))} {_said(cell, 'currency')}".strip()
@@ -143,20 +146,23 @@ def _shown(cell: Mapping[str, str], text: str) -> str:
 
 
 _SHEETS_MAX: Final = 32
-"""Sheets that are looked at for a table: a year has 12 months, and some notes."""
+"""Maximum number of sheets searched for a table. Allows for one per month, plus notes."""
 _SAMPLE_ROWS: Final = 200
-"""Rows that show whether a sheet holds a table of goods."""
+"""Number of rows sampled from each sheet to judge whether it holds a table of goods."""
 
 
 def sheet_grid(
     path: Path, known: Callable[[Sequence[GridRow]], int], rows_max: int = IMPORT_ROWS_MAX
 ) -> TableSource:
-    """Return the table in a spreadsheet: on the sheet whose titles are understood best.
+    """Return the table on the sheet of a spreadsheet whose headers are recognised best.
 
     Args:
         path: an .xlsx or .ods file.
-        known: how many columns are understood in the first rows.
-        rows_max: how many rows are read below the titles and notes, which are few.
+        known: scores how well the column headers in a sheet's first rows are recognised.
+        rows_max: the maximum number of data rows. A few more are allowed for headers and notes.
+
+    Raises:
+        UsageError: the file is damaged, empty or too large.
     """
     with reading_of(path):
         check_size(path)
@@ -193,13 +199,13 @@ def _in_excel(
 
 
 def _in_ods(path: Path, packed: zipfile.ZipFile, rows_max: int) -> dict[str, list[GridRow]]:
-    """Return the tables that hold anything; they stand in one part, one after the other."""
+    """Return the rows of each non-empty sheet of an .ods file, by sheet name."""
     tables = groupby(table_rows(packed), key=itemgetter(0))
     return {name: _bounded(path, (row for _, row in rows), rows_max) for name, rows in tables}
 
 
 def _bounded(path: Path, rows: Iterable[GridRow], rows_max: int) -> list[GridRow]:
-    """Return the rows, as long as they are not too many to hold."""
+    """Collect rows into a list, raising a `UsageError` if there are too many rows or cells."""
     found: list[GridRow] = []
     cells = 0
     for row in rows:

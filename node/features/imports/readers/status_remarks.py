@@ -1,4 +1,4 @@
-"""What people note beside a thing, in whatever column: it is reserved, one is left, it is done."""
+"""Detection of informal status remarks in cells, such as "reserved", "2 left" or a tick."""
 
 from __future__ import annotations
 
@@ -14,26 +14,32 @@ _FIRST: Final = words("""
     already schon bereits leider al reeds helaas deja malheureusement ya lamentablemente sorry
     unfortunately is ist sind are
 """)
-"""What may stand before such a word."""
+"""Filler words that may precede a status word, as in "already sold"."""
 _TO: Final = words("""
     to until till since via an bis durch seit am aan tot door sinds op jusqu hasta desde
 """)
-"""What may follow it: to whom, or until when. "Sold in pairs" tells something else."""
+"""Words after "sold" or "reserved" that introduce a buyer or a date, as in "sold to Anna".
+
+Other continuations, such as "sold in pairs", do not describe a status.
+"""
 _FOR: Final = words("for fur voor pour para a par by")
-"""What may follow only "reserved": what is sold "by weight" is there."""
+"""Words that indicate a status only after "reserved". "Sold by weight" is still available."""
 _WHOM_OR_WHEN: Final = re.compile(
     r"\b(?i:vend(?:ue?|id[oa])s?|sold)\s+"
     r"(?:[aàAÀ]\s+(?:M[\s.]|MME\b|(?!L[ae]\b)[A-ZÀ-Ý][a-zß-ÿ]|(?:une?|una|m[ai]|mon)\s)"
     r"|(?i:le|el|on)\s+[0-9]{1,2}[ ./-]\w)"
 )
-"""Behind words that tell how a thing is sold, too: "vendu à Mme Petit", but "vendu à la pièce"."""
+"""Matches "sold" followed by a person or a date, where the preposition alone is ambiguous.
+
+"vendu à Mme Petit" is a status, but "vendu à la pièce" describes how the item is sold.
+"""
 _ASIDE: Final = ("reserv", "gereserv", "vergeb", "weg")
 _END: Final = re.compile(r"[-–—:,;(/!.]")
 _IN_NAME: Final = re.compile(
     r"[(\[]([^()\[\]]+)[)\]]\s*$|\s[-–—]\s*([^-–—]+)$|,\s*([^,]+)$"
     r"|^([^\W\d_a-zß-ÿ]{4,})\s*[-–—:!]|^([^\W\d_]{4,})\s*[:!]\s"
 )
-"""Where a name holds a remark: "Sledge (reserved)", "SOLD: sledge"."""
+"""Matches a possible remark within a name, as in "Sledge (reserved)" or "SOLD: sledge"."""
 _LEFT: Final = re.compile(
     r"(?:nog|noch(?: nur)?|only|just|nur(?: noch)?|still|encore|plus que|il(?: en)? reste|reste"
     r"|quedan?|s[oó]lo quedan?|alleen nog|slechts)\s+(?:maar\s+)?([0-9]+)"
@@ -44,12 +50,12 @@ _LEFT: Final = re.compile(
 _MARK: Final = re.compile(
     r"\s*(?:[-–—*•‣▪·+]\s+)?(?:(\[[xX✓✔]\]|[☑☒✅✓✔])|\[\s?\]|[☐□◻⬜])\s*|\s*[-–—*•‣▪·]\s+"
 )
-"""What stands before each line of a list: a dash, or a box, which may be ticked."""
+"""Matches the bullet or checkbox at the start of a list item. Group 1 captures a tick."""
 
 
 @lru_cache(maxsize=4096)
 def says_taken(cell: str) -> bool:
-    """Tell whether a remark says that a thing is sold or set aside: "reserved (Tom)"."""
+    """Return whether a remark marks an item as sold or reserved, as in "reserved (Tom)"."""
     if not cell:
         return False
     if "".join(folded(cell)) in SOLD:
@@ -60,16 +66,17 @@ def says_taken(cell: str) -> bool:
     if "".join(found) in SOLD:
         return True
     if not found or found[0] not in TAKEN or (found[0] == "reserve" and "é" not in cell.lower()):
-        return False  # a wine may be a reserve
+        return False  # "reserve" without an accent may describe a wine
     if len(found) == 1 or found[1] in _TO or _WHOM_OR_WHEN.search(cell):
         return True
     return found[1] in _FOR and found[0].startswith(_ASIDE)
 
 
 def without_remark(name: str) -> tuple[str, bool]:
-    """Return a name without the remark that the thing is sold or set aside, and whether it has one.
+    """Strip a "sold" or "reserved" remark from a name, and return whether there was one.
 
-    So it ends what the name alone has listed before.
+    Returns `(name, had_remark)`. The plain name matches the earlier listing, so the import can
+    close it.
     """
     found = _IN_NAME.search(name)
     if found is None or not says_taken(next(filter(None, found.groups()))):
@@ -78,7 +85,10 @@ def without_remark(name: str) -> tuple[str, bool]:
 
 
 def without_count(name: str) -> tuple[str, int | None]:
-    """Return a name without the remark how many are left, and that number: "Chair (2 left)"."""
+    """Split a stock remark from a name: "Chair (2 left)" gives `("Chair", 2)`.
+
+    The count is None if there is no such remark.
+    """
     found = _IN_NAME.search(name)
     left = left_in(next(filter(None, found.groups()))) if found else None
     if found is None or left is None:
@@ -92,25 +102,25 @@ _MONEY: Final = re.compile(
 
 
 def priced_taken(price: str) -> bool:
-    """Tell whether a remark behind a price says that the thing is sold: "40 € (reserved)"."""
+    """Return whether a price is followed by a sold or reserved remark: "40 € (reserved)"."""
     found = _MONEY.match(price)
     return found is not None and says_taken(price[found.end() :])
 
 
 def asks_for_whom(title: str) -> bool:
-    """Tell whether a column names who gets a thing: "Reserved for"."""
+    """Return whether a header introduces the name of a buyer, as in "Reserved for"."""
     return len(folded(title)) > 1 and says_taken(title)
 
 
 @lru_cache(maxsize=4096)
 def left_in(cell: str) -> int | None:
-    """Return how many are left, where a remark says it: "only 2 left", "nog 1"."""
+    """Return the count in a remark such as "only 2 left" or "nog 1", or None for other text."""
     found = _LEFT.fullmatch(cell.strip(" .!()"))
     return int(found[1] or found[2]) if found else None
 
 
 def unmarked(name: str) -> tuple[str, bool]:
-    """Return a name without the mark of a list before it, and whether that is a tick."""
+    """Strip a leading bullet or checkbox from a name, and return `(name, is_ticked)`."""
     found = _MARK.match(name)
     if found is None or found.end() == len(name):
         return name, False

@@ -1,4 +1,4 @@
-"""What the cells of a table say: their amounts, prices and times, each different text read once."""
+"""Cached parsers for the amounts, prices, times and product codes in table cells."""
 
 from __future__ import annotations
 
@@ -37,13 +37,13 @@ from passby.protocol.payloads import Carriage, Swapped, Window
 from passby.protocol.price import Price
 
 IMPORT_PAY_MAX: Final = 8
-"""Ways of paying taken from one entry: more than anybody offers."""
+"""Maximum number of payment methods imported per listing. More than any seller offers."""
 
-# Things that come in packs, pairs and containers of a size: "4 x 500 g", "Bottle 0.75 l".
+# Codes of units that count pieces, as opposed to the measure in "4 x 500 g" or "Bottle 0.75 l".
 
 _COUNTED: Final = frozenset({"H87", "DZN", "PR", "IE", ""})
 _LEAST: Final = frozenset({"GRM", "MLT"})
-"""Units of which nobody has thousandths."""
+"""Units too small to have three decimals (grams, millilitres), so "1.500" is ambiguous there."""
 _PACK: Final = re.compile(
     r"([0-9]+)\s*(?:[x×*]|([^\W\d_]+)\.?)\s*(?:(?:of|à|a|von|van|de|zu|met|mit|with|je|per|x)\s+)?"
     r"\(?([0-9][0-9.,]*\s*[^\W\d_]+[³3]?)(?:\s+(?:each|je|elk|chacune?))?\)?",
@@ -54,7 +54,7 @@ _WORD: Final = re.compile(r"[^\W\d_]+")
 
 @lru_cache(maxsize=1024)
 def pack_in(text: str) -> tuple[str, str] | None:
-    """Return how many packs an amount names and the size of each; None for another amount."""
+    """Split an amount such as "4 x 500 g" into pack count and pack size, or return None."""
     found = _PACK.fullmatch(text.strip())
     if found is None or (found[2] and found[2].casefold() not in CONTAINERS):
         return None
@@ -62,18 +62,21 @@ def pack_in(text: str) -> tuple[str, str] | None:
 
 
 def is_by_measure(price: str) -> bool:
-    """Tell whether a price says that it is for a weight or a volume."""
+    """Return whether a price text is per unit of measure, such as weight or volume."""
     code = unit_code(price)
     return code not in _COUNTED and (code != "LBR" or "/" in price or " per " in price)
 
 
 def is_pair(text: str) -> bool:
-    """Tell whether a text counts pairs. A pair is one thing: nobody sells a single shoe."""
+    """Return whether a text contains a word for "pair".
+
+    Imports count a pair as one piece, because nobody sells a single shoe.
+    """
     return any(UNITS.get(word.casefold()) == "PR" for word in _WORD.findall(text))
 
 
 def container_in(unit: str) -> str | None:
-    """Return the container in the name of a unit that says its size: "Bottle 1 l"."""
+    """Return the container word in a unit such as "Bottle 1 l", or None if there is none."""
     found = (word for word in _WORD.findall(unit) if word.casefold() in CONTAINERS)
     return next(found, None)
 
@@ -82,12 +85,12 @@ T = TypeVar("T")
 
 
 class CellParsers:
-    """Parsers of cells that remember their last results, since most rows repeat most cells."""
+    """The cell parsers for one table. They cache results, because cells repeat across rows."""
 
     def __init__(self, reading: Reading, habits: TableHabits) -> None:
         def amount(text: str, unit: str) -> TypedAmount:
             mark = habits.amounts.mark
-            if not unit or unit[0].isdecimal():  # 12 packets of "100 g" are twelve
+            if not unit or unit[0].isdecimal():  # 12 with the unit "100 g" means 12 packets
                 return parse_amount(text, reading.measure, mark)
             try:
                 number = parse_number(text, mark)
@@ -108,7 +111,7 @@ class CellParsers:
             except UsageError:
                 if number.denominator != 1:
                     raise
-                return parse_amount(f"{number} {unit}", reading.measure)  # "3 braids"
+                return parse_amount(f"{number} {unit}", reading.measure)  # such as "3 braids"
 
         def price(text: str, currency: str, of: TypedAmount) -> Price:
             known = currency.upper() or reading.currency
@@ -160,7 +163,13 @@ class CellParsers:
         }
 
     def count(self, field: str, text: str, amount: TypedAmount) -> int:
-        """Return a step or minimum in the amount's base unit; a bare number is base units."""
+        """Parse a partial quantity, such as a step or minimum, in the base unit of `amount`.
+
+        A bare number is taken to be in base units already. `field` is used in error messages.
+
+        Raises:
+            UsageError: the text is invalid, or its unit is incompatible with `amount`.
+        """
         with naming(field):
             if text.isascii() and text.isdecimal():
                 return whole_in(text)
@@ -177,17 +186,17 @@ class CellParsers:
         return step.value
 
     def share(self, field: str, text: str, amount: TypedAmount) -> int | None:
-        """Return the same of a share, None where there is no text."""
+        """Parse an optional quantity, such as a per-person limit, like `count`. None if empty."""
         return self.count(field, text, amount) if text else None
 
     def fields(self, cell: Callable[[str], str], amount: TypedAmount) -> dict[str, Any]:
-        """Return what cells say of a lot, by its names in an entry.
+        """Parse a row's optional listing fields, and return them keyed by payload field name.
 
-        Texts, codes and how long something is lent are left to the reader.
+        Text fields, product codes and the loan period are left for the caller to parse.
 
         Args:
-            cell: returns the text of a column, "" for none.
-            amount: in whose unit parts of it are.
+            cell: returns the text of the column with the given name, or "" if there is none.
+            amount: the row's amount, which determines the unit of steps and limits.
         """
         found: dict[str, Any] = {}
         for field in FIELDS:
@@ -205,14 +214,14 @@ class CellParsers:
 
 
 def _place(text: str) -> int:
-    # Imported here, since the command line must not load h3.
+    # Imported lazily, because the CLI must not load h3.
     from passby.geo.cells import parse_place
 
     return parse_place(text)
 
 
 _REMEMBERED: Final = 4096
-"""Different cells of a column: a shop has as many prices."""
+"""Number of distinct cells that each parser caches. A shop can have this many prices."""
 
 
 def _remembering(parse: Callable[..., T]) -> Callable[..., T]:
@@ -220,26 +229,32 @@ def _remembering(parse: Callable[..., T]) -> Callable[..., T]:
 
 
 def whole_in(text: str) -> int:
-    """Return the whole number in a cell."""
+    """Parse a cell as an integer, raising a `UsageError` if it is not a whole number."""
     number = parse_number(text)
     if number.denominator != 1:
         raise UsageError(_("{text} is not a whole number", text=text), "leave out the decimals")
     return int(number)
 
 
-# Product codes in the cells of a table, as tills, book lists and spreadsheets write them.
+# Product codes (GTINs) in table cells, as written by tills, book lists and spreadsheets.
 
 _ISBN_10: Final = re.compile("(?:[0-9]-?){9}[0-9Xx]")
-"""The number of a book until 2006; that of today has 978 before it, and another check digit."""
+"""Matches an ISBN-10, used until 2006. Its ISBN-13 has the prefix 978 and a new check digit."""
 _GROUPED: Final = re.compile(r"(?<=[0-9])[.,'’](?=[0-9]{3}(?![0-9]))")
 
 
-class MistypedCode(UsageError):  # noqa: N818 - it costs the code, and not the row
-    """A product code that no product has."""
+class MistypedCode(UsageError):  # noqa: N818 - drops only the code, not the row
+    """A product code is invalid: it has a wrong digit, or a spreadsheet has shortened it."""
 
 
 def code_in(text: str, column: Column | None) -> str | None:
-    """Return the product code in a cell; None for a number that only one shop uses."""
+    """Return the GTIN in a cell, or None if it is empty or holds a shop's in-house code.
+
+    An ISBN-10 in an ISBN column is converted to an ISBN-13.
+
+    Raises:
+        MistypedCode: the code is invalid or has been shortened to exponent notation.
+    """
     if SHORTENED.fullmatch(text):
         raise MistypedCode(
             _('a spreadsheet has shortened the product code to "{text}"', text=shown(text)),
@@ -258,7 +273,7 @@ def code_in(text: str, column: Column | None) -> str | None:
 
 
 def is_mistyped(text: str, column: Column) -> bool:
-    """Tell whether a cell holds a product code with a wrong digit, or a shortened one."""
+    """Return whether a cell holds a product code that is invalid or has been shortened."""
     try:
         code_in(text.lstrip("'"), column)
     except MistypedCode:

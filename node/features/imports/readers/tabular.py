@@ -1,18 +1,22 @@
-"""Reading tables: one lot for each row of a text file or a spreadsheet.
+"""Reader for tables: each row of a delimited text file or spreadsheet becomes a listing.
 
-    decoding, grid      in which letters a text file is saved, and what parts its columns
-    sheets              .xlsx and .ods, unpacked within bounds
-    heading, titles     which row names the columns, and what each name says
-    own_copy            the tables of `export everything`
-    other_tables        what is no list of goods
-    layout              which column holds which field
-    habits              how all cells of a column write numbers and dates
-    articles            rows of one article: its sizes and colours
-    table_cells         what a cell says
-    rows                a row becomes a lot
-    notes               a list without columns, one thing on each line
+The work is divided among these modules:
 
-`Columns.names` says which field a column holds where its title does not. `Columns.constants` gives
+    cell_grid            detects the encoding and column separator of a text file
+    sheets, excel        unpack .xlsx and .ods files within size limits
+    column_headers       finds the header row and interprets each header
+    unrelated_tables     detects tables that are not lists of goods, and adapts
+                         the tables of `passby export everything`
+    column_mapping       assigns columns to listing fields
+    number_conventions   infers the number and date formats of each column
+    table_cells          parses individual cells
+    status_remarks       detects remarks such as "reserved"
+    rows                 converts a row to a listing
+    plain_lists          reads lists without columns, with one item per line
+
+This module also expands the variants of an article, such as sizes and colours (`with_articles`).
+
+`Columns.names` maps a field to a column whose header is not recognised. `Columns.constants` gives
 the value of a field for all rows whose cell is missing or empty.
 """
 
@@ -73,23 +77,23 @@ from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
 LIST_LINES_MAX: Final = 2_000
-"""Lines of a list without columns. Each is read as a sentence, which takes a millisecond."""
+"""Maximum number of lines in a plain-text list. Parsing each as a sentence takes about 1 ms."""
 
 __all__ = ["DEFAULTS", "FIELDS", "Columns", "TableLots", "read_csv"]
 
 _SAMPLE_ROWS: Final = 200
-"""Rows that are compared with the titles of their columns."""
+"""Number of leading rows used to find the header row and check it against the cells."""
 _PACKED: Final = b"PK\x03\x04"
-"""How .xlsx and .ods begin, whatever they are called."""
+"""The ZIP signature with which .xlsx and .ods files begin, whatever their suffix."""
 _OLD_EXCEL: Final = b"\xd0\xcf\x11\xe0"
 
 
 class Columns(NamedTuple):
-    """Which column holds which field, and the fields that no column holds.
+    """The user's overrides for reading a table, from `--map` and `--set`.
 
     Args:
-        names: field to the name of its column.
-        constants: field to its text in every row whose cell is missing or empty.
+        names: maps a field to the header of the column that holds it.
+        constants: maps a field to its value for rows whose cell is missing or empty.
     """
 
     names: Mapping[str, str] = {}
@@ -97,11 +101,11 @@ class Columns(NamedTuple):
 
 
 class TableLots(Iterator[LotDraft | BadRow]):
-    """The lots in a table, and what was understood of it.
+    """An iterator over the listings in a table, with details of how the table was read.
 
-    `understood` says on one line how the table was read, for people. `unused` names the columns
-    that hold something which no lot says. `row_count` is how many rows there are below the titles.
-    `doubt` says what the table looks like, if that is no list of goods.
+    `understood` is a one-line summary of the interpretation for the user. `unused` names the
+    non-empty columns that were ignored. `row_count` is the number of data rows. `doubt` is a
+    warning if the table does not look like a list of goods, and otherwise "".
     """
 
     def __init__(
@@ -123,7 +127,12 @@ class TableLots(Iterator[LotDraft | BadRow]):
 
 
 def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
-    """Return an iterator over the lots in the table at `path`: text, .xlsx or .ods."""
+    """Return an iterator over the listings in a text table, plain list, .xlsx or .ods file.
+
+    Raises:
+        UsageError: the file is unreadable or too long, has no name or price column, or `columns` is
+            invalid.
+    """
     for field in (*columns.names, *columns.constants):
         if field not in FIELDS:
             raise UsageError(
@@ -148,7 +157,7 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
                 _("{file} has no header line", file=path.name),
                 "name the columns in a row, such as name",
             )
-        # Nothing shows whether these are titles or goods, so only the person can say.
+        # The first row could be headers or data, so rely on the user's mapping alone.
         titles = (read_title(cell)._replace(is_other=True) for cell in first.cells)
         heading = Heading(tuple(titles), first.line)
     goods = [row for row in sample if row.line > heading.line and not row.is_blank]
@@ -196,10 +205,10 @@ def _sample(grid: TableSource) -> list[GridRow]:
 def _listed(
     grid: TableSource, heading: Heading | None, reading: Reading, columns: Columns
 ) -> TableLots | None:
-    """Return the lots of a list that has no columns; None for a table."""
+    """Read the file as a plain list with one item per line, or return None if it is a table."""
     if grid.lines is None or (heading is not None and heading.points > _SURE):
         return None
-    # Imported here, since every command loads this module, and few files are such lists.
+    # Imported lazily: every command loads this module, and few files are plain lists.
     from passby.node.features.imports.readers.plain_lists import dollar_in, is_list, read_list
 
     lines = list(islice(grid.lines(), LIST_LINES_MAX + 1))
@@ -216,18 +225,18 @@ def _listed(
 
 
 _SURE: Final = 4
-"""Points of a heading above which nobody can take the table for a list."""
+"""Header row score above which a file is certainly a table and not a plain list."""
 
 
 def find_table(
     path: Path, known: Callable[[Sequence[GridRow]], int], rows_max: int | None = None
 ) -> TableSource:
-    """Return the table in a text file or a spreadsheet, whatever it is called.
+    """Open a text file or spreadsheet as a table, detecting its format from its content.
 
     Args:
-        path: the file.
-        known: how many columns are understood in the first rows.
-        rows_max: how many rows of a spreadsheet are read; None for what a file may hold.
+        path: the file to read.
+        known: scores how well the column headers in some sample rows are recognised.
+        rows_max: the maximum number of rows in a spreadsheet, or None for `IMPORT_ROWS_MAX`.
     """
     with reading_of(path), path.open("rb") as file:
         start = file.read(4)
@@ -238,7 +247,7 @@ def find_table(
         )
     if start != _PACKED:
         return text_grid(path, known)
-    # Imported here, since few files are packed, and every command loads this module.
+    # Imported lazily: every command loads this module, and few files are spreadsheets.
     from passby.node.features.imports.readers.sheets import sheet_grid
 
     return sheet_grid(path, known, IMPORT_ROWS_MAX if rows_max is None else rows_max)
@@ -247,11 +256,10 @@ def find_table(
 def _compared(
     grid: TableSource, heading: Heading, layout: Layout, most: int
 ) -> tuple[dict[str, set[str]], list[str], int]:
-    """Return the cells that show how the table writes, each once, and how many rows it has.
+    """Scan a table and return its distinct cells per field, invalid GTINs and row count.
 
-    Between them stand the product codes that are mistyped.
-
-    It stops at the first row beyond `most`, so that a huge table is refused soon.
+    Only the fields in `COMPARED` and the discount are collected. The scan stops at the first row
+    beyond `most`, so that a huge table is rejected quickly.
     """
     places = [(field, layout.columns[field].place) for field in COMPARED if field in layout.columns]
     places += [("discount", layout.discount.place)] if layout.discount else []
@@ -274,7 +282,7 @@ def _compared(
 
 
 def _check_constants(constants: Mapping[str, str], reading: Reading, habits: TableHabits) -> None:
-    """Refuse a constant with a mistake, since every row would be bad because of it."""
+    """Raise a `UsageError` if a `--set` value is invalid, because it would make every row fail."""
     fields = {"name": "any", "price": "free", **constants}
     reader = RowReader(Layout({}, (), 0), habits, reading, fields)
     found = reader.read(GridRow(0, ()))
@@ -290,13 +298,13 @@ def _lots(
 
 
 def _goods(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
-    """Yield the rows below the titles that say anything."""
+    """Yield the non-blank rows below the header row, and any rows that cannot be split."""
     titles = [title.text for title in heading.titles]
     for row in grid.rows():
         if isinstance(row, BadRow) or (
             row.line > heading.line
             and not row.is_blank
-            # Each printed page may begin with the titles again.
+            # A printed table may repeat its header row on each page.
             and (not heading.line or [" ".join(cell.split()) for cell in row.cells] != titles)
         ):
             yield row
@@ -305,7 +313,7 @@ def _goods(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
 def _understood(
     source: TableSource, heading: Heading, layout: Layout, habits: TableHabits
 ) -> list[str]:
-    """Return in short parts where the fields of a lot stand, and how numbers are written."""
+    """Return phrases that tell the user the table's format, column mapping and conventions."""
     told = [
         _("{form}, titles on line {line}", form=source.form, line=heading.line)
         if heading.line
@@ -331,7 +339,7 @@ def _understood(
 def _guessed(
     layout: Layout, cells: Mapping[str, set[str]], habits: TableHabits, reading: Reading
 ) -> list[str]:
-    """Return what the prices of a table leave out, and how that was read."""
+    """Return phrases that tell the user what was assumed about incomplete prices."""
     told = []
     price, prices = layout.columns.get("price"), habits.prices
     is_unsaid = price and not (price.title.per or price.title.share)
@@ -346,14 +354,14 @@ def _guessed(
 
 
 def _dollars(dollar: str | None, money: Iterable[str], reading: Reading) -> list[str]:
-    """Return whose dollars were taken, where those of the home are others."""
+    """Return a note on which currency "$" was taken to be, unless it is the user's own."""
     if not dollar or dollar == reading.currency or not has_dollars(money):
         return []
     return [_('"$" is {currency}', currency=dollar)]
 
 
 def _passed_over(layout: Layout, mistyped: Sequence[str], discounts: Iterable[str]) -> list[str]:
-    """Return which columns and which product codes no lot has."""
+    """Return notes on the product codes, discounts and columns that the import ignores."""
     told = []
     if mistyped:
         codes = _first(mistyped)
@@ -370,25 +378,25 @@ def _passed_over(layout: Layout, mistyped: Sequence[str], discounts: Iterable[st
 
 
 def _first(names: Sequence[str]) -> str:
-    """Return the first few of `names`, and how many more there are."""
+    """Join the first few names with commas, and add how many more there are."""
     listed = ", ".join(map(shown, names[:_NAMED]))
     more = len(names) - _NAMED
     return listed if more <= 0 else _("{names} and {count} more", names=listed, count=more)
 
 
 _NAMED: Final = 4
-"""Columns that are named to a person: a shop's export has dozens that no buyer sees."""
+"""Maximum number of names listed in a note. A shop's export can have dozens of unused columns."""
 
 
 def _is_measured(layout: Layout, cells: Mapping[str, set[str]]) -> bool:
-    """Tell whether any amount is weighed or measured, and not counted."""
+    """Return whether any amount in the table is a measure such as a weight, not a count."""
     amount = layout.columns.get("amount")
     units = {*cells.get("amount", ()), *cells.get("unit", ()), amount.title.unit if amount else ""}
     return any(MEASURED.search(unit) or unit in _MEASURED_CODES for unit in units)
 
 
 _MEASURED_CODES: Final = frozenset({"KGM", "GRM", "LTR", "MLT", "MTR"})
-"""UN/CEFACT codes that tables hold."""
+"""UN/CEFACT codes of units of measure that commonly appear in tables."""
 
 
 def _called(column: Column) -> str:
@@ -397,7 +405,7 @@ def _called(column: Column) -> str:
 
 
 def _beside(field: str, title: Title) -> str:
-    """Return what a title says of the cells below it."""
+    """Return the unit or currency in a column's header as a suffix such as " (kg)", or ""."""
     if field == "amount" and title.unit:
         return f" ({title.unit})"
     if field not in ("price", "sale_price"):
@@ -408,23 +416,27 @@ def _beside(field: str, title: Title) -> str:
     return f" ({said})" if said else ""
 
 
-# Rows that belong to one article: its sizes and colours, and what a shop writes only once for it.
+# Variants of an article, such as sizes and colours, whose shared details appear only once.
 #
-# Article;Size;Price Article - colour;Price Article;Size;Price;Surcharge Shirt;S;5 Shirt;
-# Shirt;"S;M";5; ;M;6 Shirt - red;5 ;M;;1
+#     Article;Size;Price    Article - colour;Price    Article;Size;Price;Surcharge
+#     Shirt;S;5             Shirt;                    Shirt;"S;M";5;
+#     ;M;6                  Shirt - red;5             ;M;;1
 #
-# Shops write so, and so do spreadsheets where cells were merged. Each variant becomes a row that
-# says all of itself: "Shirt, M".
+# Shop exports use these layouts, as do spreadsheets with merged cells. Each variant is expanded to
+# a self-contained row with a name such as "Shirt, M".
 
 _SHARED: Final = ("category", "brand", "text", "condition", "currency", "until", "who", "format")
-"""Fields of the first row that hold for the variants below it, too, where those say nothing."""
+"""Fields that a variant inherits from its article's first row if its own cell is empty."""
 _PARTED: Final = re.compile(r"\s*(?:[-–—:,(/|]|$)")
-"""What stands between the name of an article and that of its variant."""
+"""Matches the separator between an article's name and the name of its variant."""
 _PLAIN: Final = re.compile(r"-?[0-9]{1,12}(?:[.,][0-9]{1,2})?")
 
 
 def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[GridRow | BadRow]:
-    """Yield rows that each name their article, and how it differs from others of that name."""
+    """Yield a table's rows with each variant expanded to a complete row, like "Shirt, M".
+
+    Rows that only hold the details shared by an article's variants are dropped.
+    """
     name, price = layout.columns.get("name"), layout.columns.get("price")
     if name is None or price is None:
         yield from rows
@@ -440,7 +452,7 @@ def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[
         own, differs = row.cell(name.place), _differing(row, layout)
         article, next_name = above.cell(name.place) if above else "", after.cell(name.place)
         if not own and not any(map(row.cell, used)):
-            continue  # such as one more picture of the article
+            continue  # for example, a row for an extra photo
         if not own and article and differs and above:
             yield _filled(row, above, layout).with_cell(name.place, f"{article}, {differs}")
             continue
@@ -450,7 +462,7 @@ def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[
         has_variants = own and (next_differs or _is_variant(next_name, own))
         lists_all = ";" in differs and ";" not in _differing(after, layout)
         if has_variants and (lists_all or not row.cell(price.place)):
-            continue  # it only says what its variants share
+            continue  # holds only the details shared by its variants
         is_named = any(map(row.cell, layout.variants))
         if own and differs and (is_named or own in (article, next_name) or next_differs):
             yield row.with_cell(name.place, f"{own}, {differs}")
@@ -459,13 +471,17 @@ def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[
 
 
 def _differing(row: GridRow, layout: Layout) -> str:
-    """Return in what a row differs from others of its article: "M, red"."""
+    """Return the values that distinguish a variant from the others, such as "M, red"."""
     found = map(row.cell, layout.varying)
     return ", ".join(each for each in found if each and said(each) not in ONLY_ONE)
 
 
 def _filled(row: GridRow, above: GridRow, layout: Layout) -> GridRow:
-    """Return a variant with what its article says for it; of a hidden article, none is shown."""
+    """Complete a variant's row with the shared fields, status and base price of its article.
+
+    `above` is the article's row. In a table with surcharges, the variants of a hidden article are
+    hidden too.
+    """
     shared = [layout.columns[field].place for field in _SHARED if field in layout.columns]
     for place in shared:
         row = row.with_cell(place, row.cell(place) or above.cell(place))

@@ -1,7 +1,10 @@
-"""Tables that are no lists of goods, though they may have names and numbers: a bank statement.
+"""Detection of tables that are not lists of goods, such as bank statements.
 
-What is published stays in neighbours' copies. So each column that speaks for another kind of table
-counts, by its title or by its cells, and each title that only goods have counts against that.
+Such a table can have names and numbers too, and importing it by mistake cannot be undone, because
+peers keep their copies. Each column whose header or cells suggest another kind of table counts as
+evidence for that kind. Each header that is specific to goods counts against it.
+
+This module also recognises the tables written by `passby export everything`.
 """
 
 from __future__ import annotations
@@ -33,21 +36,24 @@ _CELLS: Final = {
         r"(?:[0-9]{1,4}[-/. ]\w{1,9}[-/. ][0-9]{2,4}\.?|20[0-9]{2}[01][0-9][0-3][0-9])(?:[T ].*)?"
     ),
 }
-"""An account; an address for mail or a phone; a date."""
+"""Patterns for cells typical of other tables: IBANs, email addresses, phone numbers and dates."""
 _MINUS: Final = re.compile(r"[-\u2212]\s?[$€£]?[0-9][0-9.,]*[.,][0-9]{2}|-[1-9][0-9]{3,}")
-"""Money that was spent; a stock of -2 is none."""
+"""Matches a negative amount of money, but not a small negative stock count such as -2."""
 _ENOUGH: Final = 2
-"""Columns that must speak for a kind: a list of goods may have one for the seller's phone."""
+"""Minimum number of columns that must suggest another kind of table before the user is warned.
+
+One is not enough: a list of goods may have a column for the seller's phone number.
+"""
 _ANY_NAME: Final = frozenset({"name", "naam", "nom", "nombre", "title", "titel", "libelle"})
-"""Titles under which people, payments and appointments stand as well as things."""
+"""Generic headers that can label people, payments or appointments as well as goods."""
 
 
 def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
-    """Return what a table looks like if that is no list of goods, as a sentence; else "".
+    """Return a warning if a table does not look like a list of goods, or else "".
 
     Args:
-        heading: its titles.
-        rows: the first ones below them.
+        heading: the table's header row.
+        rows: a sample of its data rows.
     """
     cells = columns_of(rows, len(heading.titles))
     filled = [(title, below) for title, below in zip(heading.titles, cells, strict=True) if below]
@@ -55,9 +61,9 @@ def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
     points["payments"] += any(_is_spent(below) for _, below in filled)
     of_goods = {field for title, _ in filled for field in _of_goods(title)}
     dates = [title for title, below in filled if _is_most(_CELLS["days"], below)]
-    # In whatever language, or without titles: banks begin with the day.
+    # Bank statements start with a date column, whatever their language or headers.
     is_journal = bool(dates) and _is_most(_CELLS["days"], filled[0][1]) and not dates[0].fields
-    # A household's book names things as well, but does not count them.
+    # A household's expense log also names products, but has no quantities.
     is_counted = any(field == "amount" for title, _ in filled for field, _ in title.fields)
     is_unknown = not (of_goods if is_counted else of_goods - {"name"})
     is_unknown &= not (points["appointments"] or points["readings"])
@@ -92,30 +98,35 @@ def _is_spent(cells: Sequence[str]) -> bool:
 
 
 def _of_goods(title: Title) -> list[str]:
-    """Return the fields that a title surely names, and that other tables do not call so."""
+    """Return the goods-specific fields, such as price or GTIN, that a header clearly names."""
     if " ".join(folded(title.text)) in _ANY_NAME or _speaks_for("payments", title, ()):
         return []
     sure = (field for field, rank in title.fields if not title.is_loose(rank))
     return [field for field in sure if field in {"name", "price", "gtin", "condition", "brand"}]
 
 
-# The tables of `passby export everything`: they tell of all that ever was, under plain titles.
+# The tables of `passby export everything`, which include closed listings and use informal headers.
 
 _LOTS: Final = {"day", "thing", "kind", "amount", "price"}
 _OF_OFFERS: Final = {"left", "fits", "step", "per_person", "per_day", "lend", "swap", "photo"}
 _PRIVATE: Final = ({"thing", "trade", "currency"}, {"thing", "lies in", "serial number", "id"})
-"""Titles of trades and money, and of what somebody has."""
+"""Sets of headers that identify the private exported tables: trades, money and belongings."""
 _MEANT: Final = {"thing": "name", "kind": "category", "left": "amount"}
 
 
 def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, str]:
-    """Return a table with only the lots that were open, and why it may be meant for nobody else.
+    """Adapt a table from `passby export everything` for import. Returns `(table, warning)`.
 
-    Any other table is returned as it is.
+    A table of listings is reduced to the open ones and given standard headers. Any other table is
+    returned unchanged. The warning is "" unless the table is a private record of trades or
+    belongings.
 
     Args:
         grid: the table.
         sample: its first rows.
+
+    Raises:
+        UsageError: the table holds saved searches, or its name column has been removed.
     """
     called = {row.line: [cell.strip().casefold() for cell in row.cells] for row in sample}
     found = (one for one in called.items() if "thing" in one[1] or "state" in one[1])
@@ -142,7 +153,7 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
                 yield row
                 continue
             said = dict(zip(titles, row.cells, strict=False))
-            # What is over must not end the lot that has taken its place, so it is no row at all.
+            # Omit closed listings. As sold-out rows they would close their replacements.
             if said.get("state", "open").strip().casefold() in {"open", ""}:
                 said["id"] = f"urn:passby:{said.get('id', '').strip()}"
                 yield GridRow(row.line, [*(said.get(title, "") for title in kept), side])
@@ -151,7 +162,7 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
 
 
 def _has_states(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> bool:
-    """Tell whether a table says what is closed as a copy does, whichever columns it has lost."""
+    """Return whether a table has an export's open/closed column, even if others were removed."""
     if "state" not in titles or not {"day", "thing", "left"}.intersection(titles):
         return False
     at = titles.index("state")
