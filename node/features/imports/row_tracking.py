@@ -43,20 +43,20 @@ class RowBook:
 
     def __init__(self, rows: Mapping[RowKey, ListedRow]) -> None:
         self.rows = dict(rows)
-        self._uses = Counter(row.lot for row in rows.values())
+        self._rows_per_lot = Counter(row.lot for row in rows.values())
         self._sources = {source for source, _ in rows}
 
     def put(self, place: RowKey, row: ListedRow | None) -> None:
         """Set the tracking record of the row `place`, or remove it if `row` is None."""
         if (old := self.rows.pop(place, None)) is not None:
-            self._uses[old.lot] -= 1
+            self._rows_per_lot[old.lot] -= 1
         if row is not None:
             self.rows[place] = row
-            self._uses[row.lot] += 1
+            self._rows_per_lot[row.lot] += 1
             self._sources.add(place[0])
 
     def uses(self, lot: bytes) -> int:
-        return self._uses[lot]
+        return self._rows_per_lot[lot]
 
     def keys(self, source: str) -> set[str]:
         return {key for name, key in self.rows if name == source}
@@ -72,14 +72,14 @@ class RowBook:
             keys: the keys of all its rows.
             watched: the files in the watched folder, which are never replaced.
         """
-        found: list[str] = []
-        for former in reversed(dict.fromkeys(name for name, _ in self.rows)):
-            if former in watched or former == source:
+        replaced: list[str] = []
+        for earlier in reversed(dict.fromkeys(name for name, _ in self.rows)):
+            if earlier in watched or earlier == source:
                 continue
-            theirs = self.keys(former)
-            if 2 * len(theirs.intersection(keys)) > min(len(theirs), len(set(keys))):
-                found.append(former)
-        return found[:FILES_FOLLOWED_MAX]
+            earlier_keys = self.keys(earlier)
+            if 2 * len(earlier_keys.intersection(keys)) > min(len(earlier_keys), len(set(keys))):
+                replaced.append(earlier)
+        return replaced[:FILES_FOLLOWED_MAX]
 
     def move(self, formers: Iterable[str], source: str) -> ListedRows:
         """Transfer the rows of the files `formers` to `source`, and return their old records.
@@ -88,13 +88,13 @@ class RowBook:
         its record if that points to a different listing.
         """
         moved: ListedRows = {}
-        for former in formers:
-            for key in sorted(self.keys(former)):
-                row, held = self.rows[former, key], self.rows.get((source, key))
-                if former != source and (held is None or held.lot == row.lot):
-                    moved[former, key] = row
-                    self.put((former, key), None)
-                    self.put((source, key), held or row)
+        for earlier in formers:
+            for key in sorted(self.keys(earlier)):
+                row, existing = self.rows[earlier, key], self.rows.get((source, key))
+                if earlier != source and (existing is None or existing.lot == row.lot):
+                    moved[earlier, key] = row
+                    self.put((earlier, key), None)
+                    self.put((source, key), existing or row)
         return moved
 
     def beside(self, place: RowKey) -> Iterator[ListedRow]:
@@ -142,16 +142,16 @@ def noted(
     lots = (record for record in records if record.entry.body.type in PLACED_TYPES)
     rows: dict[RowKey, ListedRow | None] = {}
     steps: list[ImportStep] = []
-    for place, plan, _ in plans:
+    for row_key, plan, _ in plans:
         row, opened = plan.row, b""
         if row is not None and not row.lot:
             record = next(lots)
             opened = record.entry.id
             until_ms = min(cell_until(record)[1], UNTIL_MAX)
             row = msgspec.structs.replace(row, lot=opened, until_ms=until_ms)
-        rows[place] = row
+        rows[row_key] = row
         if run:
-            steps.append(ImportStep(*place, opened, plan.before, plan.left, plan.after, now_ms))
+            steps.append(ImportStep(*row_key, opened, plan.before, plan.left, plan.after, now_ms))
     return NoteChanges(rows=rows, ended_ms=now_ms, run=run, steps=steps)
 
 
@@ -159,8 +159,8 @@ def taken_over(moved: ListedRows, source: str, book: RowBook, run: str, now_ms: 
     """Return the database changes that transfer the `moved` rows of earlier files to `source`."""
     rows: dict[RowKey, ListedRow | None] = dict.fromkeys(moved)
     steps: list[ImportStep] = []
-    for (former, key), row in moved.items():
-        steps.append(ImportStep(former, key, before=row, after=0, at_ms=now_ms))
+    for (earlier, key), row in moved.items():
+        steps.append(ImportStep(earlier, key, before=row, after=0, at_ms=now_ms))
         if book.rows[source, key] is row:
             steps.append(ImportStep(source, key, at_ms=now_ms))
             rows[source, key] = row
@@ -173,9 +173,9 @@ def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
     Row keys include the unit, but an amount that went from "20 kg" to "0" has lost it. So the key
     is also tried with every unit, keeping any "#2" suffix of a repeated name.
     """
-    number = key.removeprefix(keys_of([row])[0])
-    units = (keys_of([{**row, "unit": unit.value}])[0] + number for unit in Unit)
-    return next((one for one in (key, *units) if one in held), None)
+    suffix = key.removeprefix(keys_of([row])[0])
+    unit_keys = (keys_of([{**row, "unit": unit.value}])[0] + suffix for unit in Unit)
+    return next((candidate for candidate in (key, *unit_keys) if candidate in held), None)
 
 
 # Lookup of the user's own listings by content, for rows that have no tracking record.
@@ -183,12 +183,12 @@ def held_key(key: str, row: Json, held: Collection[str]) -> str | None:
 # Records are missing after a restore from the recovery phrase alone, and for a file written by
 # `passby export`.
 
-_APART: Final = ("category", "cell", "pictures", "replaces", "first")
+_NOT_DIGESTED: Final = ("category", "cell", "pictures", "replaces", "first")
 """Payload fields that are excluded from the digest of a listing's content.
 
 A row may omit the category and the cell, whose defaults can change over time. Few rows name photos.
 """
-_PLACES: Final = frozenset({"cell", "lat", "lon"})
+_LOCATION_FIELDS: Final = frozenset({"cell", "lat", "lon"})
 
 
 class SameLots:
@@ -212,15 +212,15 @@ class SameLots:
             draft: the entry that would publish the row.
             now_ms: the current time, in Unix milliseconds.
         """
-        wanted = _offered(draft)
+        wanted = _decode_draft(draft)
         for lot in self._lots.get(_digest(wanted), ()):
             record = self._chains.reader.record(lot)
-            said = said_in(record)
+            payload = said_in(record)
             if (
                 record is not None
-                and said is not None
-                and (not row.get("category") or said.category == wanted.category)
-                and (not row.keys() & _PLACES or _meet(said.cell, wanted.cell))
+                and payload is not None
+                and (not row.get("category") or payload.category == wanted.category)
+                and (not row.keys() & _LOCATION_FIELDS or _cells_overlap(payload.cell, wanted.cell))
                 and is_open(self._chains, record, now_ms)
             ):
                 yield record
@@ -232,18 +232,18 @@ class SameLots:
         """
         for lister in listers:
             head, read_to = self._chains.head_seq(lister), self._read_to.get(lister, 0)
-            found: list[tuple[bytes, bytes]] = []
-            before = head + 1
-            while before - 1 > read_to:
-                most = min(LOAD_SLICE, before - 1 - read_to)
-                records = self._chains.reader.log(lister, before, most)
+            digests: list[tuple[bytes, bytes]] = []
+            before_seq = head + 1
+            while before_seq - 1 > read_to:
+                limit = min(LOAD_SLICE, before_seq - 1 - read_to)
+                records = self._chains.reader.log(lister, before_seq, limit)
                 if not records:
                     break
-                before = records[-1].entry.seq
-                found += _said_by(records, now_ms)
+                before_seq = records[-1].entry.seq
+                digests += _listing_digests(records, now_ms)
                 await trio.lowlevel.checkpoint()
             self._read_to[lister] = head
-            for digest, lot in reversed(found):
+            for digest, lot in reversed(digests):
                 self._lots.setdefault(digest, []).append(lot)
 
 
@@ -268,56 +268,60 @@ def says_same(record: Record, draft: Draft, row: Json | None = None) -> bool:
 
     Locations are compared only if `row` specifies one, and photos only if the draft has any.
     """
-    said, wanted = said_in(record), _offered(draft)
-    if said is None or said.category != wanted.category or _digest(said) != _digest(wanted):
+    payload, wanted = said_in(record), _decode_draft(draft)
+    if (
+        payload is None
+        or payload.category != wanted.category
+        or _digest(payload) != _digest(wanted)
+    ):
         return False
-    if row and row.keys() & _PLACES and not _meet(said.cell, wanted.cell):
+    if row and row.keys() & _LOCATION_FIELDS and not _cells_overlap(payload.cell, wanted.cell):
         return False
     photos = wanted.pictures if isinstance(wanted, Offer) else ()
-    return not photos or (isinstance(said, Offer) and said.pictures == photos)
+    return not photos or (isinstance(payload, Offer) and payload.pictures == photos)
 
 
-def _said_by(records: Iterable[Record], now_ms: int) -> Iterator[tuple[bytes, bytes]]:
+def _listing_digests(records: Iterable[Record], now_ms: int) -> Iterator[tuple[bytes, bytes]]:
     for record in records:
-        said = said_in(record) if record.entry.body.type in PLACED_TYPES else None
-        if said is not None and cell_until(record)[1] >= now_ms:
-            yield _digest(said), record.entry.id
+        payload = said_in(record) if record.entry.body.type in PLACED_TYPES else None
+        if payload is not None and cell_until(record)[1] >= now_ms:
+            yield _digest(payload), record.entry.id
 
 
-def _offered(draft: Draft) -> Offer | Request:
+def _decode_draft(draft: Draft) -> Offer | Request:
     assert draft.payload is not None
     if draft.type == EntryType.OFFER:
         return decode_payload(draft.payload, Offer)
     return decode_payload(draft.payload, Request)
 
 
-def _digest(said: Offer | Request) -> bytes:
+def _digest(payload: Offer | Request) -> bytes:
     """Return a digest of a listing's content, at the precision that an exported table has."""
-    plain: dict[str, Any] = msgspec.to_builtins(said, builtin_types=(bytes,))
-    for name in _APART:
-        plain.pop(name, None)
-    plain["price"] = _reduced(said.price)
+    fields: dict[str, Any] = msgspec.to_builtins(payload, builtin_types=(bytes,))
+    for name in _NOT_DIGESTED:
+        fields.pop(name, None)
+    fields["price"] = _reduced(payload.price)
     for name in ("best_before_ms", "needed_until_ms", "trusted_until_ms"):
-        if name in plain:
-            plain[name] //= 1000
-    if said.window is not None:
-        plain["window"] = [said.window.from_ms // 1000, said.window.until_ms // 1000]
-    whole = msgspec.msgpack.encode([type(said).__name__, sorted(plain.items())])
-    return hashlib.blake2b(whole, digest_size=16).digest()
+        if name in fields:
+            fields[name] //= 1000
+    if payload.window is not None:
+        fields["window"] = [payload.window.from_ms // 1000, payload.window.until_ms // 1000]
+    encoded = msgspec.msgpack.encode([type(payload).__name__, sorted(fields.items())])
+    return hashlib.blake2b(encoded, digest_size=16).digest()
 
 
 def _reduced(price: Price) -> tuple[Any, ...]:
     """Return a price in lowest terms, so that 60 cents for two equals 30 cents for one."""
     if price.knots:
         return price.per_amount, price.currency, *price.knots
-    shared = gcd(price.minor, price.per_amount)
-    return price.minor // shared, price.per_amount // shared, price.currency
+    divisor = gcd(price.minor, price.per_amount)
+    return price.minor // divisor, price.per_amount // divisor, price.currency
 
 
-def _meet(one: int, other: int) -> bool:
+def _cells_overlap(first: int, second: int) -> bool:
     """Return whether one H3 cell contains the other, since a location's precision may change.
 
     ~37
     """
-    wider = min(resolution_of(one), resolution_of(other))
-    return parent_at(one, wider) == parent_at(other, wider)
+    coarser = min(resolution_of(first), resolution_of(second))
+    return parent_at(first, coarser) == parent_at(second, coarser)

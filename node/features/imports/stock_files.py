@@ -81,7 +81,7 @@ REPLACED_LOOKED_MAX: Final = 8
 
 Enough for a price that changes daily and a buyer who collects within a week.
 """
-_NOTHING: Final[Json] = {"amount": 0}
+_ZERO_AMOUNT: Final[Json] = {"amount": 0}
 _NO_ROW: Final = ListedRow(b"", "", 0, 0)
 
 
@@ -111,7 +111,7 @@ class StockFiles:
         self._file = ListedFile(path)
         self._node = participant
         self._successors = Successors(participant.chains)
-        self._same = SameLots(participant.chains)
+        self._content_index = SameLots(participant.chains)
         self.watched: frozenset[str] = frozenset()
         """Paths of the files in the watched folder. No other file can take over their rows."""
 
@@ -152,27 +152,32 @@ class StockFiles:
         async with self._node.chains.moving_stock:
             book = RowBook(await self.rows())
             moved = book.move(follows, source)
-            self._check_room(book.rows, source, [key for key, _ in rows])
+            self._check_capacity(book.rows, source, [key for key, _ in rows])
             if len(self._node.market.own_devices()) > 1:
                 for key, _ in rows:
                     if (row := book.rows.get((source, key))) is not None:
                         self._check_device(self._node.chains.reader.record(row.lot))
             if any(
-                not self._is_on((book.rows.get((source, key)) or _NO_ROW).lot) for key, _ in rows
+                not self._is_active((book.rows.get((source, key)) or _NO_ROW).lot)
+                for key, _ in rows
             ):
-                await self._same.read_on(self._node.market.own_devices(), self._node.clock())
+                await self._content_index.read_on(
+                    self._node.market.own_devices(), self._node.clock()
+                )
             if moved and not is_dry:
                 changes = taken_over(moved, source, book, run, self._node.clock())
                 await self._node.chains.call(lambda store: store.note(changes))
             results: list[Json] = []
-            for at in range(0, len(rows), API_LOTS_MAX):
-                some = rows[at : at + API_LOTS_MAX]
-                results += await self._take(source, some, book, run, is_dry=is_dry)
+            for start in range(0, len(rows), API_LOTS_MAX):
+                batch = rows[start : start + API_LOTS_MAX]
+                results += await self._take(source, batch, book, run, is_dry=is_dry)
             if whole:
                 missing = sorted(book.keys(source) - {key for key, _ in rows} - set(still))
-                for at in range(0, len(missing), API_LOTS_MAX):
-                    gone = [(key, _NOTHING) for key in missing[at : at + API_LOTS_MAX]]
-                    results += await self._take(source, gone, book, run, is_dry=is_dry)
+                for start in range(0, len(missing), API_LOTS_MAX):
+                    gone_rows = [
+                        (key, _ZERO_AMOUNT) for key in missing[start : start + API_LOTS_MAX]
+                    ]
+                    results += await self._take(source, gone_rows, book, run, is_dry=is_dry)
             return results
 
     async def follow(self, listed: Mapping[bytes, bytes]) -> None:
@@ -183,8 +188,8 @@ class StockFiles:
         """
         async with self._node.chains.moving_stock:
             rows = {
-                place: self._moved(row, listed[row.lot])
-                for place, row in (await self.rows()).items()
+                row_key: self._moved(row, listed[row.lot])
+                for row_key, row in (await self.rows()).items()
                 if row.lot in listed
             }
             if rows:
@@ -204,21 +209,27 @@ class StockFiles:
             book = RowBook(await self.rows())
             follows = book.followed(source, keys, self.watched)
             book.move(follows, source)
-            self._check_room(book.rows, source, keys)
+            self._check_capacity(book.rows, source, keys)
             missing = [book.rows[source, key].lot for key in book.keys(source) - set(keys)]
             records = map(self._node.chains.reader.record, missing)
-            said = [said_in(one) for one in records if one is not None and self._is_open(one)]
-            return Beginning(follows, sorted(one.name for one in said if one is not None))
+            payloads = [
+                said_in(record)
+                for record in records
+                if record is not None and self._is_open(record)
+            ]
+            return Beginning(
+                follows, sorted(payload.name for payload in payloads if payload is not None)
+            )
 
     async def known(self, keys: Collection[str]) -> tuple[bool, int]:
         """Return whether most of these row keys are already tracked, and the free row capacity."""
         async with self._node.chains.moving_stock:
             rows = await self.rows()
-        same = {key for _, key in rows}.intersection(keys)
-        return 2 * len(same) > len(keys), STOCK_ROWS_MAX - len(rows)
+        tracked_keys = {key for _, key in rows}.intersection(keys)
+        return 2 * len(tracked_keys) > len(keys), STOCK_ROWS_MAX - len(rows)
 
-    def _check_room(self, kept: ListedRows, source: str, keys: Sequence[str]) -> None:
-        count = len(kept.keys() | {(source, key) for key in keys})
+    def _check_capacity(self, tracked: ListedRows, source: str, keys: Sequence[str]) -> None:
+        count = len(tracked.keys() | {(source, key) for key in keys})
         if count > STOCK_ROWS_MAX:
             raise RefusedError(
                 _(
@@ -237,19 +248,19 @@ class StockFiles:
         `Chains.moving_stock`.
         """
         chains = self._node.chains
-        if former := self._file.read():
-            taken = {place: self._moved(row, row.lot) for place, row in former.items()}
+        if legacy_rows := self._file.read():
+            migrated = {row_key: self._moved(row, row.lot) for row_key, row in legacy_rows.items()}
             # A crash before the file is removed is safe, because no row is published until then.
-            await chains.call(lambda store: store.note(NoteChanges(rows=taken)))
+            await chains.call(lambda store: store.note(NoteChanges(rows=migrated)))
         self._file.remove()
-        found = await chains.read(lambda reader: reader.listed_rows())
+        tracked = await chains.read(lambda reader: reader.listed_rows())
         replaced = self._successors.replaced()
-        for place, row in found.items():
+        for row_key, row in tracked.items():
             # The user may have edited the listing since, or it may have been published again.
-            if row.lot in replaced and (after := self._successors.of(row.lot)) is not None:
-                found[place] = self._moved(row, after)
+            if row.lot in replaced and (successor := self._successors.of(row.lot)) is not None:
+                tracked[row_key] = self._moved(row, successor)
         now_ms = self._node.clock()
-        return {place: row for place, row in found.items() if row.until_ms >= now_ms}
+        return {row_key: row for row_key, row in tracked.items() if row.until_ms >= now_ms}
 
     def _moved(self, row: ListedRow, lot: bytes) -> ListedRow:
         """Return a copy of a tracking record with the ID and expiry time of the listing `lot`."""
@@ -288,35 +299,35 @@ class StockFiles:
         *,
         is_dry: bool,
     ) -> list[Json]:
-        ending = book.keys(source) - {key for key, row in rows if row.get("amount")}
+        closable_keys = book.keys(source) - {key for key, row in rows if row.get("amount")}
         plans: list[tuple[RowKey, RowPlan, Json]] = []
 
-        def look(key: str, row: Json) -> Json:
-            place = (source, key)
+        def plan_row(key: str, row: Json) -> Json:
+            row_key = (source, key)
             try:
                 if row.get("amount") == 0:
-                    place = (source, held_key(key, row, ending) or key)
-                    plan = self._ended(place, row, book)
+                    row_key = (source, held_key(key, row, closable_keys) or key)
+                    plan = self._ended(row_key, row, book)
                 else:
-                    plan = self._planned(place, row, book)
+                    plan = self._plan_update(row_key, row, book)
             except UsageError as error:
                 return {"error": {"message": error.message, "hint": error.hint}}
             lot = (plan.row or plan.before or _NO_ROW).lot or (plan.before or _NO_ROW).lot
             result: Json = {"id": lot.hex(), "done": plan.done}
             if plan.done == "gone" and plan.drafts:
                 result["ended"] = True
-            if plan.done == "same" and not self._is_on(lot):
+            if plan.done == "same" and not self._is_active(lot):
                 result["off"] = True
             if plan.row is not None and not row.get("category"):
                 result["category"] = self._node.market.meanings.category(row["name"])
-            if plan.drafts or book.rows.get(place) != plan.row:
-                plans.append((place, plan, result))
-                book.put(place, plan.row)
+            if plan.drafts or book.rows.get(row_key) != plan.row:
+                plans.append((row_key, plan, result))
+                book.put(row_key, plan.row)
             return result
 
         names = [row.get("name") for _, row in rows]
         await self._node.chains.read(lambda _: self._node.market.meanings.read_ahead(names))
-        results = await in_pieces(starmap(look, rows))
+        results = await in_pieces(starmap(plan_row, rows))
         if plans and not is_dry:
             await self._write(plans, book, run)
         return results
@@ -337,16 +348,16 @@ class StockFiles:
             await self._node.chains.call(lambda store: store.note(note(())))
         seqs = {record.entry.id: record.entry.seq for record in records}
         rows = note(records).rows
-        for place, __, result in plans:
-            row = rows[place]
-            book.put(place, row)
+        for row_key, __, result in plans:
+            row = rows[row_key]
+            book.put(row_key, row)
             if row is not None and row.lot in seqs:
                 result |= {"id": row.lot.hex(), "seq": seqs[row.lot]}
 
     def _ended(self, place: RowKey, row: Json, book: RowBook) -> RowPlan:
         """Plan to close the listing of a sold-out or removed row, unless another file shares it."""
         old = book.rows.get(place)
-        if old is None and (record := self._exported(row)) is not None:
+        if old is None and (record := self._exported_listing(row)) is not None:
             old = ListedRow(record.entry.id, "", 0, 0)
         if old is None:
             return RowPlan("gone", None)
@@ -356,56 +367,66 @@ class StockFiles:
         drafts = self.closing(old.lot)
         return RowPlan("gone", None, drafts, old, left, None if drafts else left)
 
-    def _planned(self, place: RowKey, row: Json, book: RowBook) -> RowPlan:
+    def _plan_update(self, row_key: RowKey, row: Json, book: RowBook) -> RowPlan:
         """Plan the changes that make the published listing match a row."""
         draft, new = self._draft(row)
-        held = book.rows.get(place)
-        old = held if held and self._is_on(held.lot) else None
+        tracked = book.rows.get(row_key)
+        old = tracked if tracked and self._is_active(tracked.lot) else None
         if old is None:
             # The user may have closed the listing manually and then published it again.
-            known = self._known if held is None else self._alike
-            old = known(place, row, draft, new, book) or held
+            find_existing = self._find_existing if tracked is None else self._find_same_content
+            old = find_existing(row_key, row, draft, new, book) or tracked
         closing: list[Draft] = []
-        is_over = old is None or self._is_over(old)
+        is_over = old is None or self._is_unusable(old)
         if old is None or old.digest != new.digest or is_over:
-            same = (one for one in book.beside(place) if one.digest == new.digest)
-            shared = next((one for one in same if not self._is_over(one)), None)
+            same_content = (
+                other_row for other_row in book.beside(row_key) if other_row.digest == new.digest
+            )
+            shared = next(
+                (other_row for other_row in same_content if not self._is_unusable(other_row)), None
+            )
             if shared is not None:
-                if held is not None and held.lot != shared.lot and book.uses(held.lot) <= 1:
-                    closing = self.closing(held.lot)
+                if (
+                    tracked is not None
+                    and tracked.lot != shared.lot
+                    and book.uses(tracked.lot) <= 1
+                ):
+                    closing = self.closing(tracked.lot)
                 old, is_over = shared, False
         if old is None or is_over:
             return RowPlan("listed", new, [*closing, draft])
         left = self.left(old.lot)
         if old.digest != new.digest and not self._is_export(row, draft, old.lot):
-            return self._replaced(old, row, draft, new)
-        now, wanted = msgspec.structs.replace(old, amount=new.amount), left
-        moved: list[Draft] = []
+            return self._plan_replacement(old, row, draft, new)
+        updated, new_remaining = msgspec.structs.replace(old, amount=new.amount), left
+        adjustments: list[Draft] = []
         stock = self._node.chains.reader.lot(old.lot)
         if old.amount != new.amount and stock is not None:
             if stock.closed:
                 return RowPlan("listed", new, [*closing, draft])
-            wanted = max(new.amount - self._promised(old.lot), 0)
-            if wanted != left:
-                move = Change(stock.lot_seq, wanted)
-                moved = [Draft(EntryType.ADJUST, (old.lot,), move=move)]
-        if held is not None and closing:
-            return RowPlan("replaced", now, [*closing, *moved], held, self.left(held.lot))
-        if moved:
-            return RowPlan("amount", now, moved, old, left, wanted)
-        return RowPlan("same", now, (), held, left, left)
+            new_remaining = max(new.amount - self._reserved_total(old.lot), 0)
+            if new_remaining != left:
+                move = Change(stock.lot_seq, new_remaining)
+                adjustments = [Draft(EntryType.ADJUST, (old.lot,), move=move)]
+        if tracked is not None and closing:
+            return RowPlan(
+                "replaced", updated, [*closing, *adjustments], tracked, self.left(tracked.lot)
+            )
+        if adjustments:
+            return RowPlan("amount", updated, adjustments, old, left, new_remaining)
+        return RowPlan("same", updated, (), tracked, left, left)
 
-    def _replaced(self, old: ListedRow, row: Json, draft: Draft, new: ListedRow) -> RowPlan:
+    def _plan_replacement(self, old: ListedRow, row: Json, draft: Draft, new: ListedRow) -> RowPlan:
         """Plan to replace the listing of a changed row, deducting any stock that is reserved."""
-        left, promised = self.left(old.lot), self._promised(old.lot)
+        left, promised = self.left(old.lot), self._reserved_total(old.lot)
         if promised and promised >= new.amount:
             # Keep the old digest, so that the listing is replaced once some stock is free.
-            drafts = self._emptied(old.lot)
-            kept = msgspec.structs.replace(old, amount=new.amount)
-            return RowPlan("amount" if drafts else "same", kept, drafts, old, left, 0)
+            drafts = self._zero_stock_drafts(old.lot)
+            retained = msgspec.structs.replace(old, amount=new.amount)
+            return RowPlan("amount" if drafts else "same", retained, drafts, old, left, 0)
         if promised:
             draft, _ = self._draft(row | {"amount": new.amount - promised})
-        drafts = [*self.closing(old.lot), self._replacing(draft, old.lot)]
+        drafts = [*self.closing(old.lot), self._as_replacement(draft, old.lot)]
         return RowPlan("replaced", new, drafts, old, left)
 
     def _draft(self, row: Json) -> tuple[Draft, ListedRow]:
@@ -414,45 +435,53 @@ class StockFiles:
         draft = draft_of(
             listed, self._node.market.home, self._node.clock(), self._node.location_privacy.cell
         )
-        said = {name: row[name] for name in sorted(row.keys() - _NOT_COMPARED)}
+        content = {name: row[name] for name in sorted(row.keys() - _NOT_COMPARED)}
         # Stored digests use this category for rows without one, so they must still match.
-        said.setdefault("category", UNSAID_CATEGORY)
+        content.setdefault("category", UNSAID_CATEGORY)
         if listed.side == "request":
-            said["amount"] = listed.amount
-        plain = json.dumps(said, sort_keys=True, ensure_ascii=False).encode()
-        digest = hashlib.blake2b(plain, digest_size=12).hexdigest()
+            content["amount"] = listed.amount
+        encoded = json.dumps(content, sort_keys=True, ensure_ascii=False).encode()
+        digest = hashlib.blake2b(encoded, digest_size=12).hexdigest()
         return draft, ListedRow(b"", digest, listed.amount, 0)
 
-    def _known(
-        self, place: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
+    def _find_existing(
+        self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
     ) -> ListedRow | None:
         """Return a record that links an untracked row to an existing listing, or None.
 
         The listing is the one that the row was exported from, or else one with the same content.
         """
-        if (record := self._exported(row)) is not None:
+        if (record := self._exported_listing(row)) is not None:
             self._check_device(record)
             stock = self._node.chains.reader.lot(record.entry.id)
             if stock is None or not stock.closed:
                 amount = new.amount if stock is None else stock.remaining + stock.reserved
                 digest = new.digest if says_same(record, draft, row) else ""
                 return ListedRow(record.entry.id, digest, amount, cell_until(record)[1])
-        return self._alike(place, row, draft, new, book)
+        return self._find_same_content(row_key, row, draft, new, book)
 
-    def _alike(
-        self, place: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
+    def _find_same_content(
+        self, row_key: RowKey, row: Json, draft: Draft, new: ListedRow, book: RowBook
     ) -> ListedRow | None:
         """Return a record for an unclaimed open listing with the same content as a row, or None."""
         node, now_ms = self._node, self._node.clock()
-        for record in self._same.find(row, draft, now_ms):
-            others = [one.amount for one in book.beside(place) if one.lot == record.entry.id]
+        for record in self._content_index.find(row, draft, now_ms):
+            other_amounts = [
+                other_row.amount
+                for other_row in book.beside(row_key)
+                if other_row.lot == record.entry.id
+            ]
             # Skip a listing that other rows use, unless they are the same row in other files.
-            if book.uses(record.entry.id) == len(others):
+            if book.uses(record.entry.id) == len(other_amounts):
                 self._check_device(record)
                 if record.entry.author == node.chains.author:
                     until_ms = cell_until(record)[1]
                     # Keep the other file's amount, so that a new amount is seen as a change.
-                    amount = new.amount if new.amount in others or not others else others[0]
+                    amount = (
+                        new.amount
+                        if new.amount in other_amounts or not other_amounts
+                        else other_amounts[0]
+                    )
                     return ListedRow(record.entry.id, new.digest, amount, until_ms)
         return None
 
@@ -461,18 +490,18 @@ class StockFiles:
 
         Such a row can have a different digest from the row that originally published the listing.
         """
-        record = self._exported(row)
+        record = self._exported_listing(row)
         return record is not None and record.entry.id == lot and says_same(record, draft, row)
 
-    def _exported(self, row: Json) -> Record | None:
+    def _exported_listing(self, row: Json) -> Record | None:
         """Return the latest version of the user's listing that a row was exported from, or None."""
         try:
-            first = bytes.fromhex(row.get("exported") or "")
+            exported_id = bytes.fromhex(row.get("exported") or "")
         except (TypeError, ValueError):
             return None
-        if len(first) != HASH_BYTES:
+        if len(exported_id) != HASH_BYTES:
             return None
-        record = self._node.chains.reader.record(self._successors.of(first) or first)
+        record = self._node.chains.reader.record(self._successors.of(exported_id) or exported_id)
         is_own = record is not None and record.entry.author in self._node.market.own_devices()
         return record if is_own and said_in(record) is not None else None
 
@@ -483,20 +512,20 @@ class StockFiles:
         stock = self._node.chains.reader.lot(lot)
         return 0 if stock is None else stock.remaining
 
-    def _promised(self, lot: bytes) -> int:
+    def _reserved_total(self, lot: bytes) -> int:
         """Return the total reserved quantity of an offer and the earlier versions that it replaced."""
         reader, promised, unit = self._node.chains.reader, 0, None
         for __ in range(REPLACED_LOOKED_MAX):
-            stock, said = reader.lot(lot), said_in(reader.record(lot))
-            if stock is None or said is None or said.unit != (unit or said.unit):
+            stock, payload = reader.lot(lot), said_in(reader.record(lot))
+            if stock is None or payload is None or payload.unit != (unit or payload.unit):
                 break
             promised += stock.reserved
-            if not said.replaces:
+            if not payload.replaces:
                 break
-            lot, unit = said.replaces, said.unit
+            lot, unit = payload.replaces, payload.unit
         return promised
 
-    def _emptied(self, lot: bytes) -> list[Draft]:
+    def _zero_stock_drafts(self, lot: bytes) -> list[Draft]:
         """Return the entry drafts that set an offer's available quantity to 0 without closing it."""
         stock = self._node.chains.reader.lot(lot)
         if stock is None or stock.closed or not stock.remaining:
@@ -518,28 +547,34 @@ class StockFiles:
             is_over = stock.closed or not (stock.remaining or put_by(chains, chains.author, stock))
         return [] if is_over else taken_off(record.entry, stock, is_asked=False)
 
-    def _replacing(self, draft: Draft, lot: bytes) -> Draft:
+    def _as_replacement(self, draft: Draft, lot: bytes) -> Draft:
         """Mark a draft as the replacement of the listing `lot`, unless that makes it too large."""
         record = self._node.chains.reader.record(lot)
         if record is None:
             return draft
-        found, old = replacing(draft, record), said_in(record)
-        if isinstance(old, Offer) and old.pictures and found.payload is not None:
+        replacement, old_payload = replacing(draft, record), said_in(record)
+        if (
+            isinstance(old_payload, Offer)
+            and old_payload.pictures
+            and replacement.payload is not None
+        ):
             # If the file names no photos, keep those that the user added to the old listing.
-            said = decode_payload(found.payload, Offer)
-            said = msgspec.structs.replace(said, pictures=said.pictures or old.pictures)
-            found = replace(found, payload=encode_payload(said))
-        return found if len(found.payload or b"") <= PAYLOAD_MAX else draft
+            payload = decode_payload(replacement.payload, Offer)
+            payload = msgspec.structs.replace(
+                payload, pictures=payload.pictures or old_payload.pictures
+            )
+            replacement = replace(replacement, payload=encode_payload(payload))
+        return replacement if len(replacement.payload or b"") <= PAYLOAD_MAX else draft
 
     def _is_open(self, record: Record) -> bool:
         return is_open(self._node.chains, record, self._node.clock())
 
-    def _is_on(self, lot: bytes) -> bool:
+    def _is_active(self, lot: bytes) -> bool:
         """Return whether the listing with this ID is active, even if fully reserved or paused."""
         record = self._node.chains.reader.record(lot) if lot else None
         return record is not None and self._is_open(record)
 
-    def _is_over(self, row: ListedRow) -> bool:
+    def _is_unusable(self, row: ListedRow) -> bool:
         """Return whether a row's listing is unknown, has expired or belongs to another device."""
         record = self._node.chains.reader.record(row.lot)
         if record is None or record.entry.author != self._node.chains.author:

@@ -51,9 +51,9 @@ def run_of(file: Path, told: object, *, again: bool) -> str:
     new.
     """
     stat = file.stat()
-    known = repr((str(file.absolute()), stat.st_mtime_ns, stat.st_size, told))
-    fresh = os.urandom(16) if again else b""
-    return hashlib.blake2b(known.encode() + fresh, digest_size=16).hexdigest()
+    identity = repr((str(file.absolute()), stat.st_mtime_ns, stat.st_size, told))
+    nonce = os.urandom(16) if again else b""
+    return hashlib.blake2b(identity.encode() + nonce, digest_size=16).hexdigest()
 
 
 class Upload:
@@ -86,20 +86,20 @@ class Upload:
         self._cell_of = cell_of
         self._photos = photos
         self._is_dry = is_dry
-        self._is_part = self._is_known = False
-        self._named: dict[int, tuple[str, ...]] = {}
+        self._is_partial = self._is_known = False
+        self._photo_names: dict[int, tuple[str, ...]] = {}
         """Maps a line number to the photo names in that row, until the row is sent."""
-        self._is_asked = True
+        self._node_reachable = True
         """Whether to send requests to the node. Cleared if a dry run finds that it is not running.
         """
-        self._keys: Counter[str] = Counter()
-        self._done: Counter[str] = Counter()
+        self._key_counts: Counter[str] = Counter()
+        self._counts: Counter[str] = Counter()
         self._begun: dict[str, Any] = {"follows": [], "missing": []}
         self._all_keys: list[str] = []
-        self._shown: list[dict[str, Any]] = []
+        self._examples: list[dict[str, Any]] = []
         """Example changes to print for a dry run, up to `DRY_SHOWN` per action."""
-        self._unread = 0
-        self._told_gone = 0
+        self._parse_error_count = 0
+        self._gone_reported = 0
         self._line = 0
         self.bad: list[tuple[int, str, str]] = []
 
@@ -116,59 +116,59 @@ class Upload:
         were imported before, `agree` is called first with the listings and with the line number and
         error of each bad row. It can raise an exception to cancel the import.
         """
-        self._is_part = first > 1
+        self._is_partial = first > 1
         rows: Iterable[Row] = self._rows(drafts, first)
         if self._source is not None:
             # Parse the whole file before publishing any of it.
             head = list(islice(rows, BATCH))
             if isinstance(drafts, TableLots) and len(head) == BATCH:
-                self._tell_room(head, drafts.row_count + 1 - first)
-            rows = self._checked([*head, *islice(rows, STOCK_ROWS_MAX + 1 - len(head))])
+                self._warn_if_too_long(head, drafts.row_count + 1 - first)
+            rows = self._check_with_node([*head, *islice(rows, STOCK_ROWS_MAX + 1 - len(head))])
         if agree is not None and not self._is_known:
             rows = list(rows)
-            lots = [lot | {"photos": self._named.get(line, ())} for line, _, lot in rows]
+            lots = [lot | {"photos": self._photo_names.get(line, ())} for line, _, lot in rows]
             agree(lots, [(line, reason) for line, reason, _ in self.bad])
-        for part in _parts(map(self._with_photos, rows)):
-            self._send(part)
-            advance(part[-1][0] - self._line)
-            self._line = part[-1][0]
+        for batch in _parts(map(self._with_photos, rows)):
+            self._send(batch)
+            advance(batch[-1][0] - self._line)
+            self._line = batch[-1][0]
         self._photos.tell_missed()
 
-    def _tell_room(self, head: Sequence[Row], count: int) -> None:
+    def _warn_if_too_long(self, head: Sequence[Row], count: int) -> None:
         """Warn early if a table probably has more rows than the node can still track.
 
         `head` is the first batch and `count` is the estimated total. Only the full list of keys
         gives a definite answer.
         """
-        asked = {"source": self._source, "keys": [key for _, key, _ in head]}
-        begun = self._ask("/v1/imports", asked) or {}
-        if not begun.get("known") and count > begun.get("room", count):
+        request = {"source": self._source, "keys": [key for _, key, _ in head]}
+        response = self._post("/v1/imports", request) or {}
+        if not response.get("known") and count > response.get("room", count):
             self._session.note(
                 _(
                     "Only {room:,} more rows can be kept in step, and this file has about "
                     "{count:,}. If all are new, none is listed. --again lists them, and remembers"
                     " no rows.",
-                    room=begun["room"],
+                    room=response["room"],
                     count=count,
                 )
             )
 
     def _with_photos(self, row: Row) -> Row:
         line, key, lot = row
-        names = self._named.pop(line, ())
+        names = self._photo_names.pop(line, ())
         pictures = () if self._photos.are_shown(lot, names) else self._photos.taken(names)
         return line, key, (lot | {"pictures": pictures} if pictures else lot)
 
-    def _checked(self, rows: Sequence[Row]) -> Sequence[Row]:
+    def _check_with_node(self, rows: Sequence[Row]) -> Sequence[Row]:
         if len(rows) > STOCK_ROWS_MAX:
             raise too_many_rows(Path(self._source or ""), STOCK_ROWS_MAX)
         if rows:
-            self._all_keys, self._unread = [key for _, key, _ in rows], len(self.bad)
-            asked = {"source": self._source, "keys": self._all_keys}
-            begun = self._ask("/v1/imports", asked) or self._begun
-            self._is_known = begun.get("known", False)
-            missing = [] if self._is_part else begun["missing"]
-            self._begun = {"follows": begun["follows"], "missing": missing}
+            self._all_keys, self._parse_error_count = [key for _, key, _ in rows], len(self.bad)
+            request = {"source": self._source, "keys": self._all_keys}
+            response = self._post("/v1/imports", request) or self._begun
+            self._is_known = response.get("known", False)
+            missing = [] if self._is_partial else response["missing"]
+            self._begun = {"follows": response["follows"], "missing": missing}
         return rows
 
     def end_missing(self) -> None:
@@ -177,23 +177,23 @@ class Upload:
         Closes nothing if any row could not be parsed, because that row may be one of the missing
         ones.
         """
-        if self._unread:
+        if self._parse_error_count:
             self._session.note(
                 _("What is missing stays on offer: it may be in a line that cannot be read.")
             )
         elif self._begun["missing"]:
-            asked = {
+            request = {
                 "source": self._source,
                 "keys": self._all_keys,
                 "whole": True,
                 "run": self._run,
             }
-            asked |= {"follows": self._begun["follows"], "dry_run": self._is_dry}
-            count = (self._ask("/v1/imports", asked) or {"ended": 0})["ended"]
-            self._done["ended"] += count
+            request |= {"follows": self._begun["follows"], "dry_run": self._is_dry}
+            count = (self._post("/v1/imports", request) or {"ended": 0})["ended"]
+            self._counts["ended"] += count
             if self._is_dry:
                 for name in self._begun["missing"][:DRY_SHOWN]:
-                    self._shown.append({"done": "gone", "name": name})
+                    self._examples.append({"done": "gone", "name": name})
             else:
                 self._session.note(
                     _(
@@ -205,29 +205,29 @@ class Upload:
 
     def _rows(self, drafts: Iterable[LotDraft | BadRow], first: int) -> Iterator[Row]:
         """Yield the rows to send from line `first` onwards, and record the bad ones."""
-        for row, key, lot in keyed_rows(drafts, self._cell_of, self._keys):
+        for row, key, lot in keyed_rows(drafts, self._cell_of, self._key_counts):
             if row.line < first:
                 continue  # still keyed above, so that repeated names keep their numbers
             if isinstance(row, GoneRow):
-                self._tell_gone(row)
+                self._report_gone(row)
                 if self._source is None:
-                    self._done["gone"] += 1
+                    self._counts["gone"] += 1
                     continue
             elif isinstance(row, BadRow):
                 self._skip(row.line, row.reason, row.hint)
                 continue
             elif row.photos:
-                self._named[row.line] = row.photos
+                self._photo_names[row.line] = row.photos
             yield row.line, key, lot
 
-    def _tell_gone(self, row: GoneRow) -> None:
+    def _report_gone(self, row: GoneRow) -> None:
         """Print why a row is not offered, if the reason is more surprising than "sold out"."""
         if not row.hint:
             return
         if self._session.as_json:
             self._session.emit({"line": row.line, "gone": {"message": row.reason}})
-        elif self._told_gone < BAD_ROWS_SHOWN:
-            self._told_gone += 1
+        elif self._gone_reported < BAD_ROWS_SHOWN:
+            self._gone_reported += 1
             self._session.note(
                 _(
                     "line {line}: {reason} ({hint})",
@@ -237,17 +237,17 @@ class Upload:
                 )
             )
 
-    def _ask(self, path: str, body: dict[str, Any]) -> dict[str, Any] | None:
+    def _post(self, path: str, body: dict[str, Any]) -> dict[str, Any] | None:
         """POST to the node and return its response, or None in a dry run without a running node."""
-        if self._is_asked:
+        if self._node_reachable:
             try:
-                answer: dict[str, Any] = self._session.post(path, body)
+                response: dict[str, Any] = self._session.post(path, body)
             except NotRunningError:
                 if not self._is_dry:
                     raise
-                self._is_asked = False
+                self._node_reachable = False
             else:
-                return answer
+                return response
         return None
 
     def _send(self, part: Sequence[Row]) -> None:
@@ -258,30 +258,30 @@ class Upload:
             if follows := self._begun["follows"]:
                 body |= {"follows": follows}
         try:
-            answer = self._ask("/v1/lots", body)
+            response = self._post("/v1/lots", body)
         except LocalError as error:
-            raise self._stopped(error, part[0][0]) from error
-        results = answer["results"] if answer else [{} for _ in part]
+            raise self._with_progress(error, part[0][0]) from error
+        results = response["results"] if response else [{} for _ in part]
         for (line, __, lot), result in zip(part, results, strict=True):
             if "error" in result:
-                fault = result["error"]
-                self._skip(line, fault["message"], fault.get("hint") or "")
+                failure = result["error"]
+                self._skip(line, failure["message"], failure.get("hint") or "")
                 continue
             done = result.get("done", "listed" if lot["amount"] else "gone")
-            self._done[done] += 1
-            self._done["ended"] += bool(result.get("ended"))
-            self._done["off"] += bool(result.get("off"))
+            self._counts[done] += 1
+            self._counts["ended"] += bool(result.get("ended"))
+            self._counts["off"] += bool(result.get("off"))
             if done == "gone" and not result.get("ended"):
                 continue
             if self._is_dry and done not in {"same", "kept"}:
-                self._show(done, lot)
+                self._add_example(done, lot)
 
-    def _show(self, done: str, lot: dict[str, Any]) -> None:
+    def _add_example(self, done: str, lot: dict[str, Any]) -> None:
         """Record a change as an example for the dry-run output, up to `DRY_SHOWN` per action."""
-        if sum(one["done"] == done for one in self._shown) < DRY_SHOWN:
-            self._shown.append({"done": done, "price": None, **lot})
+        if sum(example["done"] == done for example in self._examples) < DRY_SHOWN:
+            self._examples.append({"done": done, "price": None, **lot})
 
-    def _stopped(self, error: LocalError, line: int) -> LocalError:
+    def _with_progress(self, error: LocalError, line: int) -> LocalError:
         """Return a copy of `error` that adds the progress so far and how to resume the import."""
         if self._source is not None:
             hint = _("Then type the same again: nothing is listed twice.")
@@ -300,7 +300,7 @@ class Upload:
     @property
     def taken(self) -> int:
         """The number of rows that were published, updated or unchanged (or would be in a dry run)."""
-        return sum(self._done[each] for each in ("listed", "same", "amount", "replaced"))
+        return sum(self._counts[action] for action in ("listed", "same", "amount", "replaced"))
 
     def _skip(self, line: int, reason: str, hint: str) -> None:
         self.bad.append((line, reason, hint))
@@ -328,23 +328,25 @@ class Upload:
             self._session.note(_("Read as {understood}.", understood=clean(told["understood"])))
         if "doubt" in told:
             self._session.note(_(told["doubt"]))
-        self._tell_file()
-        done, fields = self._done, {"done", "name", "amount", "unit", "price"}
-        offers = [{key: one[key] for key in one if key in fields} for one in self._shown]
-        answer = {
+        self._print_notes()
+        counts, fields = self._counts, {"done", "name", "amount", "unit", "price"}
+        offers = [
+            {key: example[key] for key in example if key in fields} for example in self._examples
+        ]
+        result = {
             "taken": self.taken,
-            "same": done["same"],
-            "gone": done["gone"],
+            "same": counts["same"],
+            "gone": counts["gone"],
             "left_out": len(self.bad),
-            "new": done["listed"],
-            "changed": done["amount"] + done["replaced"],
-            "ended": done["ended"],
+            "new": counts["listed"],
+            "changed": counts["amount"] + counts["replaced"],
+            "ended": counts["ended"],
             "seconds": round(seconds, 3),
             "dry_run": self._is_dry,
             **told,
             **self._begun,
-            "off": done["off"],
-            "kept": done["kept"],
+            "off": counts["off"],
+            "kept": counts["kept"],
             **({"offers": offers} if self._is_dry else {}),
         }
         summary = _(
@@ -353,16 +355,16 @@ class Upload:
             number=len(self.bad),
             seconds=seconds,
         )
-        self._session.out(answer, lambda: [*map(_shown_line, self._shown), summary])
-        return Exit.DONE if self.taken or done["gone"] or done["kept"] else Exit.REFUSED
+        self._session.out(result, lambda: [*map(_example_line, self._examples), summary])
+        return Exit.DONE if self.taken or counts["gone"] or counts["kept"] else Exit.REFUSED
 
-    def _tell_file(self) -> None:
+    def _print_notes(self) -> None:
         """Print notes on replaced files, and on listings whose state may surprise the user."""
-        note, done = self._session.note, self._done
+        note, counts = self._session.note, self._counts
         if self._begun["follows"]:
-            names = ", ".join(clean(Path(one).name) for one in self._begun["follows"])
+            names = ", ".join(clean(Path(path).name) for path in self._begun["follows"])
             note(_("This file has the things of {names}, and counts from now on.", names=names))
-        if done["listed"] > UNVOUCHED_ENTRIES and not self._is_dry:
+        if counts["listed"] > UNVOUCHED_ENTRIES and not self._is_dry:
             note(
                 _(
                     "Who does not know you yet sees some {first} of them at first, then more each"
@@ -370,16 +372,16 @@ class Upload:
                     first=UNVOUCHED_ENTRIES,
                 )
             )
-        if done["off"]:
+        if counts["off"]:
             note(
                 _(
                     "{off:,} of those as before are not on offer: you closed them, or all is sold.",
-                    off=done["off"],
+                    off=counts["off"],
                 )
             )
             note(_("  To offer one again: {line}", line=self._session.line("resume NAME")))
-        if done["kept"]:
-            note(_("{kept:,} stay on offer: a file that you watch has them.", kept=done["kept"]))
+        if counts["kept"]:
+            note(_("{kept:,} stay on offer: a file that you watch has them.", kept=counts["kept"]))
         if missing := self._begun["missing"]:
             names = ", ".join(map(clean, missing[:DRY_SHOWN]))
             more = ", …" if len(missing) > DRY_SHOWN else ""
@@ -393,55 +395,55 @@ class Upload:
             note(_("  If this file is everything, add --all-of-it: then they end."))
 
     def _summary(self) -> str:
-        done = self._done
-        if self._is_dry and self._is_asked:
+        counts = self._counts
+        if self._is_dry and self._node_reachable:
             return _(
                 "Nothing was changed. {new:,} would be added, {changed:,} changed, {ended:,} ended,"
                 " {same:,} left as before",
-                new=done["listed"],
-                changed=done["amount"] + done["replaced"],
-                ended=done["ended"],
-                same=done["same"],
+                new=counts["listed"],
+                changed=counts["amount"] + counts["replaced"],
+                ended=counts["ended"],
+                same=counts["same"],
             )
         if self._is_dry:
-            good = _("{taken:,} can be read", taken=self.taken)
-        elif done["same"]:
-            good = _(
+            summary = _("{taken:,} can be read", taken=self.taken)
+        elif counts["same"]:
+            summary = _(
                 "{taken:,} new or changed, {same:,} as before",
-                taken=self.taken - done["same"],
-                same=done["same"],
+                taken=self.taken - counts["same"],
+                same=counts["same"],
             )
-        elif changed := done["amount"] + done["replaced"]:
-            good = _("{new:,} added, {changed:,} changed", new=done["listed"], changed=changed)
+        elif changed := counts["amount"] + counts["replaced"]:
+            summary = _("{new:,} added, {changed:,} changed", new=counts["listed"], changed=changed)
         else:
-            good = _("{taken:,} added", taken=self.taken)
-        return good + (
-            _(", {gone:,} sold out or hidden", gone=done["gone"]) if done["gone"] else ""
+            summary = _("{taken:,} added", taken=self.taken)
+        return summary + (
+            _(", {gone:,} sold out or hidden", gone=counts["gone"]) if counts["gone"] else ""
         )
 
 
-def _shown_line(one: dict[str, Any]) -> str:
+def _example_line(change: dict[str, Any]) -> str:
     """Format one line of dry-run output, such as "new: Green kite, 3 pc, 7.00 EUR each"."""
-    if one["done"] == "gone":
-        return _("  would end: {name}", name=clean(one["name"]))
-    if one["done"] == "listed":
-        return _("  new: {what}", what=lot_line(one))
-    return _("  changed: {what}", what=lot_line(one))
+    if change["done"] == "gone":
+        return _("  would end: {name}", name=clean(change["name"]))
+    if change["done"] == "listed":
+        return _("  new: {what}", what=lot_line(change))
+    return _("  changed: {what}", what=lot_line(change))
 
 
 def _parts(rows: Iterable[Row]) -> Iterator[list[Row]]:
     """Split rows into batches of at most `BATCH` rows and `BATCH_BYTES` bytes of JSON."""
-    part: list[Row] = []
+    batch: list[Row] = []
     size = 0
     for row in rows:
         length = len(json.dumps(row[2]))
-        if part and (len(part) == BATCH or size + length > BATCH_BYTES):
-            yield part
-            part, size = [], 0
-        part.append(row)
+        if batch and (len(batch) == BATCH or size + length > BATCH_BYTES):
+            yield batch
+            batch, size = [], 0
+        batch.append(row)
         size += length
-    if part:
-        yield part
+    if batch:
+        yield batch
 
 
 class TablePhotos:
@@ -468,28 +470,30 @@ class TablePhotos:
         if not names or "exported" not in lot:
             return False
         try:
-            now = self._session.get(f"/v1/lots/{lot['exported']}")
+            listing = self._session.get(f"/v1/lots/{lot['exported']}")
         except LocalError:
             return False
-        is_on = now["own"] and now["remaining"] and now["until_ms"] > formatting.now_ms()
-        return bool(is_on and list(map(photo_name, now["pictures"])) == list(names))
+        is_active = (
+            listing["own"] and listing["remaining"] and listing["until_ms"] > formatting.now_ms()
+        )
+        return bool(is_active and list(map(photo_name, listing["pictures"])) == list(names))
 
     def taken(self, names: Iterable[str]) -> list[str]:
         """Upload the named photos and return their IDs. Missing or unusable photos are counted."""
-        found = []
+        photo_ids = []
         for name in names:
             file = photo_file(self._table, name)
             try:
                 if file is None:
                     self._missed += 1
                 elif not self._is_dry:
-                    found += taken_photos(self._session, [file])
+                    photo_ids += taken_photos(self._session, [file])
             except LocalError as error:
                 # An invalid or unreadable photo must not abort the import.
                 if error.exit_code not in (Exit.USAGE, Exit.IO):
                     raise
                 self._missed += 1
-        return found
+        return photo_ids
 
     def tell_missed(self) -> None:
         """Print how many photos were skipped, if any."""

@@ -100,14 +100,14 @@ class WatchedFolders:
         take_photo: Callable[[bytes], Awaitable[bytes]] | None = None,
         tell_waiting: Callable[[Path, str], None] = lambda _file, _doubt: None,
     ) -> None:
-        self._tell_waiting = tell_waiting
-        self._take_photo = take_photo
+        self._on_withheld = tell_waiting
+        self._store_photo = take_photo
         self._cell_of = cell_of
         self._config = config
         self._stock = stock
         self._clock = clock
-        self._seen: dict[Path, FileStamp] = {}
-        self._taken: dict[Path, tuple[FileStamp, int]] = {}
+        self._last_stamps: dict[Path, FileStamp] = {}
+        self._imported: dict[Path, tuple[FileStamp, int]] = {}
 
     async def run(self) -> None:
         """Poll the watched folder every `STOCK_LOOK_S` seconds until cancelled."""
@@ -130,57 +130,63 @@ class WatchedFolders:
         files = await trio.to_thread.run_sync(stock_files_in, config.stock_folder)
         if files is None:
             return
-        before, self._seen = self._seen, files
+        previous, self._last_stamps = self._last_stamps, files
         self._stock.watched = frozenset(map(str, files))
         for path, stamp in files.items():
-            taken, at_ms = self._taken.get(path, (None, 0))
+            imported_stamp, at_ms = self._imported.get(path, (None, 0))
             is_due = self._clock() - at_ms > STOCK_AGAIN_S * 1000
-            if before.get(path) == stamp and (taken != stamp or is_due):
-                self._taken[path] = (stamp, self._clock())
+            if previous.get(path) == stamp and (imported_stamp != stamp or is_due):
+                self._imported[path] = (stamp, self._clock())
                 await self._take(path, config)
         # Treat a file as deleted only after two polls, by when a renamed file has been imported.
-        for path in self._taken.keys() - files.keys() - before.keys():
-            del self._taken[path]
+        for path in self._imported.keys() - files.keys() - previous.keys():
+            del self._imported[path]
             await self._stock.take(str(path), [], whole=True)
 
     async def _take(self, path: Path, config: Config) -> None:
         try:
-            found = await trio.to_thread.run_sync(
+            parsed = await trio.to_thread.run_sync(
                 read_rows, path, config, self._clock(), self._cell_of
             )
         except UsageError as error:
             log.warning("%s: %s %s", path.name, error.message, error.hint)
             return
-        for row in found.bad[:3]:
+        for row in parsed.bad[:3]:
             log.warning("%s, line %s: %s %s", path.name, row.line, row.reason, row.hint)
-        keys = [key for key, _ in found.rows]
-        if found.doubt and not (await self._stock.known(keys))[0]:
-            log.warning("%s: nothing is published. %s", path.name, found.doubt)
-            self._tell_waiting(path, found.doubt)
+        keys = [key for key, _ in parsed.rows]
+        if parsed.doubt and not (await self._stock.known(keys))[0]:
+            log.warning("%s: nothing is published. %s", path.name, parsed.doubt)
+            self._on_withheld(path, parsed.doubt)
             return
-        await self._add_photos(path, found)
-        begun = await self._stock.begin(str(path), keys)
+        await self._add_photos(path, parsed)
+        beginning = await self._stock.begin(str(path), keys)
         results = await self._stock.take(
-            str(path), found.rows, whole=found.whole, still=found.still, follows=begun.follows
+            str(path),
+            parsed.rows,
+            whole=parsed.whole,
+            still=parsed.still,
+            follows=beginning.follows,
         )
         counts = Counter(str(result.get("done", "refused")) for result in results)
-        if counts.keys() - {"same"} or found.bad:
-            told = ", ".join(f"{count} {done}" for done, count in sorted(counts.items()))
-            log.info("%s: %s; %s rows cannot be read", path.name, told, len(found.bad))
+        if counts.keys() - {"same"} or parsed.bad:
+            summary = ", ".join(f"{count} {done}" for done, count in sorted(counts.items()))
+            log.info("%s: %s; %s rows cannot be read", path.name, summary, len(parsed.bad))
 
-    async def _add_photos(self, table: Path, found: FileRows) -> None:
+    async def _add_photos(self, table: Path, parsed: FileRows) -> None:
         """Store the photos that the rows refer to, and add their IDs to each row's listing.
 
         Photos that are not in the table's folder or cannot be read are skipped.
         """
-        if self._take_photo is None:
+        if self._store_photo is None:
             return
-        named = [(lot, name) for key, lot in found.rows for name in found.photos.get(key, ())]
-        for lot, name in named:
+        photo_refs = [
+            (lot, name) for key, lot in parsed.rows for name in parsed.photos.get(key, ())
+        ]
+        for lot, name in photo_refs:
             if file := photo_file(table, name):
                 try:
                     photo = await trio.to_thread.run_sync(file.read_bytes)
-                    lot.setdefault("pictures", []).append((await self._take_photo(photo)).hex())
+                    lot.setdefault("pictures", []).append((await self._store_photo(photo)).hex())
                 except (OSError, LocalError) as error:
                     log.warning("%s: the photo %s: %s", table.name, name, error)
 
@@ -195,15 +201,15 @@ def stock_files_in(named: str) -> dict[Path, FileStamp] | None:
             # Skip the lock file that Excel creates next to an open workbook.
             if path.suffix.lower() in SUFFIXES and not path.name.startswith("~$")
         )
-        found = {}
+        stamps = {}
         for path in paths[:STOCK_FILES_MAX]:
             stat = path.stat()
-            found[path] = FileStamp(stat.st_mtime_ns, stat.st_size)
+            stamps[path] = FileStamp(stat.st_mtime_ns, stat.st_size)
     except OSError as error:
         # A drive may be unplugged briefly, which must not close all the listings.
         log.warning("the stock folder %s cannot be read: %s", folder, error.strerror)
         return None
-    return found
+    return stamps
 
 
 def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], int]) -> FileRows:
@@ -227,22 +233,22 @@ def read_rows(path: Path, config: Config, now_ms: int, cell_of: Callable[[str], 
     )
     rows = read_file(path, reading)
     doubt = rows.doubt if isinstance(rows, TableLots) else ""
-    found = FileRows([], [], [], whole=True, photos={}, doubt=doubt)
-    seen = Counter[str]()
-    for row, key, lot in keyed_rows(rows, cell_of, seen):
+    parsed = FileRows([], [], [], whole=True, photos={}, doubt=doubt)
+    key_counts = Counter[str]()
+    for row, key, lot in keyed_rows(rows, cell_of, key_counts):
         if isinstance(row, LotDraft):
-            found.rows.append((key, lot))
+            parsed.rows.append((key, lot))
             if row.photos:
-                found.photos[key] = row.photos
+                parsed.photos[key] = row.photos
         elif not isinstance(row, GoneRow):
-            found.bad.append(row)
+            parsed.bad.append(row)
             if isinstance(row, UnreadRow):
-                found.still.extend(keys_of(row.lots, seen))
+                parsed.still.extend(keys_of(row.lots, key_counts))
             else:
-                found = found._replace(whole=False)
-        if len(found.rows) > STOCK_ROWS_MAX:
+                parsed = parsed._replace(whole=False)
+        if len(parsed.rows) > STOCK_ROWS_MAX:
             raise UsageError(
                 _("it has more than {stock_rows_max:,} rows", stock_rows_max=STOCK_ROWS_MAX),
                 "list fewer of them",
             )
-    return found
+    return parsed

@@ -70,8 +70,8 @@ def term(value: Any) -> str:
     stock" gives the same result.
     """
     value = one(value)
-    named = value.get("@id") or value.get("name") if isinstance(value, Mapping) else value
-    text = text_in(named)
+    reference = value.get("@id") or value.get("name") if isinstance(value, Mapping) else value
+    text = text_in(reference)
     return _last_part(text) if text else ""
 
 
@@ -100,14 +100,14 @@ def maybe_object(value: Any, name: str) -> Mapping[str, Any]:
     Raises:
         UsageError: the value is not an object. The message calls the property `name`.
     """
-    found = one(value)
-    return {} if found is None else object_in(found, name)
+    first = one(value)
+    return {} if first is None else object_in(first, name)
 
 
 def plain_number(text: str) -> str:
     """Expand a number in exponent notation ("4.1e1" to "41"). Other text is returned as is."""
-    is_shortened = re.fullmatch(r"[0-9]+(?:\.[0-9]+)?[eE][+-]?[0-9]{1,2}", text)
-    return f"{Decimal(text):f}" if is_shortened else text
+    has_exponent = re.fullmatch(r"[0-9]+(?:\.[0-9]+)?[eE][+-]?[0-9]{1,2}", text)
+    return f"{Decimal(text):f}" if has_exponent else text
 
 
 def number_in(text: str) -> Fraction:
@@ -116,10 +116,10 @@ def number_in(text: str) -> Fraction:
     Raises:
         UsageError: the text is not such a number, or the number exceeds `AMOUNT_MAX`.
     """
-    plain = plain_number(text)
-    if len(plain) > _DIGITS_MAX or not re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", plain):
+    digits = plain_number(text)
+    if len(digits) > _DIGITS_MAX or not re.fullmatch(r"[0-9]+(?:\.[0-9]+)?", digits):
         raise UsageError(f'"{shown(text)}" is not a number', 'write it like "value": 0.5')
-    number = Fraction(plain)
+    number = Fraction(digits)
     if number > AMOUNT_MAX:
         raise UsageError(f'"{shown(text)}" is more than passby can count', "give less")
     return number
@@ -145,23 +145,27 @@ def scripts_in(text: str) -> str | None:
     errors refer to the right lines.
     """
     parts: list[str] = []
-    at = 0
+    offset = 0
     for script in _SCRIPT.finditer(text):
-        parts += ["," if parts else "[", "\n" * text.count("\n", at, script.start(1)), script[1]]
-        at = script.end(1)
+        parts += [
+            "," if parts else "[",
+            "\n" * text.count("\n", offset, script.start(1)),
+            script[1],
+        ]
+        offset = script.end(1)
     return "".join([*parts, "]"]) if parts else None
 
 
 _REFERENCE: Final = re.compile(
     r'\{\s*(?:"@type"\s*:\s*"[^"]*"\s*,\s*)?"@id"\s*:\s*"[^"]*"\s*(?:,\s*"@type"\s*:\s*"[^"]*"\s*)?\}'
 )
-_LOTS: Final = frozenset({"offer", "demand", "offerforpurchase", "offerforlease"})
-_HOLDING: Final = (
+_LISTING_TYPES: Final = frozenset({"offer", "demand", "offerforpurchase", "offerforlease"})
+_CONTAINER_PROPERTIES: Final = (
     "itemListElement", "item", "mainEntity", "hasOfferCatalog", "makesOffer", "seeks", "hasMenu",
     "hasMenuSection", "hasMenuItem", "dataFeedElement", "department", "@graph", "@included",
 )  # fmt: skip
 """Properties through which containers (lists, pages, shops) can hold offers or products."""
-_DEEP_MAX: Final = 64
+_DEPTH_MAX: Final = 64
 """Maximum nesting depth that is searched for offers. Real catalogues have only a few levels."""
 
 
@@ -207,142 +211,153 @@ class JsonGraph:
     """
 
     def __init__(self, entries: Iterable[Any] = ()) -> None:
-        self._things: dict[str, dict[str, Any]] = {}
-        self._holders: dict[str, Mapping[str, Any]] = {}
-        self._named: set[str] = set()
-        self._opened: set[str] = set()
-        waiting = list(entries)
-        while waiting:
-            value = waiting.pop()
+        self._definitions: dict[str, dict[str, Any]] = {}
+        self._parents: dict[str, Mapping[str, Any]] = {}
+        self._referenced: set[str] = set()
+        self._visited: set[str] = set()
+        pending = list(entries)
+        while pending:
+            value = pending.pop()
             if isinstance(value, list):
-                waiting += value
+                pending += value
             elif isinstance(value, dict):
                 self._note(value)
-                waiting += value.values()
+                pending += value.values()
 
     def _note(self, thing: dict[str, Any]) -> None:
-        name = thing.get("@id")
-        if isinstance(name, str):
+        node_id = thing.get("@id")
+        if isinstance(node_id, str):
             if thing.keys() <= {"@id", "@type"}:
-                self._named.add(name)
+                self._referenced.add(node_id)
             else:
-                self._things[name] = {**thing, **self._things.get(name, {})}
+                self._definitions[node_id] = {**thing, **self._definitions.get(node_id, {})}
         for key in ("offers", "hasVariant"):
-            for held in many(thing.get(key)):
-                if isinstance(held, dict) and isinstance(held.get("@id"), str):
-                    self._holders.setdefault(held["@id"], thing)
+            for child in many(thing.get(key)):
+                if isinstance(child, dict) and isinstance(child.get("@id"), str):
+                    self._parents.setdefault(child["@id"], thing)
 
     def linked(self, value: Any) -> Any:
         """Return a JSON-LD value merged with the document's definition of its `@id`, if any.
 
         References nested in the result are resolved on access.
         """
-        if not self._things:
+        if not self._definitions:
             return value
         if isinstance(value, list):
-            return [self.linked(each) for each in value]
+            return [self.linked(element) for element in value]
         if not isinstance(value, dict):
             return value
-        known = self._things.get(_name(value))
-        return LinkedThing(self, value if known is None or known is value else {**known, **value})
+        definition = self._definitions.get(_node_id(value))
+        return LinkedThing(
+            self, value if definition is None or definition is value else {**definition, **value}
+        )
 
     def offered(self, entry: Mapping[str, Any]) -> Iterator[Offered]:
         """Yield every offer and demand that is reachable from a top-level entry of the document."""
         yield from self._walk(entry, {}, 1, None, 0)
 
-    def _whole(self, value: Mapping[str, Any]) -> Mapping[str, Any]:
+    def _resolve_once(self, value: Mapping[str, Any]) -> Mapping[str, Any]:
         """Merge an object with the definition of its `@id`, but only on the first visit.
 
         Later visits return the object as written, so that circular references terminate.
         """
-        name = _name(value)
-        if name not in self._things or name in self._opened:
+        node_id = _node_id(value)
+        if node_id not in self._definitions or node_id in self._visited:
             return value
-        self._opened.add(name)
-        return {**self._things[name], **value}
+        self._visited.add(node_id)
+        return {**self._definitions[node_id], **value}
 
     def _walk(
         self,
         value: Any,
         item: Mapping[str, Any],
-        among: int,
+        offer_count: int,
         known_by: tuple[str, int] | None,
-        deep: int,
+        depth: int,
     ) -> Iterator[Offered]:
-        if not isinstance(value, Mapping) or deep > _DEEP_MAX:
+        if not isinstance(value, Mapping) or depth > _DEPTH_MAX:
             return
-        thing = self._whole(value)
-        if not thing.keys() - {"@id", "@type"}:
+        node = self._resolve_once(value)
+        if not node.keys() - {"@id", "@type"}:
             return
-        what, name = kinds(thing), _name(thing)
-        within = [each for each in many(thing.get("offers")) if isinstance(each, Mapping)]
-        if what & _LOTS or (item and not within and what <= {"", "aggregateoffer"}):
-            about = item or (self._holders.get(name, {}) if name else {})
-            found = (name, 0) if name else known_by
-            yield Offered(self.linked(thing), self.linked(about), among, found)
-        elif "aggregateoffer" in what:
-            told = {key: thing[key] for key in _SAID_ONCE if key in thing}
-            known = name or (known_by[0] if known_by else "")
-            for place, each in enumerate(map(self._whole, within)):
-                found = (known, place) if known else None
-                if each.keys() - {"@id", "@type"}:
-                    yield from self._walk({**told, **each}, item, len(within), found, deep + 1)
-            if not within:
-                yield Offered(self.linked(thing), self.linked(item), among, known_by)
-        elif "breadcrumblist" not in what:
-            yield from self._things_in(thing, item, within, deep)
+        types, node_id = kinds(node), _node_id(node)
+        offers = [offer for offer in many(node.get("offers")) if isinstance(offer, Mapping)]
+        if types & _LISTING_TYPES or (item and not offers and types <= {"", "aggregateoffer"}):
+            product = item or (self._parents.get(node_id, {}) if node_id else {})
+            identity = (node_id, 0) if node_id else known_by
+            yield Offered(self.linked(node), self.linked(product), offer_count, identity)
+        elif "aggregateoffer" in types:
+            inherited = {key: node[key] for key in _INHERITED_BY_OFFERS if key in node}
+            parent_id = node_id or (known_by[0] if known_by else "")
+            for index, offer in enumerate(map(self._resolve_once, offers)):
+                identity = (parent_id, index) if parent_id else None
+                if offer.keys() - {"@id", "@type"}:
+                    yield from self._walk(
+                        {**inherited, **offer}, item, len(offers), identity, depth + 1
+                    )
+            if not offers:
+                yield Offered(self.linked(node), self.linked(item), offer_count, known_by)
+        elif "breadcrumblist" not in types:
+            yield from self._walk_container(node, item, offers, depth)
 
-    def _things_in(
+    def _walk_container(
         self,
-        thing: Mapping[str, Any],
+        node: Mapping[str, Any],
         group: Mapping[str, Any],
-        within: list[Any],
-        deep: int,
+        offers: list[Any],
+        depth: int,
     ) -> Iterator[Offered]:
         """Yield the offers of a product and its variants, or those within a list, page or shop."""
-        name = _name(thing)
-        if name and not group:
-            group = self._holders.get(name, {})
+        node_id = _node_id(node)
+        if node_id and not group:
+            group = self._parents.get(node_id, {})
         # A variant inherits its group's brand and category, and may have no name of its own.
-        shared = {key: group[key] for key in _SHARED if key in group and key not in thing}
-        if "name" in shared:
-            told = [text_in(shared["name"]), *(text_in(thing.get(key)) for key in _VARYING)]
-            shared["name"] = ", ".join(filter(None, told))
-        product = {**thing, **shared}
+        inherited = {
+            key: group[key] for key in _INHERITED_BY_VARIANTS if key in group and key not in node
+        }
+        if "name" in inherited:
+            name_parts = [
+                text_in(inherited["name"]),
+                *(text_in(node.get(key)) for key in _VARIANT_PROPERTIES),
+            ]
+            inherited["name"] = ", ".join(filter(None, name_parts))
+        product = {**node, **inherited}
         variants = [
-            self._whole(each) for each in many(thing.get("hasVariant")) if isinstance(each, Mapping)
+            self._resolve_once(child)
+            for child in many(node.get("hasVariant"))
+            if isinstance(child, Mapping)
         ]
-        if variants and (not within or any("offers" in each for each in variants)):
-            for each in variants:
-                yield from self._walk_variant(each, product, deep)
+        if variants and (not offers or any("offers" in child for child in variants)):
+            for child in variants:
+                yield from self._walk_variant(child, product, depth)
             return
-        for place, each in enumerate(within):
-            known_by = (name, place) if name else None
-            yield from self._walk(each, product, len(within), known_by, deep + 1)
-        if not within and is_product(thing) and name not in self._named:
+        for index, child in enumerate(offers):
+            known_by = (node_id, index) if node_id else None
+            yield from self._walk(child, product, len(offers), known_by, depth + 1)
+        if not offers and is_product(node) and node_id not in self._referenced:
             # Some sites put the price directly on the product.
-            terms = product if "price" in thing else {}
+            terms = product if "price" in node else {}
             yield Offered(self.linked(terms), self.linked(product))
-        for key in _HOLDING:
-            for each in many(thing.get(key)):
-                yield from self._walk(each, {}, 1, None, deep + 1)
+        for key in _CONTAINER_PROPERTIES:
+            for child in many(node.get(key)):
+                yield from self._walk(child, {}, 1, None, depth + 1)
 
     def _walk_variant(
-        self, value: Mapping[str, Any], group: Mapping[str, Any], deep: int
+        self, value: Mapping[str, Any], group: Mapping[str, Any], depth: int
     ) -> Iterator[Offered]:
-        variant = self._whole(value)
+        variant = self._resolve_once(value)
         if variant.keys() - {"@id", "@type"}:
-            within = [each for each in many(variant.get("offers")) if isinstance(each, Mapping)]
-            yield from self._things_in(variant, group, within, deep + 1)
+            offers = [offer for offer in many(variant.get("offers")) if isinstance(offer, Mapping)]
+            yield from self._walk_container(variant, group, offers, depth + 1)
 
 
-_SHARED: Final = ("name", "brand", "category", "description", "itemCondition")
-_SAID_ONCE: Final = (
+_INHERITED_BY_VARIANTS: Final = ("name", "brand", "category", "description", "itemCondition")
+_INHERITED_BY_OFFERS: Final = (
     "priceCurrency", "availability", "priceValidUntil", "validThrough", "businessFunction",
     "itemCondition", "seller",
 )  # fmt: skip
 """Properties of an AggregateOffer that apply to each of its offers."""
-_VARYING: Final = ("color", "size", "material", "pattern")
+_VARIANT_PROPERTIES: Final = ("color", "size", "material", "pattern")
 """Properties that distinguish the variants of a product: https://schema.org/variesBy."""
 
 
@@ -359,9 +374,9 @@ def graph_of(text: str, entries: Iterable[Any]) -> JsonGraph:
     return JsonGraph(entries if _REFERENCE.search(text) else ())
 
 
-def _name(thing: Mapping[str, Any]) -> str:
-    name = thing.get("@id")
-    return name if isinstance(name, str) else ""
+def _node_id(node: Mapping[str, Any]) -> str:
+    node_id = node.get("@id")
+    return node_id if isinstance(node_id, str) else ""
 
 
 # Parsing of a JSON document entry by entry, to find the line number of each entry.
@@ -394,7 +409,7 @@ class JsonEntry(NamedTuple):
 
 def json_entries(text: str) -> Iterator[JsonEntry | BadRow]:
     """Yield the top-level entries of a JSON document. A syntax error yields a final `BadRow`."""
-    scan = _Scan(text)
+    scan = _Scanner(text)
     try:
         yield from scan.document()
     except json.JSONDecodeError as error:
@@ -405,7 +420,7 @@ def json_entries(text: str) -> Iterator[JsonEntry | BadRow]:
         yield BadRow(scan.line_at(scan.at), f"not JSON that can be read: {error}", _REST_UNREAD)
 
 
-class _Scan:
+class _Scanner:
     """Splits the text of a JSON document into entries. `at` is the current character offset."""
 
     def __init__(self, text: str) -> None:
@@ -415,15 +430,15 @@ class _Scan:
             parse_float=JsonNumber,
             parse_int=JsonNumber,
             parse_constant=JsonNumber,
-            object_hook=_short if _PREFIXED.search(text) else None,
+            object_hook=_strip_prefixes if _PREFIXED.search(text) else None,
         )
-        self._counted = (0, 1)
+        self._last_position = (0, 1)
 
     def line_at(self, at: int) -> int:
         """Return the line number of the offset `at`, which must not decrease between calls."""
-        before, line = self._counted
-        self._counted = (at, line + self.text.count("\n", before, at))
-        return self._counted[1]
+        previous_offset, line = self._last_position
+        self._last_position = (at, line + self.text.count("\n", previous_offset, at))
+        return self._last_position[1]
 
     def document(self) -> Iterator[JsonEntry]:
         start = self._peek()
@@ -437,8 +452,8 @@ class _Scan:
             raise json.JSONDecodeError("more after the end", self.text, self.at)
 
     def _peek(self) -> str:
-        found = _SPACE.match(self.text, self.at)
-        self.at = found.end() if found else self.at
+        whitespace = _SPACE.match(self.text, self.at)
+        self.at = whitespace.end() if whitespace else self.at
         return self.text[self.at : self.at + 1]
 
     def _take(self, expected: str) -> None:
@@ -468,26 +483,26 @@ class _Scan:
     def _object(self) -> Iterator[JsonEntry]:
         """Yield the members of `@graph`, or the object itself if it has no `@graph` array."""
         line = self.line_at(self.at)
-        whole: dict[str, Any] = {}
-        graph = False
+        members: dict[str, Any] = {}
+        has_graph = False
         self._take("{")
         while self._peek() != "}":
-            if whole or graph:
+            if members or has_graph:
                 self._take(",")
             if self._peek() != '"':
                 raise json.JSONDecodeError("a name expected", self.text, self.at)
             key = _PREFIX.sub("", self._value())
             self._take(":")
             if key == "@graph" and self._peek() == "[":
-                graph = True
+                has_graph = True
                 yield from self._array()
             else:
-                whole[key] = self._value()
+                members[key] = self._value()
         self.at += 1
-        if not graph:
-            yield JsonEntry(line, whole)
+        if not has_graph:
+            yield JsonEntry(line, members)
 
 
-def _short(thing: dict[str, Any]) -> dict[str, Any]:
+def _strip_prefixes(node: dict[str, Any]) -> dict[str, Any]:
     """Return a copy of a JSON object with schema.org prefixes removed from its keys."""
-    return {_PREFIX.sub("", key): value for key, value in thing.items()}
+    return {_PREFIX.sub("", key): value for key, value in node.items()}

@@ -63,7 +63,7 @@ def reading_of(path: Path) -> Iterator[None]:
 
 TEXT_MAX: Final = 1500
 FITS_MAX: Final = 16
-_ALWAYS_FITS: Final = 500
+_SAFE_TEXT_CHARS: Final = 500
 """Length in characters up to which a description always fits within `PAYLOAD_MAX` bytes."""
 _CELL_BYTES: Final = 9
 """Bytes to reserve in a payload for its H3 cell, which a draft does not have yet."""
@@ -142,34 +142,34 @@ def draft_lot(
         UsageError: the minimum or step exceeds the amount, a field is out of range, or the payload
             is too large.
     """
-    kind = Offer if side == "offer" else Request
+    payload_type = Offer if side == "offer" else Request
     said |= {"unit": amount.unit, "amount": amount.value, "cell": 0}
-    known = {name: said.get(name) for name in kind.__struct_fields__}
-    payload = kind(**{name: value for name, value in known.items() if value is not None})
+    fields = {name: said.get(name) for name in payload_type.__struct_fields__}
+    payload = payload_type(**{name: value for name, value in fields.items() if value is not None})
     for field in ("minimum", "step"):
-        if (least := known.get(field) or 1) > amount.value:
+        if (value_min := fields.get(field) or 1) > amount.value:
             raise UsageError(
-                f"the {field} is {least}, but the whole amount only {amount.value}",
+                f"the {field} is {value_min}, but the whole amount only {amount.value}",
                 f"make the {field} smaller",
             )
     try:
-        from_value(to_value(payload), kind)
+        from_value(to_value(payload), payload_type)
     except RemoteError as error:
         raise UsageError(f"out of bounds: {error.detail}", "bring it within them") from None
-    if (len(payload.text or "") > _ALWAYS_FITS or known.get("fits")) and len(
+    if (len(payload.text or "") > _SAFE_TEXT_CHARS or fields.get("fits")) and len(
         encode_payload(payload)
     ) > PAYLOAD_MAX - _CELL_BYTES:
         raise UsageError(f"the text takes it over {PAYLOAD_MAX} bytes", "use fewer words")
-    ends = [until_ms]
+    end_times = [until_ms]
     if payload.window is not None:
-        ends.append(payload.window.until_ms)
+        end_times.append(payload.window.until_ms)
     if isinstance(payload, Offer) and payload.best_before_ms is not None:
-        ends.append(payload.best_before_ms)
+        end_times.append(payload.best_before_ms)
     return LotDraft(
         line=line,
         payload=payload,
         amount=amount.value,
-        until_ms=min(ends),
+        until_ms=min(end_times),
         at=at,
         place=place,
         who=who,
@@ -212,10 +212,10 @@ class GoneRow(BadRow):
 
         Pass a `hint` only if the outcome may surprise the user. A plain "sold out" needs none.
         """
-        found = cls(line, reason, hint)
-        named = {"side": side, "name": name, "unit": unit.value, "brand": brand, "gtin": gtin}
-        found.lot = {key: value for key, value in named.items() if value} | {"amount": 0}
-        return found
+        row = cls(line, reason, hint)
+        identity = {"side": side, "name": name, "unit": unit.value, "brand": brand, "gtin": gtin}
+        row.lot = {key: value for key, value in identity.items() if value} | {"amount": 0}
+        return row
 
 
 class Reading(NamedTuple):
@@ -299,15 +299,15 @@ def way_of(text: str) -> str:
 
 
 def _slug(text: str) -> str:
-    plain = unicodedata.normalize("NFC", text.lower())
-    if plain.isascii():
-        return _BETWEEN_WORDS.sub("-", plain).strip("-")
+    normalised = unicodedata.normalize("NFC", text.lower())
+    if normalised.isascii():
+        return _NON_WORD.sub("-", normalised).strip("-")
     # Keep combining marks that are part of a word. Other symbols separate words.
-    parted = (letter if letter.isalnum() or is_joined(letter) else "-" for letter in plain)
-    return re.sub("-+", "-", "".join(parted)).strip("-")
+    characters = (char if char.isalnum() or is_joined(char) else "-" for char in normalised)
+    return re.sub("-+", "-", "".join(characters)).strip("-")
 
 
-_BETWEEN_WORDS: Final = re.compile(r"[\W_]+")
+_NON_WORD: Final = re.compile(r"[\W_]+")
 
 
 _CONDITIONS: Final = {
@@ -319,12 +319,12 @@ _CONDITIONS: Final = {
 
 def condition_of(text: str) -> Condition:
     """Parse an item condition written as "used", "UsedCondition" or a schema.org URL."""
-    last = re.split(r"[/#:]", text.strip().casefold())[-1]
-    if last not in _CONDITIONS:
+    term = re.split(r"[/#:]", text.strip().casefold())[-1]
+    if term not in _CONDITIONS:
         raise UsageError(
             f'"{shown(text)}" is not a condition', f"use one of {', '.join(Condition)}"
         )
-    return _CONDITIONS[last]
+    return _CONDITIONS[term]
 
 
 def latlon_of(lat: str, lon: str) -> LatLon:
@@ -369,23 +369,23 @@ def place_of(text: str) -> tuple[LatLon | None, str | None]:
 
 def fits_of(texts: Iterable[str]) -> tuple[str, ...]:
     """Return up to `FITS_MAX` distinct, non-empty names of products that a listing fits."""
-    found = (clean(text, WORD_MAX) for text in texts)
-    return tuple(dict.fromkeys(name for name in found if name))[:FITS_MAX]
+    names = (clean(text, WORD_MAX) for text in texts)
+    return tuple(dict.fromkeys(name for name in names if name))[:FITS_MAX]
 
 
 def swap_of(text: str, measure: Measure | None) -> tuple[Swapped, ...]:
     """Parse the goods accepted in exchange: "6 pieces of food/eggs; 1 l of food/milk"."""
-    found = []
+    swaps = []
     for part in filter(None, map(str.strip, text.split(";"))):
-        much, of, category = part.partition(" of ")
-        if not of:
+        amount_text, separator, category = part.partition(" of ")
+        if not separator:
             raise UsageError(
                 f'"{shown(part)}" names no amount of something',
                 'write it like "6 pieces of food/eggs"',
             )
-        amount = parse_amount(much, measure)
-        found.append(Swapped(category_of(category), amount.unit, amount.value))
-    return tuple(found)
+        amount = parse_amount(amount_text, measure)
+        swaps.append(Swapped(category_of(category), amount.unit, amount.value))
+    return tuple(swaps)
 
 
 def until_of(text: str, reading: Reading) -> int:
@@ -409,13 +409,13 @@ DEFAULTS: Final = {"amount": "1", "category": UNSAID_CATEGORY, "side": "offer"}
 
 # The URN that `passby export` writes to identify the listing that a row was exported from.
 
-_MARK: Final = re.compile(r"urn:passby:([0-9a-f]{64})")
+_EXPORT_URN: Final = re.compile(r"urn:passby:([0-9a-f]{64})")
 
 
 def exported_id(cells: Iterable[str]) -> str | None:
     """Return the hex ID from the first "urn:passby:..." value in `cells`, or None."""
-    found = (_MARK.fullmatch(cell.strip()) for cell in cells if "urn:" in cell)
-    return next((mark[1] for mark in found if mark), None)
+    matches = (_EXPORT_URN.fullmatch(cell.strip()) for cell in cells if "urn:" in cell)
+    return next((match[1] for match in matches if match), None)
 
 
 def known_as(exported: str | None, found: LotDraft | BadRow) -> LotDraft | BadRow:
@@ -432,12 +432,14 @@ def known_as(exported: str | None, found: LotDraft | BadRow) -> LotDraft | BadRo
 # The table may come from someone else. It must not be able to publish a photo from elsewhere on
 # this machine, and nothing is downloaded from the internet.
 
-_NAME: Final = re.compile(r"(?!\w+:)[^;|]+\.(?:jpe?g|png|webp|gif|avif)", re.IGNORECASE)
+_PHOTO_NAME: Final = re.compile(r"(?!\w+:)[^;|]+\.(?:jpe?g|png|webp|gif|avif)", re.IGNORECASE)
 
 
 def is_photo(cell: str) -> bool:
     """Return whether a cell contains only image file names, and no URLs."""
-    return all(_NAME.fullmatch(name.strip()) for name in re.split("[;|]", cell) if name.strip())
+    return all(
+        _PHOTO_NAME.fullmatch(name.strip()) for name in re.split("[;|]", cell) if name.strip()
+    )
 
 
 def photos_in(cell: str) -> tuple[str, ...]:

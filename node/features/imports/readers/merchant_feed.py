@@ -48,12 +48,12 @@ from passby.node.parsing.times import parse_moment
 from passby.protocol.errors import UsageError
 from passby.protocol.units import Unit
 
-_SPACES: Final = frozenset({"http://base.google.com/ns/1.0", "http://base.google.com/cns/1.0"})
-_ITEMS: Final = frozenset({"item", "entry"})
-_VARYING: Final = ("color", "size", "material", "pattern")
+_NAMESPACES: Final = frozenset({"http://base.google.com/ns/1.0", "http://base.google.com/cns/1.0"})
+_ITEM_TAGS: Final = frozenset({"item", "entry"})
+_VARIANT_ATTRIBUTES: Final = ("color", "size", "material", "pattern")
 _CHUNK: Final = 1 << 16
 _NO_PRODUCTS: Final = "it holds no products"
-_NO_FEED: Final = "give a feed with an <item> or <entry> for each product"
+_NO_PRODUCTS_HINT: Final = "give a feed with an <item> or <entry> for each product"
 
 
 def read_merchant_feed(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
@@ -63,64 +63,70 @@ def read_merchant_feed(path: Path, reading: Reading) -> Iterator[LotDraft | BadR
     """
     open_text(path).close()  # fail early if the file is unreadable or too large
     # Count the titles first. Variants often share a title, and then need longer names.
-    names: Counter[str] = Counter()
+    title_counts: Counter[str] = Counter()
     try:
         for number, record in enumerate(_records(path), start=1):
             if reading.rows_max is not None and number > reading.rows_max:
                 raise too_many_rows(path, reading.rows_max)
-            names[_title(record.fields)] += 1
+            title_counts[_title(record.fields)] += 1
     except BadXml as error:
         reason = f"not XML that can be read: {error.reason}"
         return iter([BadRow(error.line, reason, error.hint)])
-    return _drafts(path, reading, names) if names else iter([BadRow(1, _NO_PRODUCTS, _NO_FEED)])
+    return (
+        _drafts(path, reading, title_counts)
+        if title_counts
+        else iter([BadRow(1, _NO_PRODUCTS, _NO_PRODUCTS_HINT)])
+    )
 
 
 def _records(path: Path) -> Iterator[XmlRecord]:
     with open_text(path) as file:
         chunks = iter(lambda: file.buffer.read(_CHUNK), b"")
-        codec = _resaved(path)
+        codec = _encoding_override(path)
         if codec is not None:
             chunks = (text.encode() for text in codecs.iterdecode(chunks, codec, "replace"))
         encoding = None if codec is None else "utf-8"
-        yield from read_records(chunks, _ITEMS, spaces=_SPACES, encoding=encoding)
+        yield from read_records(chunks, _ITEM_TAGS, spaces=_NAMESPACES, encoding=encoding)
 
 
-def _drafts(path: Path, reading: Reading, names: Counter[str]) -> Iterator[LotDraft | BadRow]:
+def _drafts(
+    path: Path, reading: Reading, title_counts: Counter[str]
+) -> Iterator[LotDraft | BadRow]:
     for record in _records(path):
         try:
-            yield _draft(record, reading, names)
+            yield _draft(record, reading, title_counts)
         except UsageError as error:
             title = shown(_title(record.fields))
             yield BadRow(record.line, f'"{title}": {error.message}', error.hint)
 
 
-def _resaved(path: Path) -> str | None:
+def _encoding_override(path: Path) -> str | None:
     """Return a feed's actual encoding if it must override the XML declaration, else None.
 
     An override is needed if the file is not UTF-8 but declares UTF-8, UTF-16 or no encoding, for
     example after an editor has saved it again.
     """
     with path.open("rb") as file:
-        told = _DECLARED.search(file.read(_CHUNK).replace(b"\0", b""))
-    if told is not None and told[1].lower() not in {b"utf-8", b"utf8", b"utf-16"}:
+        declaration = _XML_DECLARATION.search(file.read(_CHUNK).replace(b"\0", b""))
+    if declaration is not None and declaration[1].lower() not in {b"utf-8", b"utf8", b"utf-16"}:
         return None
     encoding = encoding_of(path)
     return None if encoding == UTF_8 else encoding.codec
 
 
-_DECLARED: Final = re.compile(rb"""^\W*<\?xml[^>]*?encoding=["']([\w.-]+)["']""")
+_XML_DECLARATION: Final = re.compile(rb"""^\W*<\?xml[^>]*?encoding=["']([\w.-]+)["']""")
 
 
 def _title(fields: Mapping[str, str]) -> str:
     return fields.get("title") or fields.get("structured_title/content", "")
 
 
-def _draft(record: XmlRecord, reading: Reading, names: Counter[str]) -> LotDraft | GoneRow:
+def _draft(record: XmlRecord, reading: Reading, title_counts: Counter[str]) -> LotDraft | GoneRow:
     fields = record.fields
     name = name_of(_title(fields))
-    if names[_title(fields)] > 1:
-        told = [fields[key] for key in _VARYING if key in fields]
-        name = name_of(", ".join([name, *(each for each in told if each not in name)]))
+    if title_counts[_title(fields)] > 1:
+        variant_values = [fields[key] for key in _VARIANT_ATTRIBUTES if key in fields]
+        name = name_of(", ".join([name, *(value for value in variant_values if value not in name)]))
     brand = clean(fields.get("brand", ""), WORD_MAX) or None
     with naming("gtin"):
         gtin = product_gtin(fields["gtin"], padded=True) if fields.get("gtin") else None
@@ -129,21 +135,24 @@ def _draft(record: XmlRecord, reading: Reading, names: Counter[str]) -> LotDraft
         number = parse_number(count, ".")
         if number.denominator != 1:
             raise UsageError(f"{shown(count)} is not a whole number", "count the pieces")
-    why, hint = why_gone(fields.get("availability", "")), ""
-    ends = fields.get("expiration_date", "")
+    gone_reason, hint = why_gone(fields.get("availability", "")), ""
+    expiry = fields.get("expiration_date", "")
     with naming("expiration_date"):
-        if ends and parse_moment(ends, reading.now_ms, reading.tz) <= reading.now_ms:
-            why, hint = f"its expiration_date {shown(ends)} is over", "change it if it is on offer"
+        if expiry and parse_moment(expiry, reading.now_ms, reading.tz) <= reading.now_ms:
+            gone_reason, hint = (
+                f"its expiration_date {shown(expiry)} is over",
+                "change it if it is on offer",
+            )
     if not number:
-        why = "nothing is left of it"
-    if why is not None:
-        reason = f'"{name}": {why}'
+        gone_reason = "nothing is left of it"
+    if gone_reason is not None:
+        reason = f'"{name}": {gone_reason}'
         return GoneRow.of(record.line, reason, name=name, brand=brand, gtin=gtin, hint=hint)
     amount = TypedAmount(int(number), Unit.PIECE)
     price, sale_ends_ms = _price(fields, reading)
-    until_ms = until_of(ends, reading)
+    until_ms = until_of(expiry, reading)
     with naming("price"):
-        typed = parse_price(price, reading.currency, mark=".").price(amount)
+        parsed_price = parse_price(price, reading.currency, mark=".").price(amount)
     category = fields.get("product_type") or fields.get("google_product_category", "")
     condition = fields.get("condition", "")
     return draft_lot(
@@ -154,7 +163,7 @@ def _draft(record: XmlRecord, reading: Reading, names: Counter[str]) -> LotDraft
         name=name,
         # A Google category may be given as a bare number, which means nothing to users.
         category=category_of(UNSAID_CATEGORY if category.isdecimal() or not category else category),
-        price=typed,
+        price=parsed_price,
         gtin=gtin,
         brand=brand,
         condition=condition_of(condition) if condition else None,

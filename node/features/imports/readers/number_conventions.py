@@ -30,7 +30,7 @@ from passby.protocol.units import TO_BASE, Unit
 
 # Normalisation of free-form price cells to a single price that the parser accepts.
 
-_BARE: Final = re.compile(
+_BARE_PRICE: Final = re.compile(
     r"[^\w]*(?:[^\W\d_]{1,6}\.?)?\s*[^\w]*[0-9][0-9.,'’\s]*[^\w/]*(?:([^\W\d_]{1,7})\.?)?[^\w]*"
 )
 """Matches the form of a price that may have a currency but no unit: "3.00", "EUR 3", "3 euro"."""
@@ -44,8 +44,8 @@ _RANGE: Final = re.compile(
     re.IGNORECASE,
 )
 """Matches the lower bound at the start of a price range such as "10-15 EUR"."""
-_JOINING: Final = r"\s*(?:/|\b(?:per|pro|je|par|por|a|an|la|le|l['’]|die|der|das|de|het|el)\b)?\s*"
-_SPANS: Final = {
+_PER_WORD: Final = r"\s*(?:/|\b(?:per|pro|je|par|por|a|an|la|le|l['’]|die|der|das|de|het|el)\b)?\s*"
+_RENTAL_PERIODS: Final = {
     "1 hour": words("hour hr h stunde std uur heure hora hourly"),
     "1 day": words("day d tag dag jour dia daily taglich"),
     "1 night": words("night nacht nuit noche"),
@@ -67,33 +67,35 @@ def plain_price(text: str) -> str:
     """
     if not any(map(str.isdecimal, text)):
         return text
-    plain = _HAGGLING.sub("", text).strip()
-    lower = _RANGE.match(plain)
-    if lower and _number(lower[2]) < _number(lower[4]):
-        sign = lower[1] if not plain[lower.end() :][:1].isalpha() else ""
-        higher = plain[lower.end() :]
-        return higher if _has_sign(higher) else f"{sign}{higher}{lower[3] or ''}"
-    return plain
+    price = _HAGGLING.sub("", text).strip()
+    price_range = _RANGE.match(price)
+    if price_range and _number(price_range[2]) < _number(price_range[4]):
+        currency_prefix = price_range[1] if not price[price_range.end() :][:1].isalpha() else ""
+        higher = price[price_range.end() :]
+        return (
+            higher if _has_currency(higher) else f"{currency_prefix}{higher}{price_range[3] or ''}"
+        )
+    return price
 
 
 def _number(text: str) -> float:
     return float(text.replace(",", "."))
 
 
-def _has_sign(text: str) -> bool:
-    return any(letter.isalpha() or letter in "€$£" for letter in text)
+def _has_currency(text: str) -> bool:
+    return any(char.isalpha() or char in "€$£" for char in text)
 
 
 def without_unit(text: str, unit: str) -> str:
     """Remove a trailing "per <unit>" from a price cell, where `unit` is the row's own unit."""
     if not unit or not any(map(str.isdecimal, text)):
         return text
-    found = re.search(rf"(?<=[\W\d]){_JOINING}{re.escape(unit)}\.?\s*$", text, re.IGNORECASE)
-    rest = text[: found.start()].rstrip() if found else ""
-    return rest if any(map(str.isdecimal, rest)) and not _FOR_MANY.search(rest) else text
+    match = re.search(rf"(?<=[\W\d]){_PER_WORD}{re.escape(unit)}\.?\s*$", text, re.IGNORECASE)
+    price = text[: match.start()].rstrip() if match else ""
+    return price if any(map(str.isdecimal, price)) and not _PER_QUANTITY.search(price) else text
 
 
-_FOR_MANY: Final = re.compile(
+_PER_QUANTITY: Final = re.compile(
     r"[0-9].*(?:/|\b(?:per|pro|je|par|por|for|für|voor|pour))\s*[0-9][0-9.,]*$", re.IGNORECASE
 )
 """Matches a price that ends in a quantity, such as "3.00 per 100", and so needs its unit."""
@@ -101,10 +103,10 @@ _FOR_MANY: Final = re.compile(
 
 def is_bare(text: str) -> bool:
     """Return whether a price lacks a unit or a qualifier such as "each" or "in all"."""
-    found = _BARE.fullmatch(text)
-    if found is None:
+    match = _BARE_PRICE.fullmatch(text)
+    if match is None:
         return False
-    word = (found[1] or "").casefold()
+    word = (match[1] or "").casefold()
     return not (word in EACH or word in WHOLE or word in GIFTS or _is_unit(word))
 
 
@@ -114,23 +116,25 @@ def _is_unit(word: str) -> bool:
 
 def joined(text: str) -> str:
     """Insert "per" between a price and a unit that follows it: "2 € kg" becomes "2 € per kg"."""
-    found = _BARE.fullmatch(text)
-    if found is None or not found[1] or not _is_unit(found[1].casefold()):
+    match = _BARE_PRICE.fullmatch(text)
+    if match is None or not match[1] or not _is_unit(match[1].casefold()):
         return text
-    return f"{text[: found.start(1)].rstrip()} per {text[found.start(1) :]}"
+    return f"{text[: match.start(1)].rstrip()} per {text[match.start(1) :]}"
 
 
 def rent_in(text: str) -> tuple[str, str] | None:
     """Split a rental price such as "5 € a day" into ("5 €", "1 day"). None for a sale price."""
-    found = _RENT.fullmatch(text.strip())
-    if found is None:
+    match = _RENT.fullmatch(text.strip())
+    if match is None:
         return None
-    word = "".join(folded(found[2]))
-    span = next((span for span, known in _SPANS.items() if word in known), None)
-    return None if span is None else (found[1], span)
+    word = "".join(folded(match[2]))
+    period = next(
+        (period for period, synonyms in _RENTAL_PERIODS.items() if word in synonyms), None
+    )
+    return None if period is None else (match[1], period)
 
 
-_SMALL: Final = {"GRM": "kg", "MLT": "l", "CLT": "l", "DLT": "l", "MIN": "h"}
+_PRICING_UNITS: Final = {"GRM": "kg", "MLT": "l", "CLT": "l", "DLT": "l", "MIN": "h"}
 """Maps units that are too small to price individually to the larger unit used in prices."""
 _UNIT: Final = re.compile(r"([^\W\d_]+[³3]?)\s*\.?$")
 DOLLARS: Final = CURRENCIES["$"]
@@ -157,10 +161,10 @@ class BarePrices(NamedTuple):
 
 def unit_code(text: str) -> str:
     """Return the UN/CEFACT code of the unit at the end of `text`, or "" if there is none."""
-    found = _UNIT.search(text.strip())
-    if found is None:
+    match = _UNIT.search(text.strip())
+    if match is None:
         return ""
-    word = found[1]
+    word = match[1]
     return word if word in TO_BASE else UNITS.get(word.casefold(), "")
 
 
@@ -174,10 +178,10 @@ def priced_unit(text: str, unit: Unit, prices: BarePrices) -> str:
     if prices.is_for_all:
         return ""
     code = unit_code(text)
-    if code in _SMALL:
-        return _SMALL[code] if unit in prices.large else ""
-    found = _UNIT.search(text.strip())
-    return found[1] if found else ""
+    if code in _PRICING_UNITS:
+        return _PRICING_UNITS[code] if unit in prices.large else ""
+    match = _UNIT.search(text.strip())
+    return match[1] if match else ""
 
 
 def bare_prices_in(
@@ -191,22 +195,29 @@ def bare_prices_in(
         currency: the user's configured currency.
     """
     codes = {unit_code(cell) for cell in (*cells.get("amount", ()), *cells.get("unit", ()), *units)}
-    large = {TO_BASE[code.split()[-1]][0] for code in codes if code and code not in _SMALL}
+    large = {TO_BASE[code.split()[-1]][0] for code in codes if code and code not in _PRICING_UNITS}
     prices = [*cells.get("price", ()), *cells.get("sale_price", ())]
-    said = [_MONEY_WORD.findall(price) for price in prices]
-    ends = [" ".join(words).casefold() for words in said]
-    for_all = [end.endswith(tuple(f" {whole}" for whole in WHOLE)) or end in WHOLE for end in ends]
-    others = ["/" in price or re.search(r"\b(?:per|pro|je|each|par)\b", price) for price in prices]
-    spans = Counter(rent[1] for rent in map(rent_in, prices) if rent)
+    price_words = [_MONEY_WORD.findall(price) for price in prices]
+    phrases = [" ".join(words).casefold() for words in price_words]
+    for_all = [
+        phrase.endswith(tuple(f" {whole}" for whole in WHOLE)) or phrase in WHOLE
+        for phrase in phrases
+    ]
+    per_unit = [
+        "/" in price or re.search(r"\b(?:per|pro|je|each|par)\b", price) for price in prices
+    ]
+    period_counts = Counter(rent[1] for rent in map(rent_in, prices) if rent)
     return BarePrices(
         frozenset(large - {Unit.PIECE, Unit.SEAT}),
-        any(for_all) and not any(others),
-        _dollar({word.casefold() for word in chain(*said, cells.get("currency", ()))}, currency),
-        spans.most_common(1)[0][0] if spans else "",
+        any(for_all) and not any(per_unit),
+        _infer_dollar(
+            {word.casefold() for word in chain(*price_words, cells.get("currency", ()))}, currency
+        ),
+        period_counts.most_common(1)[0][0] if period_counts else "",
     )
 
 
-def _dollar(words: set[str], currency: str | None) -> str | None:
+def _infer_dollar(words: set[str], currency: str | None) -> str | None:
     """Return the currency code that "$" stands for in a table, or None if it is ambiguous.
 
     Prefers the user's own currency if it is a dollar, then the only dollar currency that `words`
@@ -214,13 +225,13 @@ def _dollar(words: set[str], currency: str | None) -> str | None:
     """
     if currency in DOLLARS:
         return currency
-    known = {
+    codes = {
         code
         for word in words
         for code in CURRENCIES.get(word, (word.upper(),))
         if word not in _DOLLAR_WORDS and code in DOLLARS
     }
-    return known.pop() if len(known) == 1 else None if known else DOLLARS[0]
+    return codes.pop() if len(codes) == 1 else None if codes else DOLLARS[0]
 
 
 def has_dollars(cells: Iterable[str]) -> bool:
@@ -243,7 +254,7 @@ _MIDNIGHT: Final = re.compile(
 
 Times that end in +00:00 do not match, because passby exports exact times in that form.
 """
-_THREE: Final = re.compile(r"[0-9]+([.,])[0-9]{3}")
+_THREE_DECIMALS: Final = re.compile(r"[0-9]+([.,])[0-9]{3}")
 
 
 class TableHabits(NamedTuple):
@@ -270,20 +281,22 @@ def habits_in(cells: Mapping[str, Collection[str]], known: Habits) -> TableHabit
         known: the user's own conventions, used where the cells are inconclusive.
     """
     amounts = cells.get("amount", ())
-    own = mark_of(amounts) or _mark_of_thousandths(amounts)
-    shown = mark_of([*cells.get("price", ()), *cells.get("sale_price", ())]) or own
-    mark = shown or known.mark
-    first = month_first_of([*cells.get("until", ()), *cells.get("best_before", ())])
-    if first is None:
+    amount_mark = mark_of(amounts) or _mark_of_thousandths(amounts)
+    table_mark = mark_of([*cells.get("price", ()), *cells.get("sale_price", ())]) or amount_mark
+    mark = table_mark or known.mark
+    month_first = month_first_of([*cells.get("until", ()), *cells.get("best_before", ())])
+    if month_first is None:
         # Locales with a decimal comma do not put the month first.
-        first = False if shown == "," and known.month_first is None else known.month_first
-    money = Habits(mark, first, known.has_gaps)
+        month_first = (
+            False if table_mark == "," and known.month_first is None else known.month_first
+        )
+    money = Habits(mark, month_first, known.has_gaps)
     days = frozenset(
         field
         for field in ("until", "best_before")
         if cells.get(field) and all(map(_MIDNIGHT.search, cells[field]))
     )
-    return TableHabits(money, money._replace(mark=own or mark), days)
+    return TableHabits(money, money._replace(mark=amount_mark or mark), days)
 
 
 def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
@@ -291,8 +304,8 @@ def _mark_of_thousandths(amounts: Collection[str]) -> Mark | None:
 
     Tills write quantities with three decimals, so the mark is not a thousands separator.
     """
-    marks = {found[1] for found in map(_THREE.fullmatch, amounts) if found}
-    if len(amounts) < 2 or len(marks) != 1 or not all(map(_THREE.fullmatch, amounts)):
+    marks = {match[1] for match in map(_THREE_DECIMALS.fullmatch, amounts) if match}
+    if len(amounts) < 2 or len(marks) != 1 or not all(map(_THREE_DECIMALS.fullmatch, amounts)):
         return None
     return "." if "." in marks else ","
 
@@ -304,29 +317,29 @@ def plain_date(text: str, *, is_day: bool) -> str:
         text: the cell, such as "2031/12/24" or the spreadsheet serial date "48206".
         is_day: whether to remove a trailing time of 00:00.
     """
-    if _SERIAL.fullmatch(text):
+    if _SERIAL_DATE.fullmatch(text):
         days, minutes = divmod(round(float(text.replace(",", ".")) * _DAY_MINUTES), _DAY_MINUTES)
-        day, at = _DAY_ZERO + timedelta(days=days), f"{minutes // 60:02}:{minutes % 60:02}"
-        return f"{day}T{at}" if minutes else f"{day}"
-    if (zoned := _ZONED.fullmatch(text)) and zoned["zone"] in _ZONES:
+        day, time_of_day = _DAY_ZERO + timedelta(days=days), f"{minutes // 60:02}:{minutes % 60:02}"
+        return f"{day}T{time_of_day}" if minutes else f"{day}"
+    if (zoned := _ZONED_TIME.fullmatch(text)) and zoned["zone"] in _ZONES:
         month = MONTHS.get((zoned["month"] or zoned["later"]).casefold(), 0)
-        on = f"20{zoned['year']}-{month:02}-{zoned['day'] or zoned['first']:0>2}"
-        return f"{on}T{zoned['at']}{_ZONES[zoned['zone']]}:00" if month else text
-    named = _NAMED_MONTH.fullmatch(text)
-    if named is not None:
-        return f"{named[1]} {named[2]} {named[3] if len(named[3]) > 2 else f'20{named[3]}'}"
-    plain = _YEAR_FIRST.sub(lambda found: f"{found[1]}-{found[3]:0>2}-{found[4]:0>2}", text)
-    return _MIDNIGHT.sub("", plain) if is_day else plain
+        iso_date = f"20{zoned['year']}-{month:02}-{zoned['day'] or zoned['first']:0>2}"
+        return f"{iso_date}T{zoned['at']}{_ZONES[zoned['zone']]}:00" if month else text
+    named_month = _NAMED_MONTH.fullmatch(text)
+    if named_month is not None:
+        return f"{named_month[1]} {named_month[2]} {named_month[3] if len(named_month[3]) > 2 else f'20{named_month[3]}'}"
+    iso_text = _YEAR_FIRST.sub(lambda match: f"{match[1]}-{match[3]:0>2}-{match[4]:0>2}", text)
+    return _MIDNIGHT.sub("", iso_text) if is_day else iso_text
 
 
-_SERIAL: Final = re.compile("[4-9][0-9]{4}(?:[.,][0-9]+)?")
+_SERIAL_DATE: Final = re.compile("[4-9][0-9]{4}(?:[.,][0-9]+)?")
 """Matches a spreadsheet serial date from 2009 to 2173. The fraction is the time of day."""
 _DAY_MINUTES: Final = 24 * 60
 _NAMED_MONTH: Final = re.compile(
     r"([0-9]{1,2})[-/. ]([^\W\d_]{3,})\.?[-/. ]['’]?([0-9]{4}|[0-9]{2})", re.IGNORECASE
 )
 """Matches a date with a month name, such as "24-Jan-27", as spreadsheets display it."""
-_ZONED: Final = re.compile(
+_ZONED_TIME: Final = re.compile(
     r"(?:(?P<month>[^\W\d_]{3,4})-(?P<day>[0-9]{1,2})|(?P<first>[0-9]{1,2})-(?P<later>[^\W\d_]{3,4}))"
     r"-(?P<year>[0-9]{2}) (?P<at>[0-9]{2}:[0-9]{2}:[0-9]{2}) (?P<zone>[A-Z]{3,4})"
 )
@@ -343,7 +356,7 @@ _YEAR_FIRST: Final = re.compile(r"^([0-9]{4})([-/.])([0-9]{1,2})\2([0-9]{1,2})(?
 def typed_number(text: str) -> str:
     """Convert full-width characters to ASCII, and expand exponent notation such as "1.2E+03"."""
     if not text.isascii():
-        text = text.translate(_WIDE)
+        text = text.translate(_FULL_WIDTH)
     if SHORTENED.fullmatch(text):
         return f"{Decimal(text.replace(',', '.')):f}"
     return text
@@ -351,5 +364,5 @@ def typed_number(text: str) -> str:
 
 SHORTENED: Final = re.compile(r"[0-9](?:[.,][0-9]+)?E[+-]?[0-9]{1,2}", re.IGNORECASE)
 """Matches a number in exponent notation, as spreadsheets display long numbers: "1.2E+03"."""
-_WIDE: Final = {0xFEE0 + plain: plain for plain in range(0x21, 0x7F)}
+_FULL_WIDTH: Final = {0xFEE0 + plain: plain for plain in range(0x21, 0x7F)}
 """Translation table to ASCII for the full-width characters of Chinese and Japanese keyboards."""

@@ -32,7 +32,7 @@ from passby.node.parsing.prices import TypedPrice, parse_price
 from passby.node.parsing.times import parse_moment, parse_until
 from passby.protocol.errors import UsageError
 
-_NOT_THERE: Final = {
+_UNAVAILABLE: Final = {
     "soldout": "it is sold out",
     "outofstock": "it is out of stock",
     "discontinued": "it is no longer sold",
@@ -58,8 +58,8 @@ As in that standard, a month is a twelfth of a year of 365.25 days.
 
 
 _DAY_MS: Final = 86_400_000
-_CODE: Final = re.compile("[A-Z]{3}")
-_DAY: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
+_CURRENCY_CODE: Final = re.compile("[A-Z]{3}")
+_ISO_DATE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 
 class OfferDeal(NamedTuple):
@@ -88,7 +88,7 @@ def gone(terms: Mapping[str, Any]) -> str | None:
 
 def why_gone(availability: Any) -> str | None:
     """Return why an availability such as "SoldOut" rules out a sale now, or None otherwise."""
-    return _NOT_THERE.get(term(availability))
+    return _UNAVAILABLE.get(term(availability))
 
 
 def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
@@ -97,9 +97,9 @@ def deal_of(terms: Mapping[str, Any], item: Mapping[str, Any]) -> OfferDeal:
     Raises:
         UsageError: it is a request to rent, or a job such as a repair whose item is not a Service.
     """
-    what, function = kinds(terms), term(terms.get("businessFunction")) or "sell"
-    is_demand = "demand" in what
-    if "offerforlease" in what:
+    types, function = kinds(terms), term(terms.get("businessFunction")) or "sell"
+    is_demand = "demand" in types
+    if "offerforlease" in types:
         function = "leaseout"
     match function:
         case "leaseout" | "lease" | "rent" if is_demand:
@@ -134,29 +134,29 @@ def asked(terms: Mapping[str, Any], deal: OfferDeal, lend: str, reading: Reading
     Raises:
         UsageError: the price is missing, invalid or only a range, or a rental has no period.
     """
-    spec = _chosen(terms, reading)
-    own = text_in(terms.get("price"))
-    from_spec = bool(spec) and (not own or _goes_before(spec, terms))
-    price = _spoken(spec, deal) if from_spec else own or _spoken(terms, deal)
+    spec = _current_specification(terms, reading)
+    offer_price = text_in(terms.get("price"))
+    from_spec = bool(spec) and (not offer_price or _overrides_offer_price(spec, terms))
+    price = _price_text(spec, deal) if from_spec else offer_price or _price_text(terms, deal)
     if not price:
         raise UsageError("there is none", 'give a price, for a gift "price": 0')
     currency = text_in(terms.get("priceCurrency")).upper()
     if from_spec:
         currency = text_in(spec.get("priceCurrency")).upper() or currency
     price = plain_number(price)
-    if currency and not _CODE.fullmatch(currency):  # a symbol or a name, not an ISO code
+    if currency and not _CURRENCY_CODE.fullmatch(currency):  # a symbol or a name, not an ISO code
         price, currency = f"{price} {currency.lower()}", ""
-    typed = parse_price(price, currency or reading.currency, mark=".")
+    parsed_price = parse_price(price, currency or reading.currency, mark=".")
     lent_s = _lent_s(terms, spec, lend, reading) if deal.is_lent else said_lent_s(lend, reading)
     per = _priced_amount(spec) if from_spec and not deal.is_lent else None
     return AskedPrice(
-        typed if per is None else typed._replace(per=per),
+        parsed_price if per is None else parsed_price._replace(per=per),
         lent_s,
         text_in(spec.get("validThrough")) if from_spec else "",
     )
 
 
-def _spoken(terms: Mapping[str, Any], deal: OfferDeal) -> str:
+def _price_text(terms: Mapping[str, Any], deal: OfferDeal) -> str:
     """Return the price text of an offer or price specification, or "" if it has none.
 
     Raises:
@@ -183,17 +183,17 @@ def _spoken(terms: Mapping[str, Any], deal: OfferDeal) -> str:
     return low or high
 
 
-def _chosen(terms: Mapping[str, Any], reading: Reading) -> Mapping[str, Any]:
+def _current_specification(terms: Mapping[str, Any], reading: Reading) -> Mapping[str, Any]:
     """Return the price specification for buying one unit now, or `{}` if there is none."""
-    found = [
+    candidates = [
         spec
         for spec in many(terms.get("priceSpecification"))
-        if spec is not None and not _is_other(object_in(spec, "priceSpecification"), reading)
+        if spec is not None and not _is_inapplicable(object_in(spec, "priceSpecification"), reading)
     ]
-    return min(found, key=_rank, default={})
+    return min(candidates, key=_rank, default={})
 
 
-def _is_other(spec: Mapping[str, Any], reading: Reading) -> bool:
+def _is_inapplicable(spec: Mapping[str, Any], reading: Reading) -> bool:
     """Return whether a price specification is a fee, for members only, or not valid now."""
     if kinds(spec) & _CHARGES or spec.get("validForMemberTier") is not None:
         return True
@@ -208,7 +208,7 @@ def _is_other(spec: Mapping[str, Any], reading: Reading) -> bool:
 def begins_ms(text: str, reading: Reading) -> int:
     """Parse a start time as Unix milliseconds. A plain date means the start of that day."""
     at_ms = parse_moment(text, reading.now_ms, reading.tz)
-    return at_ms - _DAY_MS + 1 if _DAY.fullmatch(text) else at_ms
+    return at_ms - _DAY_MS + 1 if _ISO_DATE.fullmatch(text) else at_ms
 
 
 def _rank(spec: Mapping[str, Any]) -> tuple[bool, int]:
@@ -217,29 +217,31 @@ def _rank(spec: Mapping[str, Any]) -> tuple[bool, int]:
     Single-unit prices come before bulk prices. Within each group, sale prices come first and list
     prices last.
     """
-    least = text_in(maybe_object(spec.get("eligibleQuantity"), "eligibleQuantity").get("minValue"))
-    kind = term(spec.get("priceType"))
-    rank = 0 if kind == "saleprice" else 2 if kind in _LIST_PRICES else 1
-    return least not in ("", "0", "1"), rank
+    min_quantity = text_in(
+        maybe_object(spec.get("eligibleQuantity"), "eligibleQuantity").get("minValue")
+    )
+    price_type = term(spec.get("priceType"))
+    rank = 0 if price_type == "saleprice" else 2 if price_type in _LIST_PRICES else 1
+    return min_quantity not in ("", "0", "1"), rank
 
 
-def _goes_before(spec: Mapping[str, Any], terms: Mapping[str, Any]) -> bool:
+def _overrides_offer_price(spec: Mapping[str, Any], terms: Mapping[str, Any]) -> bool:
     """Return whether a price specification overrides the offer's own `price` property.
 
     A sale price does. An ordinary price does if the offer's own price is the list price. A bulk
     price never does.
     """
-    is_many, rank = _rank(spec)
-    own = _bare_price(terms)
-    listed = {
-        _bare_price(each)
-        for each in many(terms.get("priceSpecification"))
-        if isinstance(each, Mapping) and term(each.get("priceType")) in _LIST_PRICES
+    is_bulk, rank = _rank(spec)
+    offer_price = _comparable_price(terms)
+    list_prices = {
+        _comparable_price(other_spec)
+        for other_spec in many(terms.get("priceSpecification"))
+        if isinstance(other_spec, Mapping) and term(other_spec.get("priceType")) in _LIST_PRICES
     }
-    return not is_many and (rank == 0 or (rank == 1 and own in listed))
+    return not is_bulk and (rank == 0 or (rank == 1 and offer_price in list_prices))
 
 
-def _bare_price(terms: Mapping[str, Any]) -> str:
+def _comparable_price(terms: Mapping[str, Any]) -> str:
     """Return an object's `price` without trailing decimal zeros, for comparison."""
     price = plain_number(text_in(terms.get("price")))
     return price.rstrip("0").rstrip(".") if "." in price else price
@@ -264,20 +266,20 @@ def _lent_s(
     Raises:
         UsageError: neither `lend` nor the offer specifies a period.
     """
-    spans = (
+    durations = (
         spec.get("referenceQuantity"),
         {"value": "1", "unitCode": spec.get("unitCode")},
         spec.get("billingDuration"),
         terms.get("eligibleDuration"),
     )
-    for span in () if lend else spans:
-        value = one(span)
+    for duration in () if lend else durations:
+        value = one(duration)
         if isinstance(value, Mapping):
             unit = text_in(value.get("unitCode")) or text_in(value.get("unitText"))
-            each_s = _SECONDS.get(term(unit).removesuffix("s") if unit else "")
-            length = next(filter(None, (text_in(value.get(key)) for key in _LENGTHS)), "1")
-            if each_s is not None:
-                return max(1, int(number_in(length) * each_s))
+            unit_s = _SECONDS.get(term(unit).removesuffix("s") if unit else "")
+            length = next(filter(None, (text_in(value.get(key)) for key in _DURATION_KEYS)), "1")
+            if unit_s is not None:
+                return max(1, int(number_in(length) * unit_s))
         elif text_in(value):
             lend = text_in(value)
             break
@@ -295,7 +297,7 @@ def said_lent_s(lend: str, reading: Reading) -> int | None:
     )
 
 
-_LENGTHS: Final = ("value", "maxValue", "minValue")
+_DURATION_KEYS: Final = ("value", "maxValue", "minValue")
 
 
 def measured(quantity: Mapping[str, Any], keys: tuple[str, ...]) -> TypedAmount | None:

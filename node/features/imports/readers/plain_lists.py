@@ -39,15 +39,15 @@ from passby.protocol.i18n import gettext as _
 _FIELDS: Final = (
     "name", "amount", "price", "lend", "until", "window", "per_person", "side", "availability",
 )  # fmt: skip
-_KNOWN: Final = 2
+_TABLE_POINTS: Final = 2
 """Score of a header row with one exactly recognised header, enough to mark a file as a table."""
-_PARTING: Final = "\t;|"
-_EVEN: Final = 0.8
+_SEPARATORS: Final = "\t;|"
+_UNIFORM_SHARE: Final = 0.8
 """Fraction of lines that must have the same number of commas for a file to count as a table."""
 _GIFTS: Final = frozenset(" ".join(folded(gift)) for gift in GIFTS)
 _MONEY: Final = r"\s*(?:[€$£]|eur|euros?|chf|gbp|usd|pounds?|dollars?|fr)(?![^\W\d_])"
 _NUMBER: Final = r"[0-9]+(?:[.,][0-9]{1,2})?"
-_LOWER: Final = re.compile(
+_RANGE_START: Final = re.compile(
     rf"(?<![\w.,]){_NUMBER}(?:[-–]|\s+(?:bis|tot|to|à)\s+)(?={_NUMBER}{_MONEY})"
     rf"|(?<=[€$£]){_NUMBER}[-–](?={_NUMBER})",
     re.IGNORECASE,
@@ -55,8 +55,8 @@ _LOWER: Final = re.compile(
 """Matches the lower bound of a price range, which is the least that the seller would accept."""
 _EACH: Final = re.compile(r"(?:(?<!\w)(?:à|á|a|je)|@)\s*$")
 """Matches a trailing word that introduces a price per piece, like "à" in "12 jars à 2.50"."""
-_SIGN: Final = re.compile(rf"[€$£]|[0-9,.-]{_MONEY}", re.IGNORECASE)
-_LAST: Final = re.compile(rf"(?<![\w.,]){_NUMBER}$")
+_CURRENCY: Final = re.compile(rf"[€$£]|[0-9,.-]{_MONEY}", re.IGNORECASE)
+_TRAILING_NUMBER: Final = re.compile(rf"(?<![\w.,]){_NUMBER}$")
 
 
 def is_list(lines: Sequence[str], heading: Heading | None) -> bool:
@@ -66,17 +66,22 @@ def is_list(lines: Sequence[str], heading: Heading | None) -> bool:
         lines: the first lines of the file.
         heading: the header row found when reading the file as a table, if any.
     """
-    filled = [line.strip() for line in _unnumbered(lines) if line.strip()]
-    if len(filled) < 2 or any(line.count(sign) for line in filled[:1] for sign in "\t|"):
+    non_blank = [line.strip() for line in _numbers_to_dashes(lines) if line.strip()]
+    if len(non_blank) < 2 or any(
+        line.count(separator) for line in non_blank[:1] for separator in "\t|"
+    ):
         return False
-    if _most(_is_marked, filled):
+    if _most(_has_bullet, non_blank):
         return True
-    if heading is not None and heading.points >= _KNOWN:
+    if heading is not None and heading.points >= _TABLE_POINTS:
         return False
-    if any(sum(sign in line for line in filled) * 2 >= len(filled) for sign in _PARTING):
+    if any(
+        sum(separator in line for line in non_blank) * 2 >= len(non_blank)
+        for separator in _SEPARATORS
+    ):
         return False
-    (commas, same), *_ = Counter(line.count(",") for line in filled).most_common(1)
-    return not commas or same < len(filled) * _EVEN
+    (commas, line_count), *_ = Counter(line.count(",") for line in non_blank).most_common(1)
+    return not commas or line_count < len(non_blank) * _UNIFORM_SHARE
 
 
 def dollar_in(lines: Sequence[str], reading: Reading) -> str | None:
@@ -97,64 +102,64 @@ def read_list(
         reading: the reference time, and defaults for values that the file does not state.
         constants: the default text of each field, for lines that do not specify it.
     """
-    lines = _unnumbered(lines)
+    lines = _numbers_to_dashes(lines)
     titles = {field: Title(field, ((field, 0),)) for field in _FIELDS}
     columns = {
-        field: Column(place, titles[field], is_own=True) for place, field in enumerate(_FIELDS)
+        field: Column(index, titles[field], is_own=True) for index, field in enumerate(_FIELDS)
     }
-    state = columns.pop("availability")
-    layout = Layout(columns, (), len(_FIELDS), (state,))
+    status_column = columns.pop("availability")
+    layout = Layout(columns, (), len(_FIELDS), (status_column,))
     reader = RowReader(
         layout, TableHabits(Habits(".", None), Habits("."), frozenset()), reading, constants
     )
-    is_marked = _most(_is_marked, lines)
-    is_bare = _ends_in_prices(lines)
+    has_bullets = _most(_has_bullet, lines)
+    has_bare_prices = _ends_in_prices(lines)
     is_priced = "price" not in constants and _most(_has_digits, lines)
     dollar = dollar_in(lines, reading)
-    side, gift, has_begun = "offer", "", False
+    side, section_price, has_begun = "offer", "", False
     for number, line in enumerate(lines, 1):
         text, is_ticked = unmarked(line.strip())
         if not any(map(str.isalnum, text)):
             continue
         is_item = text != line.strip()
-        is_title = not has_begun and (is_marked or (is_priced and not _has_digits(text)))
+        is_title = not has_begun and (has_bullets or (is_priced and not _has_digits(text)))
         if not is_item and (text.endswith(":") or _is_section(text) or is_title):
-            side, gift = side_in(text) or "offer", "free" if _gives(text) else ""
+            side, section_price = side_in(text) or "offer", "free" if _is_gift_phrase(text) else ""
             continue
         try:
-            known = reading._replace(currency=dollar) if has_dollars([text]) else reading
-            said = _said(text, known, is_bare=is_bare)
-            if is_marked and not is_item and said.price is None:
+            line_reading = reading._replace(currency=dollar) if has_dollars([text]) else reading
+            sentence = _parse_line(text, line_reading, is_bare=has_bare_prices)
+            if has_bullets and not is_item and sentence.price is None:
                 raise UsageError(
                     _('"{text}" stands outside the list', text=shown(text)),
                     "put a dash before it if you offer it",
                 )
-            cells = _cells(said, reading)
+            cells = _to_cells(sentence, reading)
         except UsageError as error:
             yield BadRow(number, error.message, error.hint)
             continue
         has_begun = True
-        cells["price"] = cells["price"] or gift
+        cells["price"] = cells["price"] or section_price
         cells["side"], cells["availability"] = side, "sold" if is_ticked else ""
         yield reader.read(GridRow(number, [cells.get(field, "") for field in _FIELDS]))
 
 
 def _is_section(text: str) -> bool:
     """Return whether a line is a section heading, such as "Wanted" or "To give away"."""
-    return side_in(text) is not None or _gives(text)
+    return side_in(text) is not None or _is_gift_phrase(text)
 
 
-def _gives(text: str) -> bool:
+def _is_gift_phrase(text: str) -> bool:
     return " ".join(folded(text)) in _GIFTS
 
 
 def _most(tells: Callable[[str], bool], lines: Iterable[str]) -> bool:
     """Return whether a predicate holds for at least half of the non-blank lines."""
-    found = [tells(line.strip()) for line in lines if line.strip()]
-    return sum(found) * 2 >= len(found)
+    results = [tells(line.strip()) for line in lines if line.strip()]
+    return sum(results) * 2 >= len(results)
 
 
-def _unnumbered(lines: Sequence[str]) -> Sequence[str]:
+def _numbers_to_dashes(lines: Sequence[str]) -> Sequence[str]:
     """Replace list numbers such as "1." with dashes, if at least half of the lines have one."""
     if not _most(lambda line: _NUMBERED.match(line) is not None, lines):
         return lines
@@ -164,7 +169,7 @@ def _unnumbered(lines: Sequence[str]) -> Sequence[str]:
 _NUMBERED: Final = re.compile(r"[0-9]{1,3}[.)]\s+")
 
 
-def _is_marked(line: str) -> bool:
+def _has_bullet(line: str) -> bool:
     return unmarked(line)[0] != line
 
 
@@ -174,23 +179,25 @@ def _has_digits(line: str) -> bool:
 
 def _ends_in_prices(lines: Sequence[str]) -> bool:
     """Return whether most lines end in a bare number, which is then read as a price."""
-    return _most(lambda line: _LAST.search(line) is not None, lines)
+    return _most(lambda line: _TRAILING_NUMBER.search(line) is not None, lines)
 
 
-def _said(text: str, reading: Reading, *, is_bare: bool) -> Sentence:
-    plain = text
-    if is_bare and reading.currency and not _SIGN.search(text):
-        plain = _LAST.sub(lambda found: f"{found[0]} {reading.currency}", plain)
-    plain = _LOWER.sub("", plain)
+def _parse_line(text: str, reading: Reading, *, is_bare: bool) -> Sentence:
+    normalised = text
+    if is_bare and reading.currency and not _CURRENCY.search(text):
+        normalised = _TRAILING_NUMBER.sub(
+            lambda match: f"{match[0]} {reading.currency}", normalised
+        )
+    normalised = _RANGE_START.sub("", normalised)
     for __ in range(2):
         try:
-            return _sentence(plain, reading)
+            return _sentence(normalised, reading)
         except TwoReadings as error:
-            before = plain.casefold().partition(error.words.casefold())[0]
-            if not _EACH.search(before) or not error.readings[0].startswith(error.words):
+            preceding = normalised.casefold().partition(error.words.casefold())[0]
+            if not _EACH.search(preceding) or not error.readings[0].startswith(error.words):
                 raise
-            plain = error.answered(plain, error.readings[0])
-    return _sentence(plain, reading)
+            normalised = error.answered(normalised, error.readings[0])
+    return _sentence(normalised, reading)
 
 
 def _sentence(text: str, reading: Reading) -> Sentence:
@@ -199,29 +206,29 @@ def _sentence(text: str, reading: Reading) -> Sentence:
     )
 
 
-def _given(name: str) -> tuple[str, str]:
+def _split_free_suffix(name: str) -> tuple[str, str]:
     """Split a suffix that means "free" from a name. Returns `(name, "free")` or `(name, "")`."""
     words = name.split()
-    for size in (3, 2, 1):
-        if len(words) > size and " ".join(words[-size:]).casefold() in GIFTS:
-            return " ".join(words[:-size]).rstrip(" ,-–—:"), "free"
+    for word_count in (3, 2, 1):
+        if len(words) > word_count and " ".join(words[-word_count:]).casefold() in GIFTS:
+            return " ".join(words[:-word_count]).rstrip(" ,-–—:"), "free"
     return name, ""
 
 
-def _cells(said: Sentence, reading: Reading) -> dict[str, str]:
+def _to_cells(sentence: Sentence, reading: Reading) -> dict[str, str]:
     """Convert a parsed sentence to the text cells of a table row, keyed by field."""
 
-    def written(at_ms: int) -> str:
+    def iso_time(at_ms: int) -> str:
         return from_ms(at_ms, reading.tz).isoformat(timespec="seconds")
 
-    price, window, person = said.terms(), said.window, said.per_person
-    name, gift = (said.name, "") if price else _given(said.name)
+    price, window, per_person = sentence.terms(), sentence.window, sentence.per_person
+    name, gift = (sentence.name, "") if price else _split_free_suffix(sentence.name)
     return {
         "name": name,
-        "amount": "" if said.amount == ONE else show_amount(TypedAmount(*said.amount)),
-        "price": show_price(price, said.amount.unit, reading.now_ms) if price else gift,
-        "lend": f"{max(1, said.lent_s // 60)} min" if said.lent_s else "",
-        "until": written(said.until_ms) if said.until_ms else "",
-        "window": f"{written(window.from_ms)}/{written(window.until_ms)}" if window else "",
-        "per_person": show_amount(TypedAmount(*person)) if person else "",
+        "amount": "" if sentence.amount == ONE else show_amount(TypedAmount(*sentence.amount)),
+        "price": show_price(price, sentence.amount.unit, reading.now_ms) if price else gift,
+        "lend": f"{max(1, sentence.lent_s // 60)} min" if sentence.lent_s else "",
+        "until": iso_time(sentence.until_ms) if sentence.until_ms else "",
+        "window": f"{iso_time(window.from_ms)}/{iso_time(window.until_ms)}" if window else "",
+        "per_person": show_amount(TypedAmount(*per_person)) if per_person else "",
     }

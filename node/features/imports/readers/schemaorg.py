@@ -121,26 +121,26 @@ def read_schemaorg(path: Path, reading: Reading) -> Iterator[LotDraft | BadRow]:
             text = file.read()
     if not text.lstrip("\ufeff \t\r\n").startswith("<"):
         text = text.removeprefix("\ufeff")
-        if reading.rows_max is not None and _has_more(text, reading.rows_max):
+        if reading.rows_max is not None and _has_more_offers(text, reading.rows_max):
             raise too_many_rows(path, reading.rows_max)
         return _drafts(text, reading)
-    within = scripts_in(text)
-    if within is None:
+    embedded = scripts_in(text)
+    if embedded is None:
         raise UsageError(
             f"{path.name} is a page without schema.org data",
             "ask the shop for a product feed, or write a table",
         )
-    return _drafts(within, reading)
+    return _drafts(embedded, reading)
 
 
-def _has_more(text: str, most: int) -> bool:
+def _has_more_offers(text: str, most: int) -> bool:
     """Return whether a JSON-LD document contains more than `most` offers."""
     if text.count("price") <= most:
         return False  # every offer contains the word "price"
-    entries = (each.value for each in json_entries(text) if isinstance(each, JsonEntry))
+    entries = (entry.value for entry in json_entries(text) if isinstance(entry, JsonEntry))
     graph = JsonGraph()
-    offered = (found for value in entries for found in _offered(value, graph))
-    return next(islice(offered, most, None), None) is not None
+    offers = (offer for value in entries for offer in _offers_in(value, graph))
+    return next(islice(offers, most, None), None) is not None
 
 
 def _drafts(text: str, reading: Reading) -> Iterator[LotDraft | BadRow]:
@@ -150,47 +150,52 @@ def _drafts(text: str, reading: Reading) -> Iterator[LotDraft | BadRow]:
     """
     entries = json_entries(text)
     graph = graph_of(
-        text, (each.value for each in json_entries(text) if isinstance(each, JsonEntry))
+        text,
+        (top_level.value for top_level in json_entries(text) if isinstance(top_level, JsonEntry)),
     )
     parse = CellParsers(reading, TableHabits(UNKNOWN, UNKNOWN, frozenset()))
-    met: set[tuple[tuple[str, int], LotDraft]] = set()
-    nothing: BadRow | None = None
+    seen: set[tuple[tuple[str, int], LotDraft]] = set()
+    no_offer_error: BadRow | None = None
     is_empty = True
     for number, entry in enumerate(entries, start=1):
         if isinstance(entry, BadRow):
             yield entry
             return
-        found = None
-        for found in _offered(entry.value, graph):
-            row = _row(entry.line, number, found, reading, parse)
-            if found.known_by is not None and isinstance(row, LotDraft):
-                known = (found.known_by, msgspec.structs.replace(row, line=0))
-                if known in met:
+        offered = None
+        for offered in _offers_in(entry.value, graph):
+            row = _parse_offer(entry.line, number, offered, reading, parse)
+            if offered.known_by is not None and isinstance(row, LotDraft):
+                identity = (offered.known_by, msgspec.structs.replace(row, line=0))
+                if identity in seen:
                     continue
-                met.add(known)
+                seen.add(identity)
             is_empty = False
             yield row
-        if found is None and nothing is None:
+        if offered is None and no_offer_error is None:
             first = one(entry.value)
-            what = shown(" ".join(map(text_in, many(first.get("@type")))))
-            nothing = BadRow(entry.line, f'entry {number}: its @type is "{what}"', _WHAT_IS_A_LOT)
-    if is_empty and nothing is not None:
-        yield nothing
+            type_names = shown(" ".join(map(text_in, many(first.get("@type")))))
+            no_offer_error = BadRow(
+                entry.line, f'entry {number}: its @type is "{type_names}"', _EXPECTED_TYPES_HINT
+            )
+    if is_empty and no_offer_error is not None:
+        yield no_offer_error
 
 
-_WHAT_IS_A_LOT: Final = "give schema.org's Offer or Demand, or a Product with its offers"
+_EXPECTED_TYPES_HINT: Final = "give schema.org's Offer or Demand, or a Product with its offers"
 
 
-def _offered(value: Any, graph: JsonGraph) -> Iterator[Offered]:
+def _offers_in(value: Any, graph: JsonGraph) -> Iterator[Offered]:
     """Yield the offers in a top-level JSON entry.
 
-    An entry that is not an object is yielded under the key "", for `_row` to report as an error.
+    An entry that is not an object is yielded under the key "", for `_parse_offer` to report as an error.
     """
     if isinstance(value, Mapping):
         yield from graph.offered(value)
-    elif isinstance(value, list) and value and all(isinstance(each, Mapping) for each in value):
-        for each in value:
-            yield from graph.offered(each)
+    elif (
+        isinstance(value, list) and value and all(isinstance(element, Mapping) for element in value)
+    ):
+        for element in value:
+            yield from graph.offered(element)
     else:
         yield Offered({"": value}, {})
 
@@ -198,78 +203,87 @@ def _offered(value: Any, graph: JsonGraph) -> Iterator[Offered]:
 # --- A single offer or demand ---
 
 
-def _row(
-    line: int, number: int, found: Offered, reading: Reading, parse: CellParsers
+def _parse_offer(
+    line: int, number: int, offered: Offered, reading: Reading, parse: CellParsers
 ) -> LotDraft | BadRow:
     """Convert an offer or demand to a listing draft, or to a `BadRow` that explains the error."""
     try:
-        if "" in found.terms:
+        if "" in offered.terms:
             raise UsageError("the entry is not an object", "write it as {...}, with an @type")
-        if not found.terms:
-            what = shown(" ".join(map(text_in, many(found.item.get("@type")))))
-            named = shown(text_in(found.item.get("name")))
-            raise UsageError(f'its @type is "{what}", and "{named}" has no offers', _WHAT_IS_A_LOT)
-        return known_as(_exported(found.terms), _draft(line, number, found, reading, parse))
+        if not offered.terms:
+            type_names = shown(" ".join(map(text_in, many(offered.item.get("@type")))))
+            label = shown(text_in(offered.item.get("name")))
+            raise UsageError(
+                f'its @type is "{type_names}", and "{label}" has no offers', _EXPECTED_TYPES_HINT
+            )
+        return known_as(_export_id(offered.terms), _draft(line, number, offered, reading, parse))
     except UsageError as error:
-        name = text_in(found.item.get("name"))
-        named = f'"{shown(name)}": ' if name and found.terms else ""
-        return BadRow(line, f"entry {number}: {named}{error.message}", error.hint)
+        name = text_in(offered.item.get("name"))
+        label = f'"{shown(name)}": ' if name and offered.terms else ""
+        return BadRow(line, f"entry {number}: {label}{error.message}", error.hint)
 
 
-def _exported(terms: Mapping[str, Any]) -> str | None:
+def _export_id(terms: Mapping[str, Any]) -> str | None:
     return exported_id([text_in(terms.get("@id"))])
 
 
 def _draft(
-    line: int, number: int, found: Offered, reading: Reading, parse: CellParsers
+    line: int, number: int, offered: Offered, reading: Reading, parse: CellParsers
 ) -> LotDraft | GoneRow:
-    thing = found.terms
-    item = _item(thing) or found.item
-    deal = deal_of(thing, item)
+    offer = offered.terms
+    item = _item(offer) or offered.item
+    deal = deal_of(offer, item)
     side = deal.side
-    name = name_of(_named(found, item))
-    extra = _extra(item) | _extra(thing)
+    name = name_of(_listing_name(offered, item))
+    extra = _additional_properties(item) | _additional_properties(offer)
     brand = clean(text_in(item.get("brand")), WORD_MAX) or None
-    gtin = _gtin(item) or _gtin(thing)
-    why = hint = None
+    gtin = _gtin(item) or _gtin(offer)
+    gone_reason = hint = None
     if side == "offer":
-        why = gone(thing) or _none_left(thing, item)
-        if why is None and (why := _not_now(thing, reading)) is not None:
+        gone_reason = gone(offer) or _sold_out_reason(offer, item)
+        if (
+            gone_reason is None
+            and (gone_reason := _out_of_period_reason(offer, reading)) is not None
+        ):
             hint = "change the date if it is on offer now"
-    if why is not None:
-        unit = _unit(thing, item)
-        reason = f'entry {number}: "{shown(name)}": {why}'
+    if gone_reason is not None:
+        unit = _unit(offer, item)
+        reason = f'entry {number}: "{shown(name)}": {gone_reason}'
         return GoneRow.of(
             line, reason, name=name, unit=unit, brand=brand, gtin=gtin, hint=hint or ""
         )
     with naming("price"):
-        terms = None
+        asked_price = None
         if not extra.get("priceterms"):
-            terms = asked(thing, deal, extra.get("lend", ""), reading)
-    amount, minimum = _quantity(thing, item, side, terms.price.per if terms else None)
+            asked_price = asked(offer, deal, extra.get("lend", ""), reading)
+    amount, minimum = _quantity(offer, item, side, asked_price.price.per if asked_price else None)
     with naming("price"):
-        price = terms.price.price(amount) if terms else _terms(extra["priceterms"], amount, reading)
-    point, radius_m = _where(thing)
-    category = _first(thing, item, "category")
-    condition = text_in(_first(thing, item, "itemCondition"))
+        price = (
+            asked_price.price.price(amount)
+            if asked_price
+            else _parse_price_terms(extra["priceterms"], amount, reading)
+        )
+    point, radius_m = _location(offer)
+    category = _offer_or_item_value(offer, item, "category")
+    condition = text_in(_offer_or_item_value(offer, item, "itemCondition"))
     extra["bestbefore"] = (
         extra.get("neededuntil", "")
         if side == "request"
         else extra.get("bestbefore") or text_in(item.get("expires"))
     )
-    said = parse.fields(lambda column: extra.get(column.replace("_", ""), ""), amount)
+    fields = parse.fields(lambda column: extra.get(column.replace("_", ""), ""), amount)
     return draft_lot(
         line,
         side,
         amount,
-        _until_ms(thing, terms.until if terms else "", side, reading),
+        _until_ms(offer, asked_price.until if asked_price else "", side, reading),
         **{
-            **said,
+            **fields,
             "minimum": minimum,
-            "window": said.get("window") or _window(thing, reading),
-            "pay": _pay(thing),
-            "fits": fits_of((*said.get("fits", ()), *_fitted(item))),
-            "radius_m": said.get("radius_m") if radius_m is None else radius_m,
+            "window": fields.get("window") or _window(offer, reading),
+            "pay": _payment_methods(offer),
+            "fits": fits_of((*fields.get("fits", ()), *_compatible_products(item))),
+            "radius_m": fields.get("radius_m") if radius_m is None else radius_m,
         },
         name=name,
         category=category_of(text_in(category) or UNSAID_CATEGORY),
@@ -278,31 +292,32 @@ def _draft(
         brand=brand,
         condition=condition_of(condition) if condition else None,
         text=text_of(
-            text_in(_first(thing, item, "description")), is_own=_exported(thing) is not None
+            text_in(_offer_or_item_value(offer, item, "description")),
+            is_own=_export_id(offer) is not None,
         ),
-        lent_s=terms.lent_s if terms else said_lent_s(extra.get("lend", ""), reading),
+        lent_s=asked_price.lent_s if asked_price else said_lent_s(extra.get("lend", ""), reading),
         at=point,
         place=(clean(extra.get("place", ""), NAME_MAX) or None) if point is None else None,
-        who=_who(thing),
+        who=_party_name(offer),
     )
 
 
-def _item(thing: Mapping[str, Any]) -> Mapping[str, Any]:
+def _item(offer: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the product that an offer describes. A bundle becomes one product named "A + B"."""
-    items = many(thing.get("itemOffered"))
+    items = many(offer.get("itemOffered"))
     if not items:
-        bundle = [part for part in many(thing.get("includesObject")) if isinstance(part, Mapping)]
-        names = [_counted(part) for part in bundle]
+        bundle = [part for part in many(offer.get("includesObject")) if isinstance(part, Mapping)]
+        names = [_bundle_part_name(part) for part in bundle]
         return {"name": " + ".join(names)} if names else {}
     if len(items) > 1:
         first = object_in(items[0], "itemOffered") if isinstance(items[0], Mapping) else {}
         return {**first, "name": " + ".join(filter(None, map(text_in, items)))}
     item = items[0]
-    named = isinstance(item, str) and not isinstance(item, JsonNumber)
-    return {"name": item} if named else object_in(item, "itemOffered")
+    is_name = isinstance(item, str) and not isinstance(item, JsonNumber)
+    return {"name": item} if is_name else object_in(item, "itemOffered")
 
 
-def _counted(part: Mapping[str, Any]) -> str:
+def _bundle_part_name(part: Mapping[str, Any]) -> str:
     """Return the name of one part of a bundle, with its count: "6 x Egg cup".
 
     See https://schema.org/TypeAndQuantityNode.
@@ -311,12 +326,12 @@ def _counted(part: Mapping[str, Any]) -> str:
     return f"{count} x {name}" if name and count not in ("", "1") else name
 
 
-def _named(found: Offered, item: Mapping[str, Any]) -> str:
+def _listing_name(offered: Offered, item: Mapping[str, Any]) -> str:
     """Return a listing's name: that of the product, plus the offer's if there are several offers."""
-    name, own = text_in(item.get("name")), text_in(found.terms.get("name"))
-    if found.among > 1 and own and name.casefold() != own.casefold():
-        return own if name.casefold() in own.casefold() else f"{name}, {own}"
-    return name or own
+    name, offer_name = text_in(item.get("name")), text_in(offered.terms.get("name"))
+    if offered.among > 1 and offer_name and name.casefold() != offer_name.casefold():
+        return offer_name if name.casefold() in offer_name.casefold() else f"{name}, {offer_name}"
+    return name or offer_name
 
 
 # --- Quantity and validity period ---
@@ -324,17 +339,21 @@ def _named(found: Offered, item: Mapping[str, Any]) -> str:
 
 def _stock(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the `inventoryLevel` as a QuantitativeValue, even if it is written as a number."""
-    level = one(_first(thing, item, "inventoryLevel"))
+    level = one(_offer_or_item_value(thing, item, "inventoryLevel"))
     if isinstance(level, str):
         return {"value": level}
     return maybe_object(level, "inventoryLevel")
 
 
-def _unit(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Unit:
+def _unit(offer: Mapping[str, Any], item: Mapping[str, Any]) -> Unit:
     """Return the base unit of an offer, even if its stock is zero. Defaults to pieces."""
-    spec = one(thing.get("priceSpecification"))
-    priced = spec.get("referenceQuantity") if isinstance(spec, Mapping) else None
-    for quantity in (_stock(thing, item), one(thing.get("eligibleQuantity")), one(priced)):
+    spec = one(offer.get("priceSpecification"))
+    reference_quantity = spec.get("referenceQuantity") if isinstance(spec, Mapping) else None
+    for quantity in (
+        _stock(offer, item),
+        one(offer.get("eligibleQuantity")),
+        one(reference_quantity),
+    ):
         if isinstance(quantity, Mapping) and quantity.get("valueReference") is None:
             unit = text_in(quantity.get("unitCode")) or text_in(quantity.get("unitText"))
             if unit:
@@ -343,49 +362,49 @@ def _unit(thing: Mapping[str, Any], item: Mapping[str, Any]) -> Unit:
 
 
 def _quantity(
-    thing: Mapping[str, Any], item: Mapping[str, Any], side: SideName, priced: object
+    offer: Mapping[str, Any], item: Mapping[str, Any], side: SideName, priced: object
 ) -> tuple[TypedAmount, int]:
     """Return the amount offered or wanted, and the minimum per trade in base units.
 
     If no amount is given, it defaults to the minimum, then to the quantity that the price refers to
     (`priced`), then to one piece.
     """
-    eligible = maybe_object(thing.get("eligibleQuantity"), "eligibleQuantity")
-    stock = _stock(thing, item)
-    of = stock if stock and side == "offer" else eligible or stock
+    eligible = maybe_object(offer.get("eligibleQuantity"), "eligibleQuantity")
+    stock = _stock(offer, item)
+    quantity = stock if stock and side == "offer" else eligible or stock
     with naming("quantity"):
-        least = measured(eligible, ("minValue",)) or measured(stock, ("minValue",))
-        amount = measured(of, ("value", "maxValue")) or least
+        minimum = measured(eligible, ("minValue",)) or measured(stock, ("minValue",))
+        amount = measured(quantity, ("value", "maxValue")) or minimum
         if amount is None:
             amount = priced if isinstance(priced, TypedAmount) else TypedAmount(1, Unit.PIECE)
-        if least is not None and least.unit is not amount.unit:
+        if minimum is not None and minimum.unit is not amount.unit:
             raise UsageError("minValue is in another kind of unit", "use one unit for both")
-    return amount, least.value if least else 1
+    return amount, minimum.value if minimum else 1
 
 
-def _none_left(thing: Mapping[str, Any], item: Mapping[str, Any]) -> str | None:
+def _sold_out_reason(offer: Mapping[str, Any], item: Mapping[str, Any]) -> str | None:
     """Return a sold-out message if an offer's `inventoryLevel` is zero, or else None."""
-    left = text_in(_stock(thing, item).get("value"))
-    if not left or left.strip("0."):
+    stock = text_in(_stock(offer, item).get("value"))
+    if not stock or stock.strip("0."):
         return None
-    return f"nothing is left of it: 0 {SYMBOL[_unit(thing, item)]}"
+    return f"nothing is left of it: 0 {SYMBOL[_unit(offer, item)]}"
 
 
-def _not_now(thing: Mapping[str, Any], reading: Reading) -> str | None:
+def _out_of_period_reason(offer: Mapping[str, Any], reading: Reading) -> str | None:
     """Return a message if an offer has expired or is not valid yet, or None if it is current."""
-    begins = text_in(thing.get("validFrom"))
+    begins = text_in(offer.get("validFrom"))
     with naming("validFrom"):
         if begins and begins_ms(begins, reading) > reading.now_ms:
             return f"it is not on offer before {shown(begins)}"
-    for field in _ENDS:
-        text = text_in(thing.get(field))
+    for field in _END_PROPERTIES:
+        text = text_in(offer.get(field))
         with naming(field):
             if text and _end_ms(field, text, reading) <= reading.now_ms:
                 return f'{field}: "{shown(text)}" is over'
     return None
 
 
-_ENDS: Final = ("validThrough", "availabilityEnds", "priceValidUntil")
+_END_PROPERTIES: Final = ("validThrough", "availabilityEnds", "priceValidUntil")
 
 
 def _end_ms(field: str, text: str, reading: Reading) -> int:
@@ -395,49 +414,49 @@ def _end_ms(field: str, text: str, reading: Reading) -> int:
     return parse_moment(text, reading.now_ms, reading.tz)
 
 
-def _until_ms(thing: Mapping[str, Any], price_until: str, side: SideName, reading: Reading) -> int:
+def _until_ms(offer: Mapping[str, Any], price_until: str, side: SideName, reading: Reading) -> int:
     """Return a listing's expiry in Unix milliseconds, or the default if none is given.
 
     An offer expires when its validity, its availability or its price ends, whichever is first.
     """
     if side == "request":
         with naming("validThrough"):
-            ends = text_in(thing.get("validThrough")) or text_in(thing.get("availabilityEnds"))
+            ends = text_in(offer.get("validThrough")) or text_in(offer.get("availabilityEnds"))
             return until_of(ends, reading)
-    found = []
-    for field in _ENDS:
-        text = text_in(thing.get(field))
+    end_times = []
+    for field in _END_PROPERTIES:
+        text = text_in(offer.get(field))
         if text:
             with naming(field):
-                found.append(_end_ms(field, text, reading))
+                end_times.append(_end_ms(field, text, reading))
     if price_until:
-        found.append(parse_moment(price_until, reading.now_ms, reading.tz))
-    return min(found) if found else until_of("", reading)
+        end_times.append(parse_moment(price_until, reading.now_ms, reading.tz))
+    return min(end_times) if end_times else until_of("", reading)
 
 
-def _terms(words: str, amount: TypedAmount, reading: Reading) -> Price:
+def _parse_price_terms(text: str, amount: TypedAmount, reading: Reading) -> Price:
     """Parse the `priceTerms` property, which describes a price that changes over time."""
-    return parse_terms(words, amount, reading.now_ms, reading.tz, reading.currency, reading.measure)
+    return parse_terms(text, amount, reading.now_ms, reading.tz, reading.currency, reading.measure)
 
 
-def _fitted(item: Mapping[str, Any]) -> Iterator[str]:
+def _compatible_products(item: Mapping[str, Any]) -> Iterator[str]:
     """Yield the names of the products for which an item is a spare part or a consumable."""
     for key in ("isAccessoryOrSparePartFor", "isConsumableFor"):
-        found = item.get(key)
-        for product in found if isinstance(found, list) else [found]:
+        products = item.get(key)
+        for product in products if isinstance(products, list) else [products]:
             yield text_in(product)
 
 
-def _where(thing: Mapping[str, Any]) -> tuple[LatLon | None, int | None]:
+def _location(offer: Mapping[str, Any]) -> tuple[LatLon | None, int | None]:
     """Return an entry's coordinates and radius in metres. Either is None if not given."""
     for key in ("availableAtOrFrom", "areaServed"):
-        place = one(thing.get(key))
+        place = one(offer.get(key))
         if not isinstance(place, Mapping):
             continue
         with naming(key):
             geo = maybe_object(place.get("geo"), "geo") or place
-            middle = maybe_object(geo.get("geoMidpoint"), "geoMidpoint") or geo
-            lat, lon = text_in(middle.get("latitude")), text_in(middle.get("longitude"))
+            centre = maybe_object(geo.get("geoMidpoint"), "geoMidpoint") or geo
+            lat, lon = text_in(centre.get("latitude")), text_in(centre.get("longitude"))
             radius = text_in(geo.get("geoRadius"))
             radius_m = None
             if radius:
@@ -447,8 +466,8 @@ def _where(thing: Mapping[str, Any]) -> tuple[LatLon | None, int | None]:
     return None, None
 
 
-def _window(thing: Mapping[str, Any], reading: Reading) -> Window | None:
-    starts, ends = text_in(thing.get("availabilityStarts")), text_in(thing.get("availabilityEnds"))
+def _window(offer: Mapping[str, Any], reading: Reading) -> Window | None:
+    starts, ends = text_in(offer.get("availabilityStarts")), text_in(offer.get("availabilityEnds"))
     if not (starts and ends):
         return None
     with naming("availability"):
@@ -459,45 +478,45 @@ def _window(thing: Mapping[str, Any], reading: Reading) -> Window | None:
         return Window(start_ms, end_ms)
 
 
-def _gtin(thing: Mapping[str, Any]) -> str | None:
+def _gtin(node: Mapping[str, Any]) -> str | None:
     for key in _GTINS:
-        text = text_in(thing.get(key))
+        text = text_in(node.get(key))
         if text:
             with naming(key):
                 return parse_gtin(text, padded=True)
     return None
 
 
-def _pay(thing: Mapping[str, Any]) -> tuple[str, ...]:
-    ways = thing.get("acceptedPaymentMethod")
-    found = [text_in(way) for way in (ways if isinstance(ways, list) else [ways])]
-    words = [way_of(way) for way in found if way]
-    return tuple(dict.fromkeys(words))[:IMPORT_PAY_MAX]
+def _payment_methods(offer: Mapping[str, Any]) -> tuple[str, ...]:
+    methods = offer.get("acceptedPaymentMethod")
+    names = [text_in(method) for method in (methods if isinstance(methods, list) else [methods])]
+    slugs = [way_of(method) for method in names if method]
+    return tuple(dict.fromkeys(slugs))[:IMPORT_PAY_MAX]
 
 
-def _who(thing: Mapping[str, Any]) -> str | None:
+def _party_name(offer: Mapping[str, Any]) -> str | None:
     for key in ("seller", "offeredBy", "customer"):
-        name = clean(text_in(thing.get(key)), WORD_MAX)
+        name = clean(text_in(offer.get(key)), WORD_MAX)
         if name:
             return name
     return None
 
 
-def _extra(thing: Mapping[str, Any]) -> dict[str, str]:
+def _additional_properties(node: Mapping[str, Any]) -> dict[str, str]:
     """Return an object's `additionalProperty` values by name.
 
     Names are in lower case, without underscores or spaces.
     """
-    listed = thing.get("additionalProperty")
-    found: dict[str, str] = {}
-    for each in listed if isinstance(listed, list) else [listed]:
-        if isinstance(each, Mapping):
-            name = text_in(each.get("propertyID")) or text_in(each.get("name"))
-            value = text_in(each.get("value"))
+    properties = node.get("additionalProperty")
+    values: dict[str, str] = {}
+    for prop in properties if isinstance(properties, list) else [properties]:
+        if isinstance(prop, Mapping):
+            name = text_in(prop.get("propertyID")) or text_in(prop.get("name"))
+            value = text_in(prop.get("value"))
             if name and value:
-                found[name.casefold().replace("_", "").replace(" ", "")] = value
-    return found
+                values[name.casefold().replace("_", "").replace(" ", "")] = value
+    return values
 
 
-def _first(thing: Mapping[str, Any], item: Mapping[str, Any], key: str) -> Any:
-    return thing[key] if thing.get(key) is not None else item.get(key)
+def _offer_or_item_value(offer: Mapping[str, Any], item: Mapping[str, Any], key: str) -> Any:
+    return offer[key] if offer.get(key) is not None else item.get(key)

@@ -37,19 +37,19 @@ from passby.protocol.i18n import gettext as _
 # Parser for the cells of an .ods file (OpenDocument 1.3, part 3, section 9).
 
 CONTENT: Final = "content.xml"
-_SAID: Final = re.compile(r"[-\d.,'’\s]+([^\W\d_][^\d]*)")
+_NUMBER_WITH_UNIT: Final = re.compile(r"[-\d.,'’\s]+([^\W\d_][^\d]*)")
 """Matches a number displayed with a unit, such as "20 kg", and captures the unit."""
 
 
 def table_rows(packed: zipfile.ZipFile) -> Iterator[tuple[str, GridRow]]:
     """Yield `(sheet name, row)` for each non-empty row of an .ods archive."""
-    reader = _Tables()
+    reader = _OdsReader()
     for __ in parse_part(packed, CONTENT, reader):
         yield from reader.rows
         reader.rows.clear()
 
 
-class _Tables:
+class _OdsReader:
     """XML handler that collects the rows of an .ods file, expanding repeated cells and rows."""
 
     def __init__(self) -> None:
@@ -58,7 +58,7 @@ class _Tables:
         self._line = 1
         self._row: list[str] = []
         self._blanks = 0
-        self._row_times = 1
+        self._row_repeats = 1
         self._cell: Mapping[str, str] = {}
         self._text: list[str] = []
         self._notes = 0
@@ -67,10 +67,10 @@ class _Tables:
     def start(self, name: str, said: Mapping[str, str]) -> None:
         match name:
             case "table":
-                self._table, self._line = _said(said, "name"), 1
+                self._table, self._line = _attribute(said, "name"), 1
             case "table-row":
                 self._row, self._blanks = [], 0
-                self._row_times = _times(said, "number-rows-repeated")
+                self._row_repeats = _repeat_count(said, "number-rows-repeated")
             case "table-cell" | "covered-table-cell":
                 self._cell = said
                 self._text.clear()
@@ -92,12 +92,14 @@ class _Tables:
             case "p":
                 self._in_text -= 1
             case "table-cell" | "covered-table-cell":
-                self._add(_shown(self._cell, "".join(self._text).strip()))
+                self._add(_display_text(self._cell, "".join(self._text).strip()))
             case "table-row":
                 if self._row:
-                    for line in range(self._line, self._line + min(self._row_times, _REPEATED)):
+                    for line in range(
+                        self._line, self._line + min(self._row_repeats, _ROW_REPEATS_MAX)
+                    ):
                         self.rows.append((self._table, GridRow(line, self._row)))
-                self._line += self._row_times
+                self._line += self._row_repeats
             case _:
                 pass
 
@@ -106,41 +108,43 @@ class _Tables:
             self._text.append(data)
 
     def _add(self, text: str) -> None:
-        times = _times(self._cell, "number-columns-repeated")
+        repeat_count = _repeat_count(self._cell, "number-columns-repeated")
         if not text:
-            self._blanks += times
+            self._blanks += repeat_count
             return
-        room = SHEET_COLUMNS_MAX - len(self._row) - self._blanks
-        if room > 0:
-            self._row += [""] * self._blanks + [text] * min(times, room)
+        free_columns = SHEET_COLUMNS_MAX - len(self._row) - self._blanks
+        if free_columns > 0:
+            self._row += [""] * self._blanks + [text] * min(repeat_count, free_columns)
             self._blanks = 0
 
 
-_REPEATED: Final = 1000
+_ROW_REPEATS_MAX: Final = 1000
 """Maximum number of copies made of a repeated row. A sheet filled to its end has a million."""
 
 
-def _said(said: Mapping[str, str], name: str) -> str:
-    return next((value for key, value in said.items() if key.rpartition(" ")[2] == name), "")
+def _attribute(attributes: Mapping[str, str], name: str) -> str:
+    return next((value for key, value in attributes.items() if key.rpartition(" ")[2] == name), "")
 
 
-def _times(said: Mapping[str, str], name: str) -> int:
-    times = _said(said, name)
-    return int(times) if times.isdecimal() and len(times) < 10 else 1
+def _repeat_count(attributes: Mapping[str, str], name: str) -> int:
+    count = _attribute(attributes, name)
+    return int(count) if count.isdecimal() and len(count) < 10 else 1
 
 
-def _shown(cell: Mapping[str, str], text: str) -> str:
+def _display_text(cell: Mapping[str, str], text: str) -> str:
     """Return the text of an .ods cell, with numbers, dates and booleans in a standard format."""
-    match _said(cell, "value-type"):
+    match _attribute(cell, "value-type"):
         case "currency":
-            return f"{plain_number(_said(cell, 'value'))} {_said(cell, 'currency')}".strip()
+            return (
+                f"{plain_number(_attribute(cell, 'value'))} {_attribute(cell, 'currency')}".strip()
+            )
         case "float":
-            said = _SAID.fullmatch(text)
-            return f"{plain_number(_said(cell, 'value'))} {said[1] if said else ''}".strip()
+            with_unit = _NUMBER_WITH_UNIT.fullmatch(text)
+            return f"{plain_number(_attribute(cell, 'value'))} {with_unit[1] if with_unit else ''}".strip()
         case "date":
-            return _said(cell, "date-value").removesuffix("T00:00:00")
+            return _attribute(cell, "date-value").removesuffix("T00:00:00")
         case "boolean":
-            return "yes" if _said(cell, "boolean-value") == "true" else "no"
+            return "yes" if _attribute(cell, "boolean-value") == "true" else "no"
         case _:
             return text
 
@@ -168,21 +172,26 @@ def sheet_grid(
         check_size(path)
     with unpacked(path) as packed:
         is_ods = CONTENT in packed.namelist()
-        found = (
-            _in_ods(path, packed, rows_max) if is_ods else _in_excel(path, packed, known, rows_max)
+        rows_by_sheet = (
+            _read_ods(path, packed, rows_max)
+            if is_ods
+            else _read_xlsx(path, packed, known, rows_max)
         )
-    if not found:
+    if not rows_by_sheet:
         raise UsageError(
             _("{file} has no header line", file=path.name),
             "name the columns in a row, such as name",
         )
-    name = max(found, key=lambda sheet: known(found[sheet][:_SAMPLE_ROWS]))
-    rows = found[name]
+    name = max(rows_by_sheet, key=lambda sheet: known(rows_by_sheet[sheet][:_SAMPLE_ROWS]))
+    rows = rows_by_sheet[name]
     return TableSource(lambda: iter(rows), _("sheet {name}", name=shown(name)), is_sheet=True)
 
 
-def _in_excel(
-    path: Path, packed: zipfile.ZipFile, known: Callable[[Sequence[GridRow]], int], rows_max: int
+def _read_xlsx(
+    path: Path,
+    packed: zipfile.ZipFile,
+    score_headers: Callable[[Sequence[GridRow]], int],
+    rows_max: int,
 ) -> dict[str, list[GridRow]]:
     if has_more_rows(packed, rows_max + _SAMPLE_ROWS):
         raise too_many_rows(path, rows_max)
@@ -191,26 +200,26 @@ def _in_excel(
         sheet: list(islice(sheet_rows(packed, book, sheet.part), _SAMPLE_ROWS))
         for sheet in book.sheets[:_SHEETS_MAX]
     }
-    filled = {sheet: rows for sheet, rows in samples.items() if rows}
-    if not filled:
+    non_empty = {sheet: rows for sheet, rows in samples.items() if rows}
+    if not non_empty:
         return {}
-    best = max(filled, key=lambda sheet: known(filled[sheet]))
-    return {best.name: _bounded(path, sheet_rows(packed, book, best.part), rows_max)}
+    best = max(non_empty, key=lambda sheet: score_headers(non_empty[sheet]))
+    return {best.name: _collect_rows(path, sheet_rows(packed, book, best.part), rows_max)}
 
 
-def _in_ods(path: Path, packed: zipfile.ZipFile, rows_max: int) -> dict[str, list[GridRow]]:
+def _read_ods(path: Path, packed: zipfile.ZipFile, rows_max: int) -> dict[str, list[GridRow]]:
     """Return the rows of each non-empty sheet of an .ods file, by sheet name."""
     tables = groupby(table_rows(packed), key=itemgetter(0))
-    return {name: _bounded(path, (row for _, row in rows), rows_max) for name, rows in tables}
+    return {name: _collect_rows(path, (row for _, row in rows), rows_max) for name, rows in tables}
 
 
-def _bounded(path: Path, rows: Iterable[GridRow], rows_max: int) -> list[GridRow]:
+def _collect_rows(path: Path, rows: Iterable[GridRow], rows_max: int) -> list[GridRow]:
     """Collect rows into a list, raising a `UsageError` if there are too many rows or cells."""
-    found: list[GridRow] = []
-    cells = 0
+    collected: list[GridRow] = []
+    cell_count = 0
     for row in rows:
-        cells += len(row.cells)
-        if cells > SHEET_CELLS_MAX or len(found) >= rows_max + _SAMPLE_ROWS:
+        cell_count += len(row.cells)
+        if cell_count > SHEET_CELLS_MAX or len(collected) >= rows_max + _SAMPLE_ROWS:
             raise too_many_rows(path, rows_max)
-        found.append(row)
-    return found
+        collected.append(row)
+    return collected

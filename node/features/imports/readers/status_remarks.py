@@ -10,21 +10,21 @@ from passby.node.features.imports.readers.column_headers import SOLD, TAKEN
 from passby.node.parsing.table_loader import folded
 from passby.node.parsing.table_loader import folded_words as words
 
-_FIRST: Final = words("""
+_FILLERS: Final = words("""
     already schon bereits leider al reeds helaas deja malheureusement ya lamentablemente sorry
     unfortunately is ist sind are
 """)
 """Filler words that may precede a status word, as in "already sold"."""
-_TO: Final = words("""
+_STATUS_PREPOSITIONS: Final = words("""
     to until till since via an bis durch seit am aan tot door sinds op jusqu hasta desde
 """)
 """Words after "sold" or "reserved" that introduce a buyer or a date, as in "sold to Anna".
 
 Other continuations, such as "sold in pairs", do not describe a status.
 """
-_FOR: Final = words("for fur voor pour para a par by")
+_RESERVED_PREPOSITIONS: Final = words("for fur voor pour para a par by")
 """Words that indicate a status only after "reserved". "Sold by weight" is still available."""
-_WHOM_OR_WHEN: Final = re.compile(
+_SOLD_TO_OR_ON: Final = re.compile(
     r"\b(?i:vend(?:ue?|id[oa])s?|sold)\s+"
     r"(?:[aàAÀ]\s+(?:M[\s.]|MME\b|(?!L[ae]\b)[A-ZÀ-Ý][a-zß-ÿ]|(?:une?|una|m[ai]|mon)\s)"
     r"|(?i:le|el|on)\s+[0-9]{1,2}[ ./-]\w)"
@@ -33,21 +33,21 @@ _WHOM_OR_WHEN: Final = re.compile(
 
 "vendu à Mme Petit" is a status, but "vendu à la pièce" describes how the item is sold.
 """
-_ASIDE: Final = ("reserv", "gereserv", "vergeb", "weg")
-_END: Final = re.compile(r"[-–—:,;(/!.]")
-_IN_NAME: Final = re.compile(
+_RESERVED_PREFIXES: Final = ("reserv", "gereserv", "vergeb", "weg")
+_CLAUSE_END: Final = re.compile(r"[-–—:,;(/!.]")
+_REMARK_IN_NAME: Final = re.compile(
     r"[(\[]([^()\[\]]+)[)\]]\s*$|\s[-–—]\s*([^-–—]+)$|,\s*([^,]+)$"
     r"|^([^\W\d_a-zß-ÿ]{4,})\s*[-–—:!]|^([^\W\d_]{4,})\s*[:!]\s"
 )
 """Matches a possible remark within a name, as in "Sledge (reserved)" or "SOLD: sledge"."""
-_LEFT: Final = re.compile(
+_COUNT_LEFT: Final = re.compile(
     r"(?:nog|noch(?: nur)?|only|just|nur(?: noch)?|still|encore|plus que|il(?: en)? reste|reste"
     r"|quedan?|s[oó]lo quedan?|alleen nog|slechts)\s+(?:maar\s+)?([0-9]+)"
     r"(?:\s+(?:left|over|da|übrig|verfügbar|beschikbaar|available|pcs?|stuks?|stück|pi[eè]ces?))*"
     r"|([0-9]+)\s+(?:stuks?\s+|stück\s+|pcs?\s+)?(?:left|over|übrig|remaining|restante?s?)",
     re.IGNORECASE,
 )
-_MARK: Final = re.compile(
+_BULLET: Final = re.compile(
     r"\s*(?:[-–—*•‣▪·+]\s+)?(?:(\[[xX✓✔]\]|[☑☒✅✓✔])|\[\s?\]|[☐□◻⬜])\s*|\s*[-–—*•‣▪·]\s+"
 )
 """Matches the bullet or checkbox at the start of a list item. Group 1 captures a tick."""
@@ -60,16 +60,16 @@ def says_taken(cell: str) -> bool:
         return False
     if "".join(folded(cell)) in SOLD:
         return True
-    found = folded(_END.split(cell.strip(" .!()[]*-–—"), maxsplit=1)[0])
-    while found and found[0] in _FIRST:
-        found = found[1:]
-    if "".join(found) in SOLD:
+    tokens = folded(_CLAUSE_END.split(cell.strip(" .!()[]*-–—"), maxsplit=1)[0])
+    while tokens and tokens[0] in _FILLERS:
+        tokens = tokens[1:]
+    if "".join(tokens) in SOLD:
         return True
-    if not found or found[0] not in TAKEN or (found[0] == "reserve" and "é" not in cell.lower()):
+    if not tokens or tokens[0] not in TAKEN or (tokens[0] == "reserve" and "é" not in cell.lower()):
         return False  # "reserve" without an accent may describe a wine
-    if len(found) == 1 or found[1] in _TO or _WHOM_OR_WHEN.search(cell):
+    if len(tokens) == 1 or tokens[1] in _STATUS_PREPOSITIONS or _SOLD_TO_OR_ON.search(cell):
         return True
-    return found[1] in _FOR and found[0].startswith(_ASIDE)
+    return tokens[1] in _RESERVED_PREPOSITIONS and tokens[0].startswith(_RESERVED_PREFIXES)
 
 
 def without_remark(name: str) -> tuple[str, bool]:
@@ -78,10 +78,10 @@ def without_remark(name: str) -> tuple[str, bool]:
     Returns `(name, had_remark)`. The plain name matches the earlier listing, so the import can
     close it.
     """
-    found = _IN_NAME.search(name)
-    if found is None or not says_taken(next(filter(None, found.groups()))):
+    match = _REMARK_IN_NAME.search(name)
+    if match is None or not says_taken(next(filter(None, match.groups()))):
         return name, False
-    return (name[: found.start()] + name[found.end() :]).strip(), True
+    return (name[: match.start()] + name[match.end() :]).strip(), True
 
 
 def without_count(name: str) -> tuple[str, int | None]:
@@ -89,11 +89,11 @@ def without_count(name: str) -> tuple[str, int | None]:
 
     The count is None if there is no such remark.
     """
-    found = _IN_NAME.search(name)
-    left = left_in(next(filter(None, found.groups()))) if found else None
-    if found is None or left is None:
+    match = _REMARK_IN_NAME.search(name)
+    count = left_in(next(filter(None, match.groups()))) if match else None
+    if match is None or count is None:
         return name, None
-    return (name[: found.start()] + name[found.end() :]).strip(), left
+    return (name[: match.start()] + name[match.end() :]).strip(), count
 
 
 _MONEY: Final = re.compile(
@@ -103,8 +103,8 @@ _MONEY: Final = re.compile(
 
 def priced_taken(price: str) -> bool:
     """Return whether a price is followed by a sold or reserved remark: "40 € (reserved)"."""
-    found = _MONEY.match(price)
-    return found is not None and says_taken(price[found.end() :])
+    match = _MONEY.match(price)
+    return match is not None and says_taken(price[match.end() :])
 
 
 def asks_for_whom(title: str) -> bool:
@@ -115,13 +115,13 @@ def asks_for_whom(title: str) -> bool:
 @lru_cache(maxsize=4096)
 def left_in(cell: str) -> int | None:
     """Return the count in a remark such as "only 2 left" or "nog 1", or None for other text."""
-    found = _LEFT.fullmatch(cell.strip(" .!()"))
-    return int(found[1] or found[2]) if found else None
+    match = _COUNT_LEFT.fullmatch(cell.strip(" .!()"))
+    return int(match[1] or match[2]) if match else None
 
 
 def unmarked(name: str) -> tuple[str, bool]:
     """Strip a leading bullet or checkbox from a name, and return `(name, is_ticked)`."""
-    found = _MARK.match(name)
-    if found is None or found.end() == len(name):
+    match = _BULLET.match(name)
+    if match is None or match.end() == len(name):
         return name, False
-    return name[found.end() :], found[1] is not None
+    return name[match.end() :], match[1] is not None

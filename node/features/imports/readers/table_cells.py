@@ -41,8 +41,8 @@ IMPORT_PAY_MAX: Final = 8
 
 # Codes of units that count pieces, as opposed to the measure in "4 x 500 g" or "Bottle 0.75 l".
 
-_COUNTED: Final = frozenset({"H87", "DZN", "PR", "IE", ""})
-_LEAST: Final = frozenset({"GRM", "MLT"})
+_COUNTING_UNITS: Final = frozenset({"H87", "DZN", "PR", "IE", ""})
+_SMALLEST_UNITS: Final = frozenset({"GRM", "MLT"})
 """Units too small to have three decimals (grams, millilitres), so "1.500" is ambiguous there."""
 _PACK: Final = re.compile(
     r"([0-9]+)\s*(?:[x×*]|([^\W\d_]+)\.?)\s*(?:(?:of|à|a|von|van|de|zu|met|mit|with|je|per|x)\s+)?"
@@ -55,16 +55,16 @@ _WORD: Final = re.compile(r"[^\W\d_]+")
 @lru_cache(maxsize=1024)
 def pack_in(text: str) -> tuple[str, str] | None:
     """Split an amount such as "4 x 500 g" into pack count and pack size, or return None."""
-    found = _PACK.fullmatch(text.strip())
-    if found is None or (found[2] and found[2].casefold() not in CONTAINERS):
+    match = _PACK.fullmatch(text.strip())
+    if match is None or (match[2] and match[2].casefold() not in CONTAINERS):
         return None
-    return None if unit_code(found[3]) in _COUNTED else (found[1], found[3])
+    return None if unit_code(match[3]) in _COUNTING_UNITS else (match[1], match[3])
 
 
 def is_by_measure(price: str) -> bool:
     """Return whether a price text is per unit of measure, such as weight or volume."""
     code = unit_code(price)
-    return code not in _COUNTED and (code != "LBR" or "/" in price or " per " in price)
+    return code not in _COUNTING_UNITS and (code != "LBR" or "/" in price or " per " in price)
 
 
 def is_pair(text: str) -> bool:
@@ -77,8 +77,8 @@ def is_pair(text: str) -> bool:
 
 def container_in(unit: str) -> str | None:
     """Return the container word in a unit such as "Bottle 1 l", or None if there is none."""
-    found = (word for word in _WORD.findall(unit) if word.casefold() in CONTAINERS)
-    return next(found, None)
+    containers = (word for word in _WORD.findall(unit) if word.casefold() in CONTAINERS)
+    return next(containers, None)
 
 
 T = TypeVar("T")
@@ -96,7 +96,11 @@ class CellParsers:
                 number = parse_number(text, mark)
             except UsageError:
                 return parse_amount(text, reading.measure, mark)
-            if number.denominator != 1 and unit_code(unit) in _LEAST and _GROUPED.search(text):
+            if (
+                number.denominator != 1
+                and unit_code(unit) in _SMALLEST_UNITS
+                and _THOUSANDS_SEPARATOR.search(text)
+            ):
                 raise UsageError(
                     _('"{text}" may be thousands, or have decimals', text=shown(text)),
                     "write it without a mark between thousands",
@@ -114,13 +118,13 @@ class CellParsers:
                 return parse_amount(f"{number} {unit}", reading.measure)  # such as "3 braids"
 
         def price(text: str, currency: str, of: TypedAmount) -> Price:
-            known = currency.upper() or reading.currency
+            table_reading = currency.upper() or reading.currency
             mark = habits.money.mark
-            if known not in DOLLARS and has_dollars([text]):
-                known = habits.prices.dollar or known
+            if table_reading not in DOLLARS and has_dollars([text]):
+                table_reading = habits.prices.dollar or table_reading
             try:
                 return parse_terms(
-                    text, of, reading.now_ms, reading.tz, known, reading.measure, mark
+                    text, of, reading.now_ms, reading.tz, table_reading, reading.measure, mark
                 )
             except UnclearCurrency as error:
                 hint = _("say it for all rows: --set currency={code}", code=error.code)
@@ -130,28 +134,28 @@ class CellParsers:
             return swap_of(text, reading.measure)
 
         def window(text: str) -> Window:
-            first = habits.money.month_first
-            return parse_window(text, reading.now_ms, reading.tz, month_first=first)
+            month_first = habits.money.month_first
+            return parse_window(text, reading.now_ms, reading.tz, month_first=month_first)
 
         def moment(text: str) -> int:
-            first = habits.money.month_first
-            return parse_until(text, reading.now_ms, reading.tz, month_first=first)
+            month_first = habits.money.month_first
+            return parse_until(text, reading.now_ms, reading.tz, month_first=month_first)
 
-        known = reading._replace(habits=habits.money)
+        table_reading = reading._replace(habits=habits.money)
 
         def until(text: str) -> int:
-            return until_of(text, known)
+            return until_of(text, table_reading)
 
         self.now_ms = reading.now_ms
         self.cell_of = reading.cell_of
-        self.amount = _remembering(amount)
-        self.price = _remembering(price)
-        self.swap = _remembering(swap)
-        self.window = _remembering(window)
-        self.moment = _remembering(moment)
-        self.until = _remembering(until)
-        self.category = _remembering(category_of)
-        self._kinds: dict[Kind, Callable[[str], Any]] = {
+        self.amount = _cached(amount)
+        self.price = _cached(price)
+        self.swap = _cached(swap)
+        self.window = _cached(window)
+        self.moment = _cached(moment)
+        self.until = _cached(until)
+        self.category = _cached(category_of)
+        self._parsers_by_kind: dict[Kind, Callable[[str], Any]] = {
             "days": lambda text: (self.moment(text) - reading.now_ms) // 1000,
             "distance": whole_in,
             "moment": self.moment,
@@ -198,19 +202,19 @@ class CellParsers:
             cell: returns the text of the column with the given name, or "" if there is none.
             amount: the row's amount, which determines the unit of steps and limits.
         """
-        found: dict[str, Any] = {}
+        values: dict[str, Any] = {}
         for field in FIELDS:
-            is_read = field.column and field.kind not in {"text", "gtin", "length"}
-            if is_read and (text := cell(field.column)):
-                found[field.name] = self._field(field, text, amount)
-        carry_to = found.pop("carry_to", None)
-        return found | ({"carriage": Carriage(carry_to)} if carry_to is not None else {})
+            is_parsed_here = field.column and field.kind not in {"text", "gtin", "length"}
+            if is_parsed_here and (text := cell(field.column)):
+                values[field.name] = self._field(field, text, amount)
+        carry_to = values.pop("carry_to", None)
+        return values | ({"carriage": Carriage(carry_to)} if carry_to is not None else {})
 
     def _field(self, field: LotField, text: str, amount: TypedAmount) -> Any:
         if field.kind in {"part", "share"}:
             return self.count(field.column, text, amount)
         with naming(field.column):
-            return self._kinds[field.kind](text)
+            return self._parsers_by_kind[field.kind](text)
 
 
 def _place(text: str) -> int:
@@ -220,12 +224,12 @@ def _place(text: str) -> int:
     return parse_place(text)
 
 
-_REMEMBERED: Final = 4096
+_CACHE_SIZE: Final = 4096
 """Number of distinct cells that each parser caches. A shop can have this many prices."""
 
 
-def _remembering(parse: Callable[..., T]) -> Callable[..., T]:
-    return lru_cache(maxsize=_REMEMBERED)(parse)
+def _cached(parse: Callable[..., T]) -> Callable[..., T]:
+    return lru_cache(maxsize=_CACHE_SIZE)(parse)
 
 
 def whole_in(text: str) -> int:
@@ -240,7 +244,7 @@ def whole_in(text: str) -> int:
 
 _ISBN_10: Final = re.compile("(?:[0-9]-?){9}[0-9Xx]")
 """Matches an ISBN-10, used until 2006. Its ISBN-13 has the prefix 978 and a new check digit."""
-_GROUPED: Final = re.compile(r"(?<=[0-9])[.,'’](?=[0-9]{3}(?![0-9]))")
+_THOUSANDS_SEPARATOR: Final = re.compile(r"(?<=[0-9])[.,'’](?=[0-9]{3}(?![0-9]))")
 
 
 class MistypedCode(UsageError):  # noqa: N818 - drops only the code, not the row
@@ -267,7 +271,7 @@ def code_in(text: str, column: Column | None) -> str | None:
 
         text = to_isbn13(text)
     try:
-        return product_gtin(_GROUPED.sub("", text), padded=True)
+        return product_gtin(_THOUSANDS_SEPARATOR.sub("", text), padded=True)
     except UsageError as error:
         raise MistypedCode(error.message, error.hint) from None
 

@@ -83,9 +83,9 @@ __all__ = ["DEFAULTS", "FIELDS", "Columns", "TableLots", "read_csv"]
 
 _SAMPLE_ROWS: Final = 200
 """Number of leading rows used to find the header row and check it against the cells."""
-_PACKED: Final = b"PK\x03\x04"
+_ZIP_SIGNATURE: Final = b"PK\x03\x04"
 """The ZIP signature with which .xlsx and .ods files begin, whatever their suffix."""
-_OLD_EXCEL: Final = b"\xd0\xcf\x11\xe0"
+_XLS_SIGNATURE: Final = b"\xd0\xcf\x11\xe0"
 
 
 class Columns(NamedTuple):
@@ -141,45 +141,49 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
             )
     mapped = frozenset(" ".join(name.split()) for name in columns.names.values())
 
-    def known(rows: Sequence[GridRow]) -> int:
+    def score_headers(rows: Sequence[GridRow]) -> int:
         heading = find_heading(rows, mapped)
         return heading.points if heading else 0
 
-    grid = find_table(path, known, reading.rows_max)
-    grid, private = as_lots(grid, _sample(grid))
+    grid = find_table(path, score_headers, reading.rows_max)
+    grid, private_warning = as_lots(grid, _sample(grid))
     sample = _sample(grid)
     heading = find_heading(sample, mapped)
-    found = heading
+    detected_heading = heading
     if heading is None:
-        first = next((row for row in sample if not row.is_blank), None)
-        if first is None:
+        first_row = next((row for row in sample if not row.is_blank), None)
+        if first_row is None:
             raise UsageError(
                 _("{file} has no header line", file=path.name),
                 "name the columns in a row, such as name",
             )
         # The first row could be headers or data, so rely on the user's mapping alone.
-        titles = (read_title(cell)._replace(is_other=True) for cell in first.cells)
-        heading = Heading(tuple(titles), first.line)
-    goods = [row for row in sample if row.line > heading.line and not row.is_blank]
-    doubt = private or doubt_of(heading, goods)
-    listed = None if columns.names or doubt else _listed(grid, found, reading, columns)
-    if listed is not None:
-        return listed
+        titles = (read_title(cell)._replace(is_other=True) for cell in first_row.cells)
+        heading = Heading(tuple(titles), first_row.line)
+    data_rows = [row for row in sample if row.line > heading.line and not row.is_blank]
+    doubt = private_warning or doubt_of(heading, data_rows)
+    plain_list = (
+        None
+        if columns.names or doubt
+        else _read_plain_list(grid, detected_heading, reading, columns)
+    )
+    if plain_list is not None:
+        return plain_list
     try:
-        layout = layout_of(heading, goods, columns.names, columns.constants, path)
+        layout = layout_of(heading, data_rows, columns.names, columns.constants, path)
     except UsageError as error:
         if not doubt:
             raise
         hint = _("{doubt} Only if it is goods after all:", doubt=doubt)
         raise UsageError(error.message, f"{hint}\n{error.hint}") from None
-    most = IMPORT_ROWS_MAX if reading.rows_max is None else reading.rows_max
-    cells, mistyped, count = _compared(grid, heading, layout, most)
-    if count > most:
-        raise too_many_rows(path, most)
-    used = [column.title for column in layout.columns.values()]
-    cells["currency"] = {*cells.get("currency", ()), *(title.currency for title in used)}
+    rows_max = IMPORT_ROWS_MAX if reading.rows_max is None else reading.rows_max
+    cells, mistyped, count = _scan_cells(grid, heading, layout, rows_max)
+    if count > rows_max:
+        raise too_many_rows(path, rows_max)
+    used_titles = [column.title for column in layout.columns.values()]
+    cells["currency"] = {*cells.get("currency", ()), *(title.currency for title in used_titles)}
     habits = habits_in(cells, reading.habits)._replace(
-        prices=bare_prices_in(cells, [title.unit for title in used], reading.currency)
+        prices=bare_prices_in(cells, [title.unit for title in used_titles], reading.currency)
     )
     _check_constants(columns.constants, reading, habits)
     reader = RowReader(layout, habits, reading, columns.constants)
@@ -187,9 +191,9 @@ def read_csv(path: Path, reading: Reading, columns: Columns) -> TableLots:
         _lots(grid, heading, layout, reader),
         "; ".join(
             (
-                *_understood(grid, heading, layout, habits),
-                *_guessed(layout, cells, habits, reading),
-                *_passed_over(layout, mistyped, cells.get("discount", ())),
+                *_format_notes(grid, heading, layout, habits),
+                *_price_notes(layout, cells, habits, reading),
+                *_ignored_notes(layout, mistyped, cells.get("discount", ())),
             )
         ),
         layout.unused,
@@ -202,11 +206,11 @@ def _sample(grid: TableSource) -> list[GridRow]:
     return [row for row in islice(grid.rows(), _SAMPLE_ROWS) if isinstance(row, GridRow)]
 
 
-def _listed(
+def _read_plain_list(
     grid: TableSource, heading: Heading | None, reading: Reading, columns: Columns
 ) -> TableLots | None:
     """Read the file as a plain list with one item per line, or return None if it is a table."""
-    if grid.lines is None or (heading is not None and heading.points > _SURE):
+    if grid.lines is None or (heading is not None and heading.points > _CERTAIN_TABLE_POINTS):
         return None
     # Imported lazily: every command loads this module, and few files are plain lists.
     from passby.node.features.imports.readers.plain_lists import dollar_in, is_list, read_list
@@ -216,15 +220,15 @@ def _listed(
         return None
     habits = TableHabits(reading.habits, reading.habits, frozenset())
     _check_constants(columns.constants, reading, habits)
-    told = [
+    notes = [
         _("{form}, one thing on each line", form=grid.letters),
-        *_dollars(dollar_in(lines, reading), lines, reading),
+        *_dollar_note(dollar_in(lines, reading), lines, reading),
     ]
     lots = read_list(lines, reading, columns.constants)
-    return TableLots(lots, "; ".join(told), (), len(lines))
+    return TableLots(lots, "; ".join(notes), (), len(lines))
 
 
-_SURE: Final = 4
+_CERTAIN_TABLE_POINTS: Final = 4
 """Header row score above which a file is certainly a table and not a plain list."""
 
 
@@ -239,13 +243,13 @@ def find_table(
         rows_max: the maximum number of rows in a spreadsheet, or None for `IMPORT_ROWS_MAX`.
     """
     with reading_of(path), path.open("rb") as file:
-        start = file.read(4)
-    if start == _OLD_EXCEL:
+        signature = file.read(4)
+    if signature == _XLS_SIGNATURE:
         raise UsageError(
             _("{file} is of an old kind of spreadsheet", file=path.name),
             "save it as .xlsx or .csv",
         )
-    if start != _PACKED:
+    if signature != _ZIP_SIGNATURE:
         return text_grid(path, known)
     # Imported lazily: every command loads this module, and few files are spreadsheets.
     from passby.node.features.imports.readers.sheets import sheet_grid
@@ -253,51 +257,57 @@ def find_table(
     return sheet_grid(path, known, IMPORT_ROWS_MAX if rows_max is None else rows_max)
 
 
-def _compared(
-    grid: TableSource, heading: Heading, layout: Layout, most: int
+def _scan_cells(
+    grid: TableSource, heading: Heading, layout: Layout, rows_max: int
 ) -> tuple[dict[str, set[str]], list[str], int]:
     """Scan a table and return its distinct cells per field, invalid GTINs and row count.
 
     Only the fields in `COMPARED` and the discount are collected. The scan stops at the first row
     beyond `most`, so that a huge table is rejected quickly.
     """
-    places = [(field, layout.columns[field].place) for field in COMPARED if field in layout.columns]
-    places += [("discount", layout.discount.place)] if layout.discount else []
-    found: dict[str, set[str]] = {field: set() for field, _ in places}
-    codes = layout.columns.get("gtin")
+    field_indexes = [
+        (field, layout.columns[field].place) for field in COMPARED if field in layout.columns
+    ]
+    field_indexes += [("discount", layout.discount.place)] if layout.discount else []
+    distinct_cells: dict[str, set[str]] = {field: set() for field, _ in field_indexes}
+    gtin_column = layout.columns.get("gtin")
     mistyped: list[str] = []
     count = 0
     for row in grid.rows():
         if isinstance(row, BadRow) or row.line <= heading.line or row.is_blank:
             continue
         count += 1
-        if count > most:
+        if count > rows_max:
             break
-        for field, place in places:
-            if cell := row.cell(place):
-                found[field].add(cell)
-        if codes and (code := unquoted(row.cell(codes.place))) and is_mistyped(code, codes):
+        for field, index in field_indexes:
+            if cell := row.cell(index):
+                distinct_cells[field].add(cell)
+        if (
+            gtin_column
+            and (code := unquoted(row.cell(gtin_column.place)))
+            and is_mistyped(code, gtin_column)
+        ):
             mistyped.append(code)
-    return found, mistyped, count
+    return distinct_cells, mistyped, count
 
 
 def _check_constants(constants: Mapping[str, str], reading: Reading, habits: TableHabits) -> None:
     """Raise a `UsageError` if a `--set` value is invalid, because it would make every row fail."""
     fields = {"name": "any", "price": "free", **constants}
     reader = RowReader(Layout({}, (), 0), habits, reading, fields)
-    found = reader.read(GridRow(0, ()))
-    if isinstance(found, BadRow):
-        raise UsageError(found.reason, found.hint)
+    result = reader.read(GridRow(0, ()))
+    if isinstance(result, BadRow):
+        raise UsageError(result.reason, result.hint)
 
 
 def _lots(
     grid: TableSource, heading: Heading, layout: Layout, reader: RowReader
 ) -> Iterator[LotDraft | BadRow]:
-    for row in with_articles(_goods(grid, heading), layout):
+    for row in with_articles(_data_rows(grid, heading), layout):
         yield row if isinstance(row, BadRow) else reader.read(row)
 
 
-def _goods(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
+def _data_rows(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
     """Yield the non-blank rows below the header row, and any rows that cannot be split."""
     titles = [title.text for title in heading.titles]
     for row in grid.rows():
@@ -310,81 +320,83 @@ def _goods(grid: TableSource, heading: Heading) -> Iterator[GridRow | BadRow]:
             yield row
 
 
-def _understood(
+def _format_notes(
     source: TableSource, heading: Heading, layout: Layout, habits: TableHabits
 ) -> list[str]:
     """Return phrases that tell the user the table's format, column mapping and conventions."""
-    told = [
+    notes = [
         _("{form}, titles on line {line}", form=source.form, line=heading.line)
         if heading.line
         else _("{form}, no titles", form=source.form)
     ]
     fields = [
-        _("{field} in {column}", field=field.replace("_", " "), column=_called(column))
-        + _beside(field, column.title)
+        _("{field} in {column}", field=field.replace("_", " "), column=_column_label(column))
+        + _header_details(field, column.title)
         for field, column in sorted(layout.columns.items(), key=lambda item: item[1].place)
         if field == "name" or not column.title.fields or column.title.fields[0] != (field, 0)
     ]
     if layout.deposit:
-        fields.append(_("{column} in the text", column=_called(layout.deposit)))
-    told += [", ".join(fields)] if fields else []
+        fields.append(_("{column} in the text", column=_column_label(layout.deposit)))
+    notes += [", ".join(fields)] if fields else []
     mark, month_first = habits.money.mark, habits.money.month_first
     if mark and not source.is_sheet:
-        told.append(_("decimals like {number}", number=f"2{mark}50"))
+        notes.append(_("decimals like {number}", number=f"2{mark}50"))
     if month_first is not None and {"until", "best_before"} & layout.columns.keys():
-        told.append(_("months before days") if month_first else _("days before months"))
-    return told
+        notes.append(_("months before days") if month_first else _("days before months"))
+    return notes
 
 
-def _guessed(
+def _price_notes(
     layout: Layout, cells: Mapping[str, set[str]], habits: TableHabits, reading: Reading
 ) -> list[str]:
     """Return phrases that tell the user what was assumed about incomplete prices."""
-    told = []
+    notes = []
     price, prices = layout.columns.get("price"), habits.prices
-    is_unsaid = price and not (price.title.per or price.title.share)
-    if is_unsaid and _is_measured(layout, cells) and any(map(is_bare, cells["price"])):
-        told.append(
+    lacks_unit = price and not (price.title.per or price.title.share)
+    if lacks_unit and _is_measured(layout, cells) and any(map(is_bare, cells["price"])):
+        notes.append(
             _("a bare price is for one kilogram or litre")
             if prices.large and not prices.is_for_all
             else _("a bare price is for all that is weighed")
         )
-    money = (*cells.get("price", ()), *cells.get("sale_price", ()), *cells["currency"])
-    return [*told, *_dollars(prices.dollar, money, reading)]
+    money_cells = (*cells.get("price", ()), *cells.get("sale_price", ()), *cells["currency"])
+    return [*notes, *_dollar_note(prices.dollar, money_cells, reading)]
 
 
-def _dollars(dollar: str | None, money: Iterable[str], reading: Reading) -> list[str]:
+def _dollar_note(dollar: str | None, money: Iterable[str], reading: Reading) -> list[str]:
     """Return a note on which currency "$" was taken to be, unless it is the user's own."""
     if not dollar or dollar == reading.currency or not has_dollars(money):
         return []
     return [_('"$" is {currency}', currency=dollar)]
 
 
-def _passed_over(layout: Layout, mistyped: Sequence[str], discounts: Iterable[str]) -> list[str]:
+def _ignored_notes(layout: Layout, mistyped: Sequence[str], discounts: Iterable[str]) -> list[str]:
     """Return notes on the product codes, discounts and columns that the import ignores."""
-    told = []
+    notes = []
     if mistyped:
-        codes = _first(mistyped)
-        told.append(
+        codes = _abbreviate(mistyped)
+        notes.append(
             _("bar codes that a spreadsheet has shortened, left out: {codes}", codes=codes)
             if SHORTENED.fullmatch(mistyped[0])
             else _("bar codes with a wrong digit, left out: {codes}", codes=codes)
         )
-    if layout.discount and any(one.strip("0.,% ") for one in discounts):
-        told.append(_("the discount in {column} is not taken off", column=_called(layout.discount)))
+    if layout.discount and any(discount.strip("0.,% ") for discount in discounts):
+        notes.append(
+            _("the discount in {column} is not taken off", column=_column_label(layout.discount))
+        )
     if layout.unused:
-        told.append(_("not used: {columns}", columns=_first(layout.unused)))
-    return told
+        notes.append(_("not used: {columns}", columns=_abbreviate(layout.unused)))
+    return notes
 
 
-def _first(names: Sequence[str]) -> str:
+def _abbreviate(names: Sequence[str]) -> str:
     """Join the first few names with commas, and add how many more there are."""
-    listed = ", ".join(map(shown, names[:_NAMED]))
-    more = len(names) - _NAMED
-    return listed if more <= 0 else _("{names} and {count} more", names=listed, count=more)
+    joined = ", ".join(map(shown, names[:_NAMES_SHOWN]))
+    more = len(names) - _NAMES_SHOWN
+    return joined if more <= 0 else _("{names} and {count} more", names=joined, count=more)
 
 
-_NAMED: Final = 4
+_NAMES_SHOWN: Final = 4
 """Maximum number of names listed in a note. A shop's export can have dozens of unused columns."""
 
 
@@ -399,12 +411,12 @@ _MEASURED_CODES: Final = frozenset({"KGM", "GRM", "LTR", "MLT", "MTR"})
 """UN/CEFACT codes of units of measure that commonly appear in tables."""
 
 
-def _called(column: Column) -> str:
+def _column_label(column: Column) -> str:
     text = column.title.text
     return f'"{shown(text)}"' if text else _("column {number}", number=column.place + 1)
 
 
-def _beside(field: str, title: Title) -> str:
+def _header_details(field: str, title: Title) -> str:
     """Return the unit or currency in a column's header as a suffix such as " (kg)", or ""."""
     if field == "amount" and title.unit:
         return f" ({title.unit})"
@@ -412,8 +424,8 @@ def _beside(field: str, title: Title) -> str:
         return ""
     share = {"": "", "one": _("each"), "all": _("in all")}[title.share]
     per = _("per {unit}", unit=title.per) if title.per else share
-    said = " ".join(filter(None, (title.currency.upper(), per)))
-    return f" ({said})" if said else ""
+    details = " ".join(filter(None, (title.currency.upper(), per)))
+    return f" ({details})" if details else ""
 
 
 # Variants of an article, such as sizes and colours, whose shared details appear only once.
@@ -425,11 +437,20 @@ def _beside(field: str, title: Title) -> str:
 # Shop exports use these layouts, as do spreadsheets with merged cells. Each variant is expanded to
 # a self-contained row with a name such as "Shirt, M".
 
-_SHARED: Final = ("category", "brand", "text", "condition", "currency", "until", "who", "format")
+_INHERITED_FIELDS: Final = (
+    "category",
+    "brand",
+    "text",
+    "condition",
+    "currency",
+    "until",
+    "who",
+    "format",
+)
 """Fields that a variant inherits from its article's first row if its own cell is empty."""
-_PARTED: Final = re.compile(r"\s*(?:[-–—:,(/|]|$)")
+_VARIANT_SEPARATOR: Final = re.compile(r"\s*(?:[-–—:,(/|]|$)")
 """Matches the separator between an article's name and the name of its variant."""
-_PLAIN: Final = re.compile(r"-?[0-9]{1,12}(?:[.,][0-9]{1,2})?")
+_PLAIN_NUMBER: Final = re.compile(r"-?[0-9]{1,12}(?:[.,][0-9]{1,2})?")
 
 
 def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[GridRow | BadRow]:
@@ -441,63 +462,74 @@ def with_articles(rows: Iterable[GridRow | BadRow], layout: Layout) -> Iterator[
     if name is None or price is None:
         yield from rows
         return
-    used = [column.place for column in layout.columns.values()]
-    above: GridRow | None = None
-    for row, below in pairwise(chain(rows, (None,))):
+    used_indexes = [column.place for column in layout.columns.values()]
+    article_row: GridRow | None = None
+    for row, following in pairwise(chain(rows, (None,))):
         if not isinstance(row, GridRow):
             if row is not None:
                 yield row
             continue
-        after = below if isinstance(below, GridRow) else GridRow(0, ())
-        own, differs = row.cell(name.place), _differing(row, layout)
-        article, next_name = above.cell(name.place) if above else "", after.cell(name.place)
-        if not own and not any(map(row.cell, used)):
+        next_row = following if isinstance(following, GridRow) else GridRow(0, ())
+        row_name, variant = row.cell(name.place), _variant_label(row, layout)
+        article, next_name = (
+            article_row.cell(name.place) if article_row else "",
+            next_row.cell(name.place),
+        )
+        if not row_name and not any(map(row.cell, used_indexes)):
             continue  # for example, a row for an extra photo
-        if not own and article and differs and above:
-            yield _filled(row, above, layout).with_cell(name.place, f"{article}, {differs}")
+        if not row_name and article and variant and article_row:
+            yield _inherit_from_article(row, article_row, layout).with_cell(
+                name.place, f"{article}, {variant}"
+            )
             continue
-        next_differs = "" if next_name else _differing(after, layout)
-        if own:
-            above = row
-        has_variants = own and (next_differs or _is_variant(next_name, own))
-        lists_all = ";" in differs and ";" not in _differing(after, layout)
+        next_variant = "" if next_name else _variant_label(next_row, layout)
+        if row_name:
+            article_row = row
+        has_variants = row_name and (next_variant or _is_variant(next_name, row_name))
+        lists_all = ";" in variant and ";" not in _variant_label(next_row, layout)
         if has_variants and (lists_all or not row.cell(price.place)):
             continue  # holds only the details shared by its variants
-        is_named = any(map(row.cell, layout.variants))
-        if own and differs and (is_named or own in (article, next_name) or next_differs):
-            yield row.with_cell(name.place, f"{own}, {differs}")
+        has_variant_name = any(map(row.cell, layout.variants))
+        if (
+            row_name
+            and variant
+            and (has_variant_name or row_name in (article, next_name) or next_variant)
+        ):
+            yield row.with_cell(name.place, f"{row_name}, {variant}")
         else:
             yield row
 
 
-def _differing(row: GridRow, layout: Layout) -> str:
+def _variant_label(row: GridRow, layout: Layout) -> str:
     """Return the values that distinguish a variant from the others, such as "M, red"."""
-    found = map(row.cell, layout.varying)
-    return ", ".join(each for each in found if each and said(each) not in ONLY_ONE)
+    values = map(row.cell, layout.varying)
+    return ", ".join(value for value in values if value and said(value) not in ONLY_ONE)
 
 
-def _filled(row: GridRow, above: GridRow, layout: Layout) -> GridRow:
+def _inherit_from_article(row: GridRow, article_row: GridRow, layout: Layout) -> GridRow:
     """Complete a variant's row with the shared fields, status and base price of its article.
 
     `above` is the article's row. In a table with surcharges, the variants of a hidden article are
     hidden too.
     """
-    shared = [layout.columns[field].place for field in _SHARED if field in layout.columns]
-    for place in shared:
-        row = row.with_cell(place, row.cell(place) or above.cell(place))
-    for state in layout.states:
-        is_hidden = is_gone(above.cell(state.place)) and "surcharge" in layout.columns
-        if not row.cell(state.place) or (is_hidden and not is_gone(state.title.text)):
-            row = row.with_cell(state.place, above.cell(state.place))
-    price, more = layout.columns["price"].place, layout.columns.get("surcharge")
-    if more is None or row.cell(price):
+    shared = [layout.columns[field].place for field in _INHERITED_FIELDS if field in layout.columns]
+    for index in shared:
+        row = row.with_cell(index, row.cell(index) or article_row.cell(index))
+    for status_column in layout.states:
+        is_hidden = is_gone(article_row.cell(status_column.place)) and "surcharge" in layout.columns
+        if not row.cell(status_column.place) or (
+            is_hidden and not is_gone(status_column.title.text)
+        ):
+            row = row.with_cell(status_column.place, article_row.cell(status_column.place))
+    price_index, surcharge = layout.columns["price"].place, layout.columns.get("surcharge")
+    if surcharge is None or row.cell(price_index):
         return row
-    parts = (above.cell(price), row.cell(more.place) or "0")
-    if not all(map(_PLAIN.fullmatch, parts)):
+    parts = (article_row.cell(price_index), row.cell(surcharge.place) or "0")
+    if not all(map(_PLAIN_NUMBER.fullmatch, parts)):
         return row
-    whole = f"{sum(Decimal(part.replace(',', '.')) for part in parts):.2f}"
-    return row.with_cell(price, whole.replace(".", ",") if "," in "".join(parts) else whole)
+    total = f"{sum(Decimal(part.replace(',', '.')) for part in parts):.2f}"
+    return row.with_cell(price_index, total.replace(".", ",") if "," in "".join(parts) else total)
 
 
 def _is_variant(name: str, article: str) -> bool:
-    return name.startswith(article) and _PARTED.match(name, len(article)) is not None
+    return name.startswith(article) and _VARIANT_SEPARATOR.match(name, len(article)) is not None

@@ -22,14 +22,14 @@ from passby.node.parsing.table_loader import folded, phrases, tables
 from passby.protocol.errors import UsageError
 from passby.protocol.i18n import gettext as _
 
-_SIGNS: Final = {
+_KEYWORDS: Final = {
     kind: [
         f"{'|' * one.startswith('=')} {' '.join(folded(one))} {'|' * one.startswith('=')}"
         for one in phrases(text)
     ]
     for kind, text in tables(__file__).items()
 }
-_CELLS: Final = {
+_CELL_PATTERNS: Final = {
     "payments": re.compile(r"[A-Z]{2}[0-9]{2}(?: ?[0-9A-Z]){11,30}"),
     "contacts": re.compile(r"[^@\s]+@[^@\s]+|\+[0-9][0-9 ()/-]{8,}"),
     "days": re.compile(
@@ -37,14 +37,14 @@ _CELLS: Final = {
     ),
 }
 """Patterns for cells typical of other tables: IBANs, email addresses, phone numbers and dates."""
-_MINUS: Final = re.compile(r"[-\u2212]\s?[$€£]?[0-9][0-9.,]*[.,][0-9]{2}|-[1-9][0-9]{3,}")
+_NEGATIVE_MONEY: Final = re.compile(r"[-\u2212]\s?[$€£]?[0-9][0-9.,]*[.,][0-9]{2}|-[1-9][0-9]{3,}")
 """Matches a negative amount of money, but not a small negative stock count such as -2."""
-_ENOUGH: Final = 2
+_EVIDENCE_MIN: Final = 2
 """Minimum number of columns that must suggest another kind of table before the user is warned.
 
 One is not enough: a list of goods may have a column for the seller's phone number.
 """
-_ANY_NAME: Final = frozenset({"name", "naam", "nom", "nombre", "title", "titel", "libelle"})
+_GENERIC_HEADERS: Final = frozenset({"name", "naam", "nom", "nombre", "title", "titel", "libelle"})
 """Generic headers that can label people, payments or appointments as well as goods."""
 
 
@@ -56,21 +56,33 @@ def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
         rows: a sample of its data rows.
     """
     cells = columns_of(rows, len(heading.titles))
-    filled = [(title, below) for title, below in zip(heading.titles, cells, strict=True) if below]
-    points = {kind: sum(_speaks_for(kind, *column) for column in filled) for kind in _SIGNS}
-    points["payments"] += any(_is_spent(below) for _, below in filled)
-    of_goods = {field for title, _ in filled for field in _of_goods(title)}
-    dates = [title for title, below in filled if _is_most(_CELLS["days"], below)]
+    non_empty = [
+        (title, column_cells)
+        for title, column_cells in zip(heading.titles, cells, strict=True)
+        if column_cells
+    ]
+    points = {kind: sum(_suggests(kind, *column) for column in non_empty) for kind in _KEYWORDS}
+    points["payments"] += any(_has_expenses(column_cells) for _, column_cells in non_empty)
+    goods_fields = {field for title, _ in non_empty for field in _goods_fields(title)}
+    dates = [
+        title
+        for title, column_cells in non_empty
+        if _mostly_matches(_CELL_PATTERNS["days"], column_cells)
+    ]
     # Bank statements start with a date column, whatever their language or headers.
-    is_journal = bool(dates) and _is_most(_CELLS["days"], filled[0][1]) and not dates[0].fields
+    is_journal = (
+        bool(dates)
+        and _mostly_matches(_CELL_PATTERNS["days"], non_empty[0][1])
+        and not dates[0].fields
+    )
     # A household's expense log also names products, but has no quantities.
-    is_counted = any(field == "amount" for title, _ in filled for field, _ in title.fields)
-    is_unknown = not (of_goods if is_counted else of_goods - {"name"})
+    is_counted = any(field == "amount" for title, _ in non_empty for field, _ in title.fields)
+    is_unknown = not (goods_fields if is_counted else goods_fields - {"name"})
     is_unknown &= not (points["appointments"] or points["readings"])
     points["payments"] += is_journal and is_unknown
     for kind in ("payments", "appointments", "readings"):
-        points[kind] += is_journal or any(_speaks_for("days", title, ()) for title in dates)
-    said = {
+        points[kind] += is_journal or any(_suggests("days", title, ()) for title in dates)
+    warnings = {
         "payments": _("This looks like payments, as in a bank statement, and not like goods."),
         "orders": _("This looks like orders that were made, and not like goods that are there."),
         "passwords": _("This looks like passwords, and not like goods."),
@@ -78,40 +90,45 @@ def doubt_of(heading: Heading, rows: Sequence[GridRow]) -> str:
         "appointments": _("This looks like appointments, and not like goods."),
         "readings": _("This looks like readings of a meter or a sensor, and not like goods."),
     }
-    kind = max(said, key=points.__getitem__)
-    return said[kind] if points[kind] >= _ENOUGH + len(of_goods) else ""
+    kind = max(warnings, key=points.__getitem__)
+    return warnings[kind] if points[kind] >= _EVIDENCE_MIN + len(goods_fields) else ""
 
 
-def _speaks_for(kind: str, title: Title, cells: Sequence[str]) -> bool:
+def _suggests(kind: str, title: Title, cells: Sequence[str]) -> bool:
     words = f"| {' '.join(folded(title.text))} |"
-    if any(sign in words for sign in _SIGNS[kind]):
+    if any(keyword in words for keyword in _KEYWORDS[kind]):
         return True
-    return kind in _CELLS and _is_most(_CELLS[kind], cells)
+    return kind in _CELL_PATTERNS and _mostly_matches(_CELL_PATTERNS[kind], cells)
 
 
-def _is_most(form: re.Pattern[str], cells: Sequence[str]) -> bool:
-    return sum(form.fullmatch(cell) is not None for cell in cells) * 2 > len(cells)
+def _mostly_matches(pattern: re.Pattern[str], cells: Sequence[str]) -> bool:
+    return sum(pattern.fullmatch(cell) is not None for cell in cells) * 2 > len(cells)
 
 
-def _is_spent(cells: Sequence[str]) -> bool:
-    return sum(_MINUS.fullmatch(cell) is not None for cell in cells) * 4 > len(cells)
+def _has_expenses(cells: Sequence[str]) -> bool:
+    return sum(_NEGATIVE_MONEY.fullmatch(cell) is not None for cell in cells) * 4 > len(cells)
 
 
-def _of_goods(title: Title) -> list[str]:
+def _goods_fields(title: Title) -> list[str]:
     """Return the goods-specific fields, such as price or GTIN, that a header clearly names."""
-    if " ".join(folded(title.text)) in _ANY_NAME or _speaks_for("payments", title, ()):
+    if " ".join(folded(title.text)) in _GENERIC_HEADERS or _suggests("payments", title, ()):
         return []
-    sure = (field for field, rank in title.fields if not title.is_loose(rank))
-    return [field for field in sure if field in {"name", "price", "gtin", "condition", "brand"}]
+    exact_fields = (field for field, rank in title.fields if not title.is_loose(rank))
+    return [
+        field for field in exact_fields if field in {"name", "price", "gtin", "condition", "brand"}
+    ]
 
 
 # The tables of `passby export everything`, which include closed listings and use informal headers.
 
-_LOTS: Final = {"day", "thing", "kind", "amount", "price"}
-_OF_OFFERS: Final = {"left", "fits", "step", "per_person", "per_day", "lend", "swap", "photo"}
-_PRIVATE: Final = ({"thing", "trade", "currency"}, {"thing", "lies in", "serial number", "id"})
+_LISTING_HEADERS: Final = {"day", "thing", "kind", "amount", "price"}
+_OFFER_HEADERS: Final = {"left", "fits", "step", "per_person", "per_day", "lend", "swap", "photo"}
+_PRIVATE_HEADERS: Final = (
+    {"thing", "trade", "currency"},
+    {"thing", "lies in", "serial number", "id"},
+)
 """Sets of headers that identify the private exported tables: trades, money and belongings."""
-_MEANT: Final = {"thing": "name", "kind": "category", "left": "amount"}
+_FIELD_BY_HEADER: Final = {"thing": "name", "kind": "category", "left": "amount"}
 
 
 def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, str]:
@@ -128,35 +145,45 @@ def as_lots(grid: TableSource, sample: Sequence[GridRow]) -> tuple[TableSource, 
     Raises:
         UsageError: the table holds saved searches, or its name column has been removed.
     """
-    called = {row.line: [cell.strip().casefold() for cell in row.cells] for row in sample}
-    found = (one for one in called.items() if "thing" in one[1] or "state" in one[1])
-    line, titles = next(found, (0, []))
-    if set(titles) == _LOTS | {"unit"}:
+    folded_rows = {row.line: [cell.strip().casefold() for cell in row.cells] for row in sample}
+    header_rows = (
+        numbered_row
+        for numbered_row in folded_rows.items()
+        if "thing" in numbered_row[1] or "state" in numbered_row[1]
+    )
+    line, titles = next(header_rows, (0, []))
+    if set(titles) == _LISTING_HEADERS | {"unit"}:
         raise UsageError(
             "These are your wishes, which nobody else hears of.",
             "Save each again with `passby wish save`.",
         )
-    if not ((_LOTS | {"id"}).issubset(titles) or _has_states(titles, called.values())):
-        private = _("This is your own record of things or trades, and no list of offers.")
-        return grid, private if any(known <= set(titles) for known in _PRIVATE) else ""
+    if not (
+        (_LISTING_HEADERS | {"id"}).issubset(titles) or _has_states(titles, folded_rows.values())
+    ):
+        warning = _("This is your own record of things or trades, and no list of offers.")
+        return grid, warning if any(headers <= set(titles) for headers in _PRIVATE_HEADERS) else ""
     if not {"thing", "name"}.intersection(titles):
         raise UsageError(_('This table has lost its column "thing", which has the names.'))
-    is_offered = _OF_OFFERS.intersection(titles) or ("state" in titles and "margin" not in titles)
+    is_offered = _OFFER_HEADERS.intersection(titles) or (
+        "state" in titles and "margin" not in titles
+    )
     side = "offer" if is_offered else "request"
-    past = {"day", "state", "amount"} if "left" in titles else {"day", "state"}
-    kept = [title for title in titles if title not in past]
+    dropped_titles = {"day", "state", "amount"} if "left" in titles else {"day", "state"}
+    kept_titles = [title for title in titles if title not in dropped_titles]
 
     def rows() -> Iterator[GridRow | BadRow]:
-        yield GridRow(line, [*(_MEANT.get(title, title) for title in kept), "side"])
+        yield GridRow(
+            line, [*(_FIELD_BY_HEADER.get(title, title) for title in kept_titles), "side"]
+        )
         for row in dropwhile(lambda row: row.line <= line, grid.rows()):
             if isinstance(row, BadRow) or row.is_blank:
                 yield row
                 continue
-            said = dict(zip(titles, row.cells, strict=False))
+            values = dict(zip(titles, row.cells, strict=False))
             # Omit closed listings. As sold-out rows they would close their replacements.
-            if said.get("state", "open").strip().casefold() in {"open", ""}:
-                said["id"] = f"urn:passby:{said.get('id', '').strip()}"
-                yield GridRow(row.line, [*(said.get(title, "") for title in kept), side])
+            if values.get("state", "open").strip().casefold() in {"open", ""}:
+                values["id"] = f"urn:passby:{values.get('id', '').strip()}"
+                yield GridRow(row.line, [*(values.get(title, "") for title in kept_titles), side])
 
     return grid._replace(rows=rows), ""
 
@@ -165,6 +192,8 @@ def _has_states(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> bool:
     """Return whether a table has an export's open/closed column, even if others were removed."""
     if "state" not in titles or not {"day", "thing", "left"}.intersection(titles):
         return False
-    at = titles.index("state")
-    states = {row[at] for row in rows if at < len(row) and row[at].strip("-: ")} - {"state"}
+    index = titles.index("state")
+    states = {row[index] for row in rows if index < len(row) and row[index].strip("-: ")} - {
+        "state"
+    }
     return bool(states) and states <= {"open", "closed"}
