@@ -267,8 +267,7 @@ def _summary(view: KeptThing, product: dict[str, Any], notes: dict[str, Any]) ->
     return ", ".join(part for part in parts if part)
 
 
-# Adding the goods received in a trade: automatically if they have a history, otherwise with one
-# tap.
+# Goods received in a trade are added automatically if they have a history, otherwise with one tap.
 
 
 class GotThing(NamedTuple):

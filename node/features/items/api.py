@@ -35,7 +35,8 @@ class ItemsFeature(NodeFeature):
         self.lasts: Callable[[bytes], Sequence[float] | None] = lambda _thing: None
         """Hook that forecasts in how many days an item, given by its id, will be used up.
 
-        Another feature may set it. It returns None if there is no forecast.
+        It returns the earliest, likely and latest number of days, or None if there is no forecast.
+        The learning feature sets it.
         """
         self.recalls: Recalls = lambda _product, _opened_ms: ()
         """Hook that returns the recalls for a product and the time at which it was opened.
@@ -162,7 +163,7 @@ class ItemsFeature(NodeFeature):
 
     @route("POST /v1/things/{id}/merge")
     async def merge(self, id: str, other: str) -> Json:
-        """Merge all of the item `other` into this item and return the result, which has a new id."""
+        """Merge the item `other` into this item and return the result, which has a new id."""
         from passby.node.features.items.serialization import thing_json
 
         target, source = self.things.find(id), self.things.find(other)

@@ -46,7 +46,7 @@ _DESCRIPTION_FIELDS: Final = ("name", "brand", "model", "serial", "batch", "gtin
 
 
 class FillLevel(NamedTuple):
-    """A choice of remaining quantity: the amount, its drawn fill level in per cent, and its label."""
+    """A remaining quantity that the user can pick, with its fill level in per cent and label."""
 
     left: int
     level: int

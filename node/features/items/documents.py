@@ -285,7 +285,7 @@ def _matches_code(item: OwnThing, code: ScannedCode) -> bool:
 
 
 class TakenBack(NamedTuple):
-    """The result of undoing an import: the deleted items, and those kept as published or changed."""
+    """The result of undoing an import. Published or changed items are kept, not erased."""
 
     erased: tuple[OwnThing, ...]
     kept: tuple[OwnThing, ...]

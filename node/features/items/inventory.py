@@ -72,7 +72,7 @@ BY_PERSON: Final = frozenset(Happened) - {
 
 
 class OwnThings:
-    """The user's inventory: an in-memory index of items, backed by a database of their histories."""
+    """The user's inventory: an in-memory index of items, backed by a database of histories."""
 
     def __init__(self, path: Path | None, chains: Chains) -> None:
         self._store, things = open_lives(path, _own)
@@ -547,7 +547,7 @@ class OwnThings:
         return current
 
     async def _write(self, changes: Sequence[LifeChange]) -> list[OwnThing]:
-        """Store changes, update the index and notify subscribers. The caller holds `_write_lock`."""
+        """Store and index changes, and notify subscribers. The caller holds `_write_lock`."""
         numbers = await self._run_in_store(lambda: self._store.write(changes))
         written = []
         for number, change in zip(numbers, changes, strict=True):
