@@ -239,8 +239,8 @@ def _prompt_for_price(
     if not session.can_ask:
         arguments = " ".join((target.id[:8], *target.rest))
         raise UsageError(question, session.line(f"thing offer {arguments} {_('5 euro')}"))
-    answer: str = click.prompt(question)
-    return answer.strip()
+    reply: str = click.prompt(question)
+    return reply.strip()
 
 
 def _full_amount(

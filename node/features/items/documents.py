@@ -135,9 +135,9 @@ class ThingDocuments:
         """
         drafts, refused, envelope = self._read_drafts(unwrapped(document))
         drafts = [_mark_imported(draft, envelope.signature) for draft in drafts]
-        known = self._things.by_source()
+        by_source = self._things.by_source()
         known_ids = [
-            known[draft.notes.source].id for draft in drafts if draft.notes.source in known
+            by_source[draft.notes.source].id for draft in drafts if draft.notes.source in by_source
         ]
         new_drafts = self._imports.new(drafts)
         if is_dry:
@@ -299,8 +299,8 @@ class ThingImports:
 
     def new(self, drafts: Sequence[ThingDraft]) -> list[ThingDraft]:
         """Return the drafts whose source id does not belong to any stored item yet."""
-        known = self._things.by_source()
-        return [draft for draft in drafts if draft.notes.source not in known]
+        by_source = self._things.by_source()
+        return [draft for draft in drafts if draft.notes.source not in by_source]
 
     async def take(self, drafts: Sequence[ThingDraft], at_ms: int) -> list[OwnThing]:
         """Add the drafts that have not been imported before and return the new items.

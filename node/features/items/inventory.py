@@ -139,17 +139,21 @@ class OwnThings:
         matching_ids = (
             {exact.id}
             if exact is not None
-            else {one.id for one in self._index if one.id.hex().startswith(text.lower())}
+            else {
+                candidate.id
+                for candidate in self._index
+                if candidate.id.hex().startswith(text.lower())
+            }
         )
-        one = self.get(matching_ids.pop()) if len(matching_ids) == 1 and text else None
-        if one is None:
+        item = self.get(matching_ids.pop()) if len(matching_ids) == 1 and text else None
+        if item is None:
             raise RefusedError(
                 _("More than one thing begins with {text}.", text=text)
                 if matching_ids
                 else _("You have no thing {text}.", text=text),
                 "`passby thing list` shows what you have.",
             )
-        return one
+        return item
 
     async def steps(self, thing: OwnThing) -> list[LifeStep]:
         """Return the events of an item's history, in the order in which they were recorded."""

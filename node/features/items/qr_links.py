@@ -120,28 +120,30 @@ class ScannedThings:
     ) -> Json:
         life, notes = item.life, item.notes
         product = life.product
-        shown: Json = {}
+        details: Json = {}
         if "name" in shared and product is not None:
-            told = {name: getattr(product, name) for name in ("name", "brand", "model", "category")}
-            shown["name"] = {name: value for name, value in told.items() if value}
+            description = {
+                name: getattr(product, name) for name in ("name", "brand", "model", "category")
+            }
+            details["name"] = {name: value for name, value in description.items() if value}
         if "best_before" in shared and life.best_before_ms:
-            shown["best_before"] = life.best_before_ms
+            details["best_before"] = life.best_before_ms
         if "repairs" in shared:
             steps = await self._things.steps(item)
             repairs = events_of([step for step in steps if step.event.kind in _REPAIR_KINDS])
-            shown["repairs"] = [
+            details["repairs"] = [
                 {name: event[name] for name in ("kind", "at_ms", "said")} for event in repairs
             ]
         if "recalls" in shared:
-            shown["recalls"] = recalls_of(life)
+            details["recalls"] = recalls_of(life)
         if "give_back" in shared and notes.give_back:
-            shown["give_back"] = notes.give_back
+            details["give_back"] = notes.give_back
         if "battery" in shared and product is not None and product.battery is not None:
             fields = msgspec.to_builtins(product.battery)
-            shown["battery"] = view(fields, BatteryReader.ANYBODY)
+            details["battery"] = view(fields, BatteryReader.ANYBODY)
         if "offer" in shared and (lot := await self._open_offer_id(item)):
-            shown["offer"] = lot
-        return shown
+            details["offer"] = lot
+        return details
 
     async def _open_offer_id(self, item: OwnThing) -> str | None:
         reader, now_ms = self._node.chains.reader, self._node.clock()

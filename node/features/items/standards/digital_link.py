@@ -82,11 +82,13 @@ def thing_link(host: str, product: Product | None, thing: bytes, now_ms: int, zo
     qualifiers = ((BATCH, product.batch), (SERIAL, product.serial))
     pairs = [(ai, value) for ai, value in qualifiers if value and is_gs1_text(value)]
     link = host + path_of([(GTIN, product.gtin.zfill(14)), *pairs])
-    best_before_ms = product.best_before_ms
-    if best_before_ms is None or abs(best_before_ms - now_ms) > _TWO_DIGIT_YEAR_RANGE_MS:
+    expiry_ms = product.best_before_ms
+    if expiry_ms is None or abs(expiry_ms - now_ms) > _TWO_DIGIT_YEAR_RANGE_MS:
         return link
     # An item that expires at midnight is labelled with the previous day.
-    return f"{link}?{EXPIRY if product.use_by else BEST_BEFORE}={from_ms(best_before_ms - 1, zone):%y%m%d}"
+    return (
+        f"{link}?{EXPIRY if product.use_by else BEST_BEFORE}={from_ms(expiry_ms - 1, zone):%y%m%d}"
+    )
 
 
 def link_numbers(url: str) -> dict[str, str] | None:

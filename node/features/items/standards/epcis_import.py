@@ -277,8 +277,10 @@ def _types(value: Any) -> set[str]:
 
 def is_document(found: Any) -> bool:
     """Return whether a JSON value looks like EPCIS or UNTP, even if it is not about items."""
-    known = _NON_ITEM_TYPES | {_ENVELOPED, "ProductPassport"}
-    return any(mark in mapping(found) for mark in _DOCUMENT_MARKERS) or bool(known & _types(found))
+    known_types = _NON_ITEM_TYPES | {_ENVELOPED, "ProductPassport"}
+    return any(mark in mapping(found) for mark in _DOCUMENT_MARKERS) or bool(
+        known_types & _types(found)
+    )
 
 
 def unwrapped(document: Any) -> Unwrapped:
