@@ -91,7 +91,7 @@ value.
 COUNT_GATHER_S: Final = 120
 """Seconds to collect count reports from downstream peers before forwarding their sum.
 
-Most nodes receive a notice within seconds, and twenty hops take about an hour.
+Most nodes receive a notice within seconds, and a sum travels twenty hops within an hour.
 """
 COUNTS_MAX: Final = 4096
 """Maximum number of notices for which count reports are being summed (100 bytes each)."""
@@ -189,7 +189,8 @@ class WayBack:
     ) -> None:
         """Try to forward one queued message, or drop it if it has expired.
 
-        Skips the peers in `busy_peers`, and adds any peer that fails or cannot accept messages now.
+        `tired` is the set of peers to skip in this pass. Any peer that fails or cannot accept
+        messages now is added to it.
         """
         if self._clock() - one.since_ms > MAIL_KEPT_S * 1000:
             self._waiting.drop(key)

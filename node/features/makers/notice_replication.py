@@ -189,7 +189,7 @@ class NoticeSet:
                 self._drop(notice.id)
 
     def _drop_replaced(self, authors: Set[bytes]) -> None:
-        """Remove notices that these makers have superseded. Only its author can replace a notice."""
+        """Remove notices that these makers have superseded. Only its author can replace one."""
         candidates = [notice for notice in self._by_id.values() if notice.author in authors]
         replaced = {
             (notice.author, replaced_id) for notice in candidates for replaced_id in notice.replaces
