@@ -327,10 +327,10 @@ def tell_concern(book: NoticeStore, concern: Concern, now_ms: int) -> None:
 
 def tell_reply(book: NoticeStore, makers: MakerContact, notice: bytes, answer: GivenAnswer) -> None:
     """Add a user notification for the maker's latest reply to one of the user's answers."""
-    signed_notice_or_none, reply = makers.notices.get(notice), answer.replies[-1]
-    maker_name = "?" if signed_notice_or_none is None else signed_notice_or_none.said.maker
+    stored_notice, reply = makers.notices.get(notice), answer.replies[-1]
+    maker_name = "?" if stored_notice is None else stored_notice.said.maker
     text = shortened(_("{who} replies: {text}", who=maker_name, text=reply.text))
-    author = "" if signed_notice_or_none is None else signed_notice_or_none.author.hex()
+    author = "" if stored_notice is None else stored_notice.author.hex()
     notification_id = notice_id("reply", reply.id)
     book.add(
         Notice(notification_id, "maker", text, reply.at_ms, who=author, thing=answer.thing.hex())
