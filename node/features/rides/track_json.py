@@ -1,13 +1,13 @@
-"""Recorded ways in JSON: GeoJSON, OwnTracks, Google Timeline, and plain lists of positions.
+"""Parses GPS tracks in JSON: GeoJSON, OwnTracks, Google Timeline and plain position lists.
 
-GeoJSON             https://datatracker.ietf.org/doc/html/rfc7946: lines with a time for each
-                    point in `coordTimes`, `times` or `coordinateProperties.times`, as
-                    converters of GPX write them; or a Point for each fix
-OwnTracks           https://owntracks.org/booklet/tech/json/: `_type` is location, `tst`
-                    seconds; an object a line, a list, or the recorder's `data`
-Google Timeline     Timeline.json of Android (`semanticSegments`), location-history.json of
-                    iOS (a list), and what Takeout gave before: `timelineObjects`, and
-                    `locations` of Records.json; https://locationhistoryformat.com/reference/
+- GeoJSON (https://datatracker.ietf.org/doc/html/rfc7946): either one Point per fix, or lines with a
+  time for each point in `coordTimes`, `times` or `coordinateProperties.times`, as GPX converters
+  write them.
+- OwnTracks (https://owntracks.org/booklet/tech/json/): objects whose `_type` is "location", with
+  `tst` in seconds. They may come one per line, as a list, or in the recorder's `data` field.
+- Google Timeline (https://locationhistoryformat.com/reference/): Android's Timeline.json
+  (`semanticSegments`), iOS's location-history.json (a list), and the older Takeout exports
+  (`timelineObjects`, and `locations` in Records.json).
 """
 
 from __future__ import annotations
@@ -28,18 +28,25 @@ _NORTH: Final = ("lat", "latitude", "latitudeE7", "latE7")
 _EAST: Final = ("lon", "lng", "long", "longitude", "longitudeE7", "lngE7")
 _TIMES: Final = ("tst", "time", "timestamp", "timestampMs", "datetime", "date", "created_at")
 _WHO: Final = ("tid", "deviceTag", "device_id")
-"""Two devices make two ways, and one of them may stay at home."""
+"""JSON keys that identify the recording device.
+
+Each device gets its own track, because one of them may have stayed at home.
+"""
 _LINE_TIMES: Final = ("coordTimes", "times", "linestringTimestamps", "timestamps")
 _VAGUE_M: Final = 500
-"""A fix that is less exact tells neither where a way begins nor where it ends."""
+"""Largest accepted accuracy radius of a GPS fix, in metres.
+
+A less accurate fix cannot show where a trip begins or ends.
+"""
 _MINUTE_MS: Final = 60_000
 _BAD: Final = (ValueError, TypeError, OverflowError, KeyError, IndexError)
 
 
 def json_trips(data: bytes) -> Trips | None:
-    """Return the points of each trip in a JSON file; None if it is not JSON, or of another kind.
+    """Parse a JSON track file and return the points of each trip, by trip name.
 
-    Points that tell no place and time are passed over.
+    Points without a valid position and time are skipped. Returns None if the data is not JSON or
+    contains no track in a known format.
     """
     try:
         value = msgspec.json.decode(data)
@@ -56,10 +63,10 @@ def json_trips(data: bytes) -> Trips | None:
 
 
 def _lines(data: bytes) -> list[Any] | None:
-    """Return the objects of a file with one on each line; None if a line is no JSON.
+    """Parse a JSON Lines file. Return None if any line but the last is not valid JSON.
 
-    OwnTracks' recorder puts a time and a kind before each, parted by tabs. The last line may be cut
-    off, as in a log that is being written.
+    The OwnTracks recorder prefixes each line with a tab-separated time and type, which are ignored.
+    The last line may be truncated, as in a log that is still being written.
     """
     found = []
     lines = data.splitlines()
@@ -76,7 +83,7 @@ def _lines(data: bytes) -> list[Any] | None:
 
 
 def _unwrapped(value: Mapping[str, Any]) -> Any:
-    """Return the list in which a document holds its points or trips."""
+    """Return the list of points or trips in a JSON document, or else the document itself."""
     for key in ("semanticSegments", "timelineObjects", "features", "locations", "data"):
         held = value.get(key)
         if isinstance(held, list) and held:
@@ -86,7 +93,11 @@ def _unwrapped(value: Mapping[str, Any]) -> Any:
 
 
 def _fixes(entry: Mapping[str, Any], number: str) -> Iterator[tuple[str, TrackPoint]]:
-    """Yield the name of a trip with each point of it; a log without trips has the name ""."""
+    """Yield (trip name, point) for each point in a JSON object of any supported format.
+
+    The name is `number` for a GeoJSON line, the device ID for a single position that has one, and
+    otherwise "".
+    """
     if "geometry" in entry or "coordinates" in entry:
         yield from _feature(entry, number)
     elif "startTime" in entry:
@@ -102,7 +113,7 @@ def _fixes(entry: Mapping[str, Any], number: str) -> Iterator[tuple[str, TrackPo
 
 
 def _record(entry: Mapping[str, Any]) -> TrackPoint | None:
-    """Return the point that an object tells by itself."""
+    """Parse a JSON object that holds one position. Return None if invalid or inaccurate."""
     if entry.get("_type", "location") != "location":
         return None
     with suppress(*_BAD):
@@ -115,19 +126,19 @@ def _record(entry: Mapping[str, Any]) -> TrackPoint | None:
 
 
 def _told_ms(entry: Mapping[str, Any]) -> int:
-    """Return the Unix milliseconds that an object names.
+    """Return the timestamp of a JSON object, in Unix milliseconds.
 
     Raises:
-        ValueError, TypeError, OverflowError: it names none.
+        ValueError, TypeError, OverflowError: the object has no valid timestamp.
     """
     return ms_of(next((entry[key] for key in _TIMES if entry.get(key) is not None), None))
 
 
 def _place(value: Any) -> tuple[float, float]:
-    """Return degrees from "52.37°, 4.88°", "geo:52.37,4.88", or an object that holds them.
+    """Parse (latitude, longitude) from "52.37°, 4.88°", "geo:52.37,4.88" or a JSON object.
 
     Raises:
-        ValueError, KeyError, TypeError: none of them.
+        ValueError, KeyError, TypeError: the value is in none of these forms.
     """
     if isinstance(value, str):
         found = _DEGREES.fullmatch(value.strip())
@@ -169,14 +180,17 @@ def _feature(entry: Mapping[str, Any], number: str) -> Iterator[tuple[str, Track
 
 
 def _flat(places: list[Any]) -> list[Any]:
-    """Return the points of a line, or of all lines of a MultiLineString."""
+    """Return the coordinates of a GeoJSON LineString, or of all lines of a MultiLineString."""
     if places and isinstance(places[0], list) and places[0] and isinstance(places[0][0], list):
         return [point for line in places for point in line]
     return places
 
 
 def _flat_times(times: Any, places: list[Any]) -> list[Any]:
-    """Return a time for each point; without a list, the fourth number of each."""
+    """Return a flat list with the timestamp of each point of a GeoJSON line.
+
+    If `times` is not a list, the fourth coordinate of each point is used.
+    """
     if not isinstance(times, list):
         return [point[3] if len(point) > 3 else None for point in _flat(places)]
     if times and isinstance(times[0], list):
@@ -188,7 +202,7 @@ def _flat_times(times: Any, places: list[Any]) -> list[Any]:
 
 
 def _segment(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
-    """Yield the points of a segment as phones export it: a way, its ends, or a stay."""
+    """Yield the points of a phone's Timeline segment: a path, a trip's ends, or a visit."""
     with suppress(*_BAD):
         starts_ms, ends_ms = ms_of(entry["startTime"]), ms_of(entry["endTime"])
         for point in entry.get("timelinePath") or ():
@@ -211,7 +225,7 @@ def _minutes(text: Any) -> int:
 
 
 def _taken_out(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
-    """Yield the points of an object of Takeout's Semantic Location History."""
+    """Yield the points of one object in Google Takeout's Semantic Location History."""
     with suppress(*_BAD):
         activity, visit = entry.get("activitySegment"), entry.get("placeVisit")
         told = activity or visit or {}

@@ -1,4 +1,4 @@
-"""Places and times of recorded ways, in the forms that devices write."""
+"""Parses the timestamps and validates the coordinates that GPS devices and apps write."""
 
 from __future__ import annotations
 
@@ -11,8 +11,11 @@ from typing import Any, Final
 from passby.node.parsing.calendar_words import MONTHS
 
 TrackPoint = tuple[float, float, int]
-"""Latitude and longitude in degrees, Unix milliseconds. The same type as `geo.corridor.Fix`, which
-is not imported: the command line reads tracks, and must not wait for numpy."""
+"""A GPS point: latitude and longitude in degrees, and the time in Unix milliseconds.
+
+This is the same type as `geo.route_corridor.Fix`. That module is not imported because it loads
+numpy, which would slow down the CLI when it reads tracks.
+"""
 
 _EPOCH: Final = re.compile(r"[0-9]{9,19}(?:\.[0-9]+)?")
 _SLASHED: Final = re.compile(
@@ -22,17 +25,20 @@ _SLASHED: Final = re.compile(
 _JOINED: Final = re.compile(
     r"(?:20)?([0-9]{2})([0-9]{2})([0-9]{2})[ T]+([0-9]{2}):?([0-9]{2}):?([0-9]{2})?"
 )
-"""261214 071000, as small receivers write it."""
+"""Matches a compact timestamp such as "261214 071000", as small GPS receivers write it."""
 _NAMED: Final = re.compile(
     r"([0-9]{1,2})[-. ]+([^\W\d_]+)[-. ]+([0-9]{4})[ ,T]+"
     r"([0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]+)?)?)"
 )
-"""21-Nov-2026 19:37:41.123, as apps write it in the phone's language."""
+"""Matches a timestamp with a month name in any language: "21-Nov-2026 19:37:41.123"."""
 _NAMED_DAY: Final = re.compile(
     r"[^\W\d_]+\.? ([^\W\d_]+)\.? ([0-9]{1,2}) ([0-9]{2}:[0-9]{2}:[0-9]{2})"
     r" (?:[A-Z]{2,5})?([+-][0-9]{2}:[0-9]{2})? ?([0-9]{4})"
 )
-"""Sat Nov 21 19:37:41 GMT+01:00 2026, as Java writes it; of other zones only the name."""
+"""Matches Java's date format, such as "Sat Nov 21 19:37:41 GMT+01:00 2026".
+
+Java writes some time zones as a name without an offset. Such names are ignored.
+"""
 _ZONED: Final = re.compile(r"\s*(?:UTC|GMT|Z)\Z", re.IGNORECASE)
 _YEAR_FIRST: Final = re.compile(r"^([0-9]{4})[/.]([0-9]{1,2})[/.]([0-9]{1,2})\b")
 _NOON: Final = 12
@@ -40,15 +46,16 @@ _CENTURY: Final = 100
 
 
 def ms_of(value: Any, *, month_first: bool = False, tz: tzinfo | None = None) -> int:
-    """Return the Unix milliseconds of a moment.
+    """Parse a timestamp from a GPS log into Unix milliseconds.
 
     Args:
-        value: ISO 8601; seconds, milliseconds or less since 1970; or a day with slashes or points.
-        month_first: 10/31/2026 instead of 31/10/2026.
-        tz: of a moment that names no offset; None for that of this machine.
+        value: an ISO 8601 string, a Unix time in seconds or a smaller unit, or a date and time in a
+            common format, such as one with slashes, dots or a month name.
+        month_first: whether dates are written 10/31/2026 instead of 31/10/2026.
+        tz: the time zone for timestamps without an offset, or None for the local zone.
 
     Raises:
-        ValueError, TypeError, OverflowError: no moment.
+        ValueError, TypeError, OverflowError: `value` is not a valid timestamp.
     """
     if isinstance(value, int | float) and not isinstance(value, bool):
         return _since_1970(float(value))
@@ -78,10 +85,10 @@ def ms_of(value: Any, *, month_first: bool = False, tz: tzinfo | None = None) ->
 
 
 def _month(name: str) -> int:
-    """Return the number of a month by its name or the beginning of that.
+    """Return the number of a month, given its name or a prefix of its name.
 
     Raises:
-        ValueError: it is none, or several begin so.
+        ValueError: no month matches, or several do.
     """
     said = name.casefold()
     found = {number for word, number in MONTHS.items() if word == said} or {
@@ -92,12 +99,12 @@ def _month(name: str) -> int:
 
 
 def _in_ms(moment: datetime, tz: tzinfo | None) -> int:
-    """Return Unix milliseconds; `tz` is that of a moment without an offset."""
+    """Convert a datetime to Unix milliseconds, assuming the zone `tz` if it is naive."""
     return int((moment if moment.tzinfo else moment.replace(tzinfo=tz)).timestamp() * 1000)
 
 
 def _since_1970(number: float) -> int:
-    """Return milliseconds, whichever part of a second `number` counts."""
+    """Convert a Unix time to milliseconds, guessing its unit (s, ms, µs, ns) from its size."""
     if not math.isfinite(number) or number < 0:
         raise ValueError
     for per_ms, beyond in ((1000, 1e11), (1, 1e14), (1e-3, 1e17)):
@@ -107,10 +114,10 @@ def _since_1970(number: float) -> int:
 
 
 def has_month_first(texts: Sequence[str]) -> bool:
-    """Tell whether days are written 10/31/2026.
+    """Return whether the timestamps put the month before the day, as in 10/31/2026.
 
-    Where every day could be either, it is the reading in which less time passes: a log has no holes
-    of months.
+    If every date is ambiguous, the order that gives the shorter time span wins, because a log does
+    not have gaps of months.
     """
     slashed = [found for text in texts if (found := _SLASHED.fullmatch(text.strip()))]
     if not slashed or any(int(found[1]) > _NOON for found in slashed):
@@ -128,10 +135,10 @@ def has_month_first(texts: Sequence[str]) -> bool:
 
 
 def fix_of(latitude: Any, longitude: Any, at_ms: int) -> TrackPoint:
-    """Return a point, after checking that it is on Earth.
+    """Build a track point after validating its latitude and longitude.
 
     Raises:
-        ValueError, TypeError: it is not.
+        ValueError, TypeError: a coordinate is not a number or is out of range.
     """
     north, east = float(latitude), float(longitude)
     if not (abs(north) <= 90 and abs(east) <= 180):

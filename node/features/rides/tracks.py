@@ -1,4 +1,4 @@
-"""Recorded tracks: read from a file, parted into trips, and moved to another place and time."""
+"""Operations on recorded GPS tracks: reading, splitting into trips, thinning and shifting."""
 
 from __future__ import annotations
 
@@ -10,34 +10,41 @@ from typing import Final
 from passby.node.features.rides.track_times import TrackPoint
 
 TRIP_GAP_MS: Final = 30 * 60 * 1000
-"""A traffic jam, a ferry or a tunnel is shorter; a stay at work is longer."""
+"""Minimum duration of a stop that separates two trips, in milliseconds.
+
+A traffic jam, ferry or tunnel takes less time, and a stay at work takes more.
+"""
 _DEGREE_M: Final = 111_195
 _JITTER_M: Final = 15
-"""A receiver that lies still reports places this far apart."""
+"""Distance in metres by which the positions of a stationary GPS receiver can vary."""
 STAY_M: Final = 200
-"""Who moves about in a house, or within what a receiver takes for one, makes no trip."""
+"""Radius in metres within which movement counts as staying in one place.
+
+It covers moving around a building, and the GPS error while doing so.
+"""
 _SLOWEST_KM_H: Final = 2
-"""Nobody who is on the way is slower."""
+"""Lowest average speed that counts as travelling during a gap in a recording."""
 _NIGHT_MS: Final = 6 * 3_600_000
-"""Between two days of one log, and longer than any rest on a ride."""
+"""Minimum gap that separates two days in a log. It is longer than any rest on a journey."""
 
 
 def read_trips(path: Path) -> dict[str, list[TrackPoint]]:
-    """Return the points of each trip in a file, by the trip's name, each in order of time.
+    """Read a track file and return the points of each trip in time order, by trip name.
 
-    `track_files` tells which kinds of files there are.
+    See `track_files` for the supported formats.
     """
-    # Imported here, since most commands read no track.
+    # Imported lazily, because most commands never read a track.
     from passby.node.features.rides.track_files import trips_in
 
     return trips_in(path)
 
 
 def parted(trips: Iterable[list[TrackPoint]]) -> list[list[TrackPoint]]:
-    """Return trips cut at each stay of TRIP_GAP_MS: days of log are many trips.
+    """Split recordings into separate trips at every stop of at least `TRIP_GAP_MS`.
 
-    Somebody stays who comes no further than STAY_M, whether points were recorded meanwhile or not.
-    Who is far away after a gap was on the way, if as fast as somebody walks; else it is a new trip.
+    A stop is a period spent within `STAY_M` of one point, whether or not points were recorded
+    during it. After an equally long gap in the recording that ends further away, the trip continues
+    if the average speed was at least a walking pace. Otherwise a new trip begins.
     """
     return [part for trip in trips for part in _parted(trip)]
 
@@ -51,7 +58,7 @@ def _parted(trip: Sequence[TrackPoint]) -> Iterator[list[TrackPoint]]:
             stays += 1
         last = stays - 1
         if last > at and trip[last][2] - trip[at][2] >= TRIP_GAP_MS:
-            # It arrives with the first point of the stay, and the next sets out with the last.
+            # The trip ends at the first point of the stop, and the next starts at the last.
             if part:
                 yield [*part, trip[at]]
             part = []
@@ -68,7 +75,7 @@ def _parted(trip: Sequence[TrackPoint]) -> Iterator[list[TrackPoint]]:
 
 
 def _is_new(before: TrackPoint, now: TrackPoint) -> bool:
-    """Tell whether a gap is too long for the way that was made in it."""
+    """Return whether the gap between two points is long and slow enough to end a trip."""
     gap_ms = now[2] - before[2]
     return gap_ms >= TRIP_GAP_MS and _apart_m(before, now) / gap_ms * 3600 < _SLOWEST_KM_H
 
@@ -80,11 +87,13 @@ def _apart_m(before: TrackPoint, now: TrackPoint) -> float:
 
 
 def ways(trips: Iterable[list[TrackPoint]], most: int) -> list[list[TrackPoint]]:
-    """Return the trips that lead somewhere, each once, the newest last.
+    """Split recordings into distinct trips and downsample them, oldest trip first.
+
+    Duplicates and trips that never leave their starting point are dropped.
 
     Args:
-        trips: the points of each, in order of time.
-        most: points in all, but two of each trip at least.
+        trips: the points of each recording, in time order.
+        most: the maximum total number of points. Each trip keeps at least two regardless.
     """
     found = {
         (trip[0], trip[-1]): trip
@@ -96,14 +105,17 @@ def ways(trips: Iterable[list[TrackPoint]], most: int) -> list[list[TrackPoint]]
 
 
 def thinned(trip: Sequence[TrackPoint], most: int) -> list[TrackPoint]:
-    """Return at most `most` points of a trip, 2 or more, evenly chosen; both ends stay."""
+    """Downsample a trip evenly to at most `most` points (2 or more), keeping both ends."""
     if len(trip) <= most:
         return list(trip)
     return [trip[round(place * (len(trip) - 1) / (most - 1))] for place in range(most)]
 
 
 def next_way(trips: Iterable[list[TrackPoint]], now_ms: int) -> list[TrackPoint]:
-    """Return the points of the first day that is not over, or of the last: a ride is one way."""
+    """Pick one day from a multi-day recording to use as a route, and return its points.
+
+    This is the first day that is not over at `now_ms`, or else the last day.
+    """
     fixes = sorted((fix for trip in trips for fix in trip), key=lambda fix: fix[2])
     days: list[list[TrackPoint]] = []
     for fix in fixes:
@@ -114,9 +126,10 @@ def next_way(trips: Iterable[list[TrackPoint]], now_ms: int) -> list[TrackPoint]
 
 
 def moving(before: TrackPoint, now: TrackPoint) -> tuple[float, float] | None:
-    """Return heading (degrees, 0 is north, 90 east) and speed (km/h) from one point to the next.
+    """Return the heading and the speed in km/h from one GPS point to the next.
 
-    None if no time has passed, or if the points are too close to tell a movement.
+    The heading is in degrees, where 0 is north and 90 is east. Returns None if no time has passed
+    or if the distance is within GPS jitter.
     """
     north_m = (now[0] - before[0]) * _DEGREE_M
     east_m = (now[1] - before[1]) * _DEGREE_M * math.cos(math.radians(now[0]))
@@ -129,9 +142,9 @@ def moving(before: TrackPoint, now: TrackPoint) -> tuple[float, float] | None:
 def laid(
     fixes: Sequence[TrackPoint], start: tuple[float, float], depart_ms: int
 ) -> list[TrackPoint]:
-    """Return the same track from another place (degrees) and time on.
+    """Shift a track so that it begins at `start` (latitude, longitude) at `depart_ms`.
 
-    Its shape in metres, and the times between its points, stay as they were.
+    The track's shape in metres and the intervals between its points are preserved.
     """
     latitude, longitude, began_ms = fixes[0]
     narrower = math.cos(math.radians(latitude)) / math.cos(math.radians(start[0]))

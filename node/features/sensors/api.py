@@ -1,10 +1,11 @@
-"""Sensors: what the world measures of your things, and what your rules draft from it.
+"""API for sensors that measure the user's items, and for the rules that act on them.
 
-No reading and no position leaves the home, but what its person quotes. In the home it keeps
+No reading or position leaves this node unless the user quotes it. The feature stores these files in
+the data directory:
 
-    series.db          0600, what sensors said and where they were
-    sources.json       0600, where they are heard, with passwords
-    drafts.json        0600, what the person's rules have proposed
+    series.db          0600, sensor readings and positions
+    sources.json       0600, addresses of sensor sources, including passwords
+    drafts.json        0600, listings and reminders that the user's rules have drafted
 """
 
 from __future__ import annotations
@@ -25,11 +26,14 @@ if TYPE_CHECKING:
 
 _DAY_MS: Final = 24 * 3_600_000
 _FOUND_SHOWN: Final = 200
-"""Found sensors in one answer, the newest: more than anybody reads."""
+"""Maximum number of discovered sensors in one API response, newest first.
+
+This is more than anyone would read through.
+"""
 
 
 class SensorsFeature(NodeFeature):
-    """Sensors and rules, which no neighbour learns of."""
+    """API routes for sensors, their sources, inventory rules and drafts. All stay private."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.items.api import ItemsFeature
@@ -41,7 +45,7 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/sensors")
     async def every(self) -> Json:
-        """Return sensors with their values, those that were found, and the sources."""
+        """List the registered sensors with their values, the discovered sensors, and the sources."""
         import msgspec
 
         return {
@@ -59,14 +63,16 @@ class SensorsFeature(NodeFeature):
         thing: str | None = None,
         key: str | None = None,
     ) -> Json:
-        """Listen to a sensor from now on; what is left out is as before, or as its source says.
+        """Register a sensor so that its readings are stored, or update its settings.
+
+        An omitted setting keeps its previous value, or defaults to the value from the source.
 
         Args:
-            sensor: by the name that its source gives it.
-            title: another name for it.
-            quantity: what it measures, if its source does not say.
-            thing: the id of the thing that it measures, in hex; "" for none.
-            key: that of the device that signs, in hex; "" for none.
+            sensor: the name under which the source reports the sensor.
+            title: a display name.
+            quantity: the quantity that the sensor measures, if the source does not state it.
+            thing: the hex ID of the item that the sensor measures, or "" for none.
+            key: the hex public key with which the device signs its readings, or "" for none.
         """
         from passby.node.features.sensors.registry import SensorSaid
 
@@ -94,7 +100,7 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/sensors/{id}")
     async def get(self, id: str, days: int = 7) -> Json:
-        """Return a sensor with what it said in the last `days`."""
+        """Return a sensor with the aggregated time series of its readings over the last `days`."""
         one = self._find(id)
         now_ms = self.sensors.now_ms()
         sums = await self.sensors.series(one.name, now_ms - days * _DAY_MS, now_ms)
@@ -114,14 +120,17 @@ class SensorsFeature(NodeFeature):
 
     @route("POST /v1/sensors/{id}/forget")
     async def forget(self, id: str) -> Json:
-        """Listen to a sensor no longer, and erase what it said."""
+        """Unregister a sensor and erase its stored readings."""
         one = self._find(id)
         await self.sensors.forget(one.name)
         return {"id": id, "title": one.said.title}
 
     @route("POST /v1/sources")
     async def add_source(self, address: str, *, shows_things: bool = False) -> Json:
-        """Hear a broker, a file or a car from now on, or change whether it shows your things."""
+        """Add or update a source of sensor readings: an MQTT broker, a file or a car adapter.
+
+        With `shows_things`, the user's items are published to Home Assistant through that broker.
+        """
         from passby.node.features.sensors.sources import SourceNow
 
         source = self.sources.add(address, shows_things=shows_things)
@@ -129,18 +138,18 @@ class SensorsFeature(NodeFeature):
 
     @route("POST /v1/sources/{id}/remove")
     async def remove_source(self, id: str) -> Json:
-        """Hear a broker or a file no longer."""
+        """Remove a source of sensor readings, such as an MQTT broker or a file."""
         gone = self.sources.remove(id)
         return {"id": gone.id, "address": gone.shown}
 
     @route("GET /v1/drafts")
     async def proposed(self) -> Json:
-        """Return what rules have proposed, the newest first."""
+        """List the drafts that the user's inventory rules have created, newest first."""
         return {"drafts": [draft_json(one) for one in self.drafts.proposed()]}
 
     @route("POST /v1/drafts/{id}/{step}")
     async def answer(self, id: str, step: str) -> Json:
-        """Agree to a draft, refuse it, or take back what it has listed."""
+        """Approve, reject or undo a rule's draft. `step` is "agree", "refuse" or "undo"."""
         match step:
             case "agree":
                 return draft_json(await self.drafts.agree(id))
@@ -153,7 +162,10 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/rules")
     async def rules(self, thing: str | None = None) -> Json:
-        """Return the rules that are followed, or those that speak of a thing; and ready ones."""
+        """List the active inventory rules, the built-in rules, and any error in rules.toml.
+
+        If `thing` is given, only the active rules that apply to that item are listed.
+        """
         from passby.node.market.inventory_rules import READY
 
         rules = self._node.participant.rules
@@ -171,7 +183,7 @@ class SensorsFeature(NodeFeature):
 
     @route("POST /v1/rules")
     async def add_rule(self, words: str) -> Json:
-        """Follow a rule from now on."""
+        """Add an inventory rule, given as a sentence or as the name of a built-in rule."""
         from passby.node.features.sensors.rule_parser import add_when
 
         rule = add_when(self._rules_path, words, self._node.config().currency)
@@ -180,7 +192,7 @@ class SensorsFeature(NodeFeature):
 
     @route("POST /v1/rules/{id}/remove")
     async def remove_rule(self, id: str) -> Json:
-        """Follow a rule no longer; what it has proposed is not asked any more."""
+        """Remove an inventory rule and discard its drafts that are awaiting approval."""
         from passby.node.features.sensors.rule_parser import remove_when
 
         rule = remove_when(self._rules_path, id)
@@ -225,7 +237,7 @@ def _source(now: SourceNow) -> Json:
 
 
 def draft_json(draft: RuleDraft) -> Json:
-    """Return a draft as plain values."""
+    """Serialise a rule's draft for an API response."""
     return {
         "id": draft.id,
         "thing": draft.thing,
@@ -243,7 +255,7 @@ def draft_json(draft: RuleDraft) -> Json:
 
 
 def rule_json(rule: WhenRule) -> Json:
-    """Return a rule as plain values; `rule` is how rules.toml says it."""
+    """Serialise an inventory rule for an API response. The `rule` field is its TOML text."""
     from passby.node.features.sensors.rule_parser import as_toml, ready_name, rule_words
 
     return {

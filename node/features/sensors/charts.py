@@ -1,4 +1,4 @@
-"""What sensors say as pages show it: the value in words, and the last days as a picture."""
+"""View models for sensors in the web UI: formatted values and SVG charts of recent days."""
 
 from __future__ import annotations
 
@@ -15,25 +15,25 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.units import Unit
 
 DAYS: Final = 7
-"""Days of a picture: a habit shows in a week."""
+"""Number of days shown in a sensor chart. A week is enough to reveal a usage pattern."""
 _WIDE: Final = 700
 _HIGH: Final = 150
 _EDGE: Final = 8
-"""Above and below the band, so that its line is whole."""
+"""Padding above and below the plotted data, so that the line is not clipped."""
 _ROOM: Final = 20
-"""Half of the name of a day."""
+"""Half the width of a weekday label, in chart coordinates."""
 _DAY_MS: Final = 24 * 3_600_000
 _GAP_MS: Final = 6 * 3_600_000
-"""Where a sensor said nothing for so long the band has a gap."""
+"""Longest interval between data points that is drawn without a gap in the chart."""
 _NEVER_MORE: Final = 100
 _SHORT: Final = 2
 _IN_UNITS: Final = {"amount": Unit.MILLILITRE.value, "weight": Unit.GRAM.value}
 _WRITTEN: Final = {"Cel": "°C", "1": ""}
-"""Units that people write otherwise."""
+"""Display forms of the UCUM units that are normally written differently."""
 
 
 class PictureDay(NamedTuple):
-    """A day below the picture, and its lowest and highest value."""
+    """A day on a sensor chart's x axis, with its labels and its lowest and highest value."""
 
     x: int
     short: str
@@ -43,12 +43,12 @@ class PictureDay(NamedTuple):
 
 
 class BandPicture(NamedTuple):
-    """What a sensor said, from left to right.
+    """The geometry of an SVG chart of a sensor's readings over time.
 
     Attributes:
-        band, line: paths: from the lowest to the highest value, and the mean.
-        x, y: where the last value is.
-        days: those in which it said something, the first first.
+        band, line: SVG paths of the range from minimum to maximum, and of the mean.
+        x, y: the position of the latest value.
+        days: the days that have readings, oldest first.
     """
 
     band: str
@@ -59,16 +59,16 @@ class BandPicture(NamedTuple):
 
 
 class ShownSensor(NamedTuple):
-    """A sensor that is listened to.
+    """View model of a registered sensor.
 
     Attributes:
-        value: what it says now, "" for nothing yet.
-        when: since when.
-        is_stale: that is too old to say anything about now.
-        doubt: why its latest reading is not believed; "" if it is.
-        held_back: why a rule does not act on it; "" for no such thing.
-        thing, path: what it measures, "" for nothing that one has.
-        picture: None where it is not shown, or nothing was said.
+        value: the formatted current value, or "" if there is no reading yet.
+        when: the formatted age of that value.
+        is_stale: whether the value is too old to count as current.
+        doubt: why the latest reading was rejected, or "" if it was accepted.
+        held_back: why a rule is not acting on the reading, or "" if no rule is held back.
+        thing, path: the name and URL path of the measured item, or "" if there is none.
+        picture: the chart, or None if it is not shown or there are no readings.
     """
 
     id: str
@@ -84,7 +84,10 @@ class ShownSensor(NamedTuple):
 
 
 async def sensors_of(visit: RequestContext, thing: dict[str, Any]) -> list[ShownSensor]:
-    """Return the sensors that measure a thing, with their pictures; a level is an amount there."""
+    """Return view models with charts for the sensors that measure an item.
+
+    For an item measured in millilitres or grams, a percentage level is shown as an amount.
+    """
     every = (await visit.node.feature(SensorsFeature).every())["sensors"]
     found = []
     for one in every:
@@ -99,14 +102,14 @@ async def sensors_of(visit: RequestContext, thing: dict[str, Any]) -> list[Shown
 
 
 async def with_picture(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
-    """Return a sensor of the local API with the picture of its last days."""
+    """Build the view model, including the chart of recent days, from a sensor's API JSON."""
     whole = await visit.node.feature(SensorsFeature).get(sensor["id"], DAYS)
     picture = band_picture(whole["series"], sensor["quantity"], visit.now_ms, visit.zone)
     return shown_sensor(visit, sensor)._replace(picture=picture)
 
 
 def shown_sensor(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
-    """Return a sensor of the local API."""
+    """Build the view model, without a chart, from a sensor's API JSON."""
     value, doubt, held_back = sensor["value"], sensor["doubt"] or "", sensor["held_back"]
     return ShownSensor(
         id=sensor["id"],
@@ -132,18 +135,18 @@ def _age(at_ms: int, visit: RequestContext) -> str:
 
 
 def value_words(quantity: str, value: float) -> str:
-    """Return a value in the unit of its quantity for people: "18 %", "200 ml", "15,100 km"."""
+    """Format a sensor value with its quantity's unit, such as "18 %" or "15,100 km"."""
     if quantity in _IN_UNITS:
         return formatting.amount(round(value), _IN_UNITS[quantity])
     if quantity == "open":
         return _("open") if value else _("closed")
     unit = QUANTITIES[quantity].unit if quantity in QUANTITIES else ""
-    # A number and its unit stay in one line.
+    # A no-break space keeps the number and its unit on one line.
     return f"{formatting.number(value)}\N{NO-BREAK SPACE}{_WRITTEN.get(unit, unit)}".rstrip()
 
 
 def measured_in(unit: str) -> Iterator[tuple[str, str]]:
-    """Yield what can be measured in a unit, each by its key and its name."""
+    """Yield (key, translated label) for each selectable quantity that fits `unit`."""
     names = {
         "level": _("how full it is"),
         "amount": _("how many millilitres are left"),
@@ -162,13 +165,13 @@ def measured_in(unit: str) -> Iterator[tuple[str, str]]:
 def band_picture(
     series: Sequence[dict[str, Any]], quantity: str, now_ms: int, zone: tzinfo
 ) -> BandPicture | None:
-    """Return the picture of the last days; None if nothing was said in them.
+    """Compute the chart of a sensor's last `DAYS` days, or None if there are no readings.
 
     Args:
-        series: of the local API, the oldest first.
-        quantity: what is measured, see `sensors.quantities`.
-        now_ms: the right edge.
-        zone: of the days.
+        series: the aggregated readings from the API, oldest first.
+        quantity: the measured quantity, see `sensors.quantities`.
+        now_ms: the time at the right edge of the chart.
+        zone: the time zone in which days begin and end.
     """
     if not series:
         return None
@@ -193,18 +196,18 @@ def band_picture(
     last = series[-1]
     days = _days(series, quantity, now_ms, zone)
     placed = [day._replace(x=x(day.x)) for day in days]
-    # At an edge half of a name would be cut off.
+    # Omit labels that would be cut off at the edge of the chart.
     shown = [day if _ROOM < day.x < _WIDE - _ROOM else day._replace(short="") for day in placed]
     return BandPicture(band, line, x(last["at_ms"]), y(last["last"]), shown)
 
 
 def _path(points: Sequence[tuple[int, int]]) -> str:
-    """Return a line through points; of a single one it is a dot."""
+    """Return SVG path data for a line through the points. A single point becomes a dot."""
     return "M" + "L".join(f"{x} {y}" for x, y in (*points, points[-1]))
 
 
 def _parts(series: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]]]:
-    """Yield what was said without a gap."""
+    """Split a time series at every gap longer than `_GAP_MS`."""
     begin = 0
     for at in range(1, len(series)):
         if series[at]["at_ms"] - series[at - 1]["at_ms"] > _GAP_MS:
@@ -216,7 +219,7 @@ def _parts(series: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]
 def _days(
     series: Sequence[dict[str, Any]], quantity: str, now_ms: int, zone: tzinfo
 ) -> Iterator[PictureDay]:
-    """Yield the days in which something was said; `x` is their noon, Unix milliseconds."""
+    """Yield the recent days that have readings, with `x` set to noon in Unix milliseconds."""
     today = datetime.fromtimestamp(now_ms / 1000, zone)
     for back in range(DAYS, -1, -1):
         begin = datetime.combine(today.date() - timedelta(days=back), datetime.min.time(), zone)

@@ -1,4 +1,7 @@
-"""The parts of sensors and rules, joined with the node."""
+"""Creates the sensor and rule components and connects them to the node.
+
+Also contains the notifications for rule drafts, and the learning of commutes from positions.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ from passby.protocol.units import Unit
 
 
 def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, LearntWays]:
-    """Return what hears, keeps and drafts, joined with the node."""
+    """Create the sensor registry, sources, rule engine and commute learner for a node.
+
+    Their background tasks, callbacks and cleanup are registered with `service`.
+    """
     node, home, config = service.participant, Home(service.home), service.config()
     things = service.feature(ItemsFeature).things
     sensors = Sensors(home.series_path, node.clock)
@@ -71,7 +77,7 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Le
 
 
 def _is_answered(node: Participant, request: bytes) -> bool:
-    """Tell whether a trade is for an own request, or somebody has written about it."""
+    """Return whether one of the user's requests has led to a trade or to someone's message."""
     asked = node.fulfilled_requests.request_of
     return any(asked(trade.id) == request for trade in node.desk.trades()) or any(
         held.message.about == request and held.message.author != node.chains.author
@@ -79,11 +85,14 @@ def _is_answered(node: Participant, request: bytes) -> bool:
     )
 
 
-# Notices of what the person's rules propose, and of what they have done alone.
+# User notifications for the drafts of inventory rules, and for actions taken without approval.
 
 
 def tell_draft(book: NoticeStore, draft: RuleDraft, now_ms: int) -> None:
-    """Note a draft, once: as a question, or with how to take back what was done."""
+    """Add a user notification for a rule's draft, once per draft and state.
+
+    The notification asks for approval or, if the rule acted on its own, explains how to undo that.
+    """
     text = f"{draft.name}: {draft.reason} {_then(draft)}".rstrip()
     named = notice_id("rule", draft.id, draft.state)
     book.add(Notice(named, "rule", shortened(text), now_ms, lot=draft.entry, thing=draft.thing))
@@ -108,25 +117,34 @@ def _then(draft: RuleDraft) -> str:
     return f"{done} {_('`passby rule undo` or your home page takes that back.')}"
 
 
-# Ways learnt from one's own positions, so that what lies along them is there before one leaves.
+# Commutes learnt from the user's positions, so that offers along them are known before departure.
 #
-# Positions become trips, trips that come again become habits, and `features.rides` treats those as
-# rides to come. Positions never leave this node, and go after four weeks; a way stays a while
-# longer.
+# Positions are grouped into trips, recurring trips become commutes, and `features.rides` treats
+# those as upcoming routes. Positions never leave this node and are deleted after four weeks. A
+# learnt commute is retained for longer.
 
 WAYS_LOOK_S: Final = 3600
-"""How often ways are learnt from new positions: a habit is weeks old before it is one."""
+"""Seconds between attempts to learn commutes from new positions.
+
+Once an hour is enough, because a commute takes weeks to emerge.
+"""
 WAY_KEPT_S: Final = 60 * 24 * 3600
-"""A way that nobody has made for so long is no habit; a long holiday is shorter."""
+"""Seconds after which a commute that is no longer travelled is dropped.
+
+This is longer than a long holiday.
+"""
 WAY_POINTS_MAX: Final = 60_000
-"""Points of all trips from which ways are learnt: 200 for each of three hundred."""
+"""Maximum total number of points used to learn commutes: 200 for each of 300 trips."""
 
 _FASTEST_KM_H: Final = 350
-"""Whoever was faster was not there: a phone takes a wrong network for its place."""
+"""Speed above which a jump in position counts as a location error.
+
+Phones sometimes derive their location from the wrong network.
+"""
 
 
 class LearntWays:
-    """Teaches rides from positions."""
+    """Learns the user's commutes from position sensors and passes them to the route planner."""
 
     def __init__(self, sensors: Sensors, rides: Rides) -> None:
         self._sensors = sensors
@@ -139,10 +157,10 @@ class LearntWays:
         self._forgotten.set()
 
     async def run(self) -> None:
-        """Learn whenever there is something new, until cancelled."""
+        """Learn commutes from new positions every `WAYS_LOOK_S` seconds, until cancelled."""
         while True:
             if self._forgotten.is_set():
-                # Else the same ways would be learnt again from the same positions.
+                # Erase the positions too, or the deleted commutes would be learnt again.
                 self._forgotten = trio.Event()
                 await self._sensors.forget_positions()
             else:
@@ -151,9 +169,10 @@ class LearntWays:
                 await self._forgotten.wait()
 
     async def learn(self) -> None:
-        """Learn the ways in all positions that are kept."""
+        """Learn commutes from all stored positions, unless these are unchanged since last time."""
         tracks = await self._sensors.tracks()
-        # Some come late, as a log that was copied after the drive.
+        # Compare the counts too, since old positions can arrive late, as in a log copied after the
+        # drive.
         seen = [(len(track), track[-1][2]) for track in tracks if track]
         if seen == self._seen:
             return
@@ -163,7 +182,10 @@ class LearntWays:
 
 
 def _trips(tracks: list[list[TrackPoint]]) -> list[list[TrackPoint]]:
-    """Return the trips in tracks, each once, although a phone and a car may both have seen it."""
+    """Split tracks into trips, merging duplicates such as those of a phone and a car.
+
+    Of two trips that overlap in time, the one with more points is kept.
+    """
     found: list[list[TrackPoint]] = []
     for trip in ways([_possible(track) for track in tracks if track], WAY_POINTS_MAX):
         if not found or trip[0][2] >= found[-1][-1][2]:
@@ -174,7 +196,7 @@ def _trips(tracks: list[list[TrackPoint]]) -> list[list[TrackPoint]]:
 
 
 def _possible(track: list[TrackPoint]) -> list[TrackPoint]:
-    """Return a track without points that are too far from both their neighbours."""
+    """Remove the points of a track that are impossibly far from both adjacent points."""
 
     def is_far(one: TrackPoint, other: TrackPoint) -> bool:
         moved = moving(one, other)
