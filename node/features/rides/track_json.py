@@ -24,22 +24,22 @@ from passby.node.features.rides.track_times import TrackPoint, fix_of, ms_of
 Trips = dict[str, list[TrackPoint]]
 
 _DEGREES: Final = re.compile(r"(?:geo:)?\s*(-?[0-9.]+)\s*°?\s*,\s*(-?[0-9.]+)\s*°?(?:[,;].*)?")
-_NORTH: Final = ("lat", "latitude", "latitudeE7", "latE7")
-_EAST: Final = ("lon", "lng", "long", "longitude", "longitudeE7", "lngE7")
-_TIMES: Final = ("tst", "time", "timestamp", "timestampMs", "datetime", "date", "created_at")
-_WHO: Final = ("tid", "deviceTag", "device_id")
+_LATITUDE_KEYS: Final = ("lat", "latitude", "latitudeE7", "latE7")
+_LONGITUDE_KEYS: Final = ("lon", "lng", "long", "longitude", "longitudeE7", "lngE7")
+_TIME_KEYS: Final = ("tst", "time", "timestamp", "timestampMs", "datetime", "date", "created_at")
+_DEVICE_KEYS: Final = ("tid", "deviceTag", "device_id")
 """JSON keys that identify the recording device.
 
 Each device gets its own track, because one of them may have stayed at home.
 """
-_LINE_TIMES: Final = ("coordTimes", "times", "linestringTimestamps", "timestamps")
-_VAGUE_M: Final = 500
+_LINE_TIME_KEYS: Final = ("coordTimes", "times", "linestringTimestamps", "timestamps")
+_ACCURACY_MAX_M: Final = 500
 """Largest accepted accuracy radius of a GPS fix, in metres.
 
 A less accurate fix cannot show where a trip begins or ends.
 """
 _MINUTE_MS: Final = 60_000
-_BAD: Final = (ValueError, TypeError, OverflowError, KeyError, IndexError)
+_PARSE_ERRORS: Final = (ValueError, TypeError, OverflowError, KeyError, IndexError)
 
 
 def json_trips(data: bytes) -> Trips | None:
@@ -51,9 +51,9 @@ def json_trips(data: bytes) -> Trips | None:
     try:
         value = msgspec.json.decode(data)
     except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
-        value = _lines(data)
+        value = _parse_json_lines(data)
     if isinstance(value, Mapping):
-        value = _unwrapped(value)
+        value = _unwrap(value)
     trips: Trips = {}
     for number, entry in enumerate(value if isinstance(value, list) else [value]):
         if isinstance(entry, Mapping):
@@ -62,32 +62,32 @@ def json_trips(data: bytes) -> Trips | None:
     return trips or None
 
 
-def _lines(data: bytes) -> list[Any] | None:
+def _parse_json_lines(data: bytes) -> list[Any] | None:
     """Parse a JSON Lines file. Return None if any line but the last is not valid JSON.
 
     The OwnTracks recorder prefixes each line with a tab-separated time and type, which are ignored.
     The last line may be truncated, as in a log that is still being written.
     """
-    found = []
+    objects = []
     lines = data.splitlines()
     for number, line in enumerate(lines, start=1):
         text = line.rpartition(b"\t")[2].strip(b"\x1e \r\n")
         if not text:
             continue
         try:
-            found.append(msgspec.json.decode(text))
+            objects.append(msgspec.json.decode(text))
         except (msgspec.DecodeError, RecursionError, UnicodeDecodeError):
             if number < len(lines):
                 return None
-    return found
+    return objects
 
 
-def _unwrapped(value: Mapping[str, Any]) -> Any:
+def _unwrap(value: Mapping[str, Any]) -> Any:
     """Return the list of points or trips in a JSON document, or else the document itself."""
     for key in ("semanticSegments", "timelineObjects", "features", "locations", "data"):
-        held = value.get(key)
-        if isinstance(held, list) and held:
-            return held
+        entries = value.get(key)
+        if isinstance(entries, list) and entries:
+            return entries
     signals = value.get("rawSignals")
     return signals if isinstance(signals, list) else value
 
@@ -99,100 +99,109 @@ def _fixes(entry: Mapping[str, Any], number: str) -> Iterator[tuple[str, TrackPo
     otherwise "".
     """
     if "geometry" in entry or "coordinates" in entry:
-        yield from _feature(entry, number)
+        yield from _geojson_fixes(entry, number)
     elif "startTime" in entry:
-        yield from (("", fix) for fix in _segment(entry))
+        yield from (("", fix) for fix in _timeline_fixes(entry))
     elif isinstance(entry.get("activitySegment") or entry.get("placeVisit"), Mapping):
-        yield from (("", fix) for fix in _taken_out(entry))
+        yield from (("", fix) for fix in _takeout_fixes(entry))
     else:
         position = entry.get("position")
-        fix = _record(position if isinstance(position, Mapping) else entry)
+        fix = _parse_fix(position if isinstance(position, Mapping) else entry)
         if fix is not None:
-            who = next((str(entry[key]) for key in _WHO if key in entry), "")
-            yield who, fix
+            device = next((str(entry[key]) for key in _DEVICE_KEYS if key in entry), "")
+            yield device, fix
 
 
-def _record(entry: Mapping[str, Any]) -> TrackPoint | None:
+def _parse_fix(entry: Mapping[str, Any]) -> TrackPoint | None:
     """Parse a JSON object that holds one position. Return None if invalid or inaccurate."""
     if entry.get("_type", "location") != "location":
         return None
-    with suppress(*_BAD):
-        vague_m = entry.get("acc", entry.get("accuracy", entry.get("accuracyMeters", 0)))
-        if float(vague_m or 0) > _VAGUE_M:
+    with suppress(*_PARSE_ERRORS):
+        accuracy_m = entry.get("acc", entry.get("accuracy", entry.get("accuracyMeters", 0)))
+        if float(accuracy_m or 0) > _ACCURACY_MAX_M:
             return None
-        at_ms = _told_ms(entry)
-        return fix_of(*_place(entry), at_ms)
+        at_ms = _timestamp_ms(entry)
+        return fix_of(*_parse_position(entry), at_ms)
     return None
 
 
-def _told_ms(entry: Mapping[str, Any]) -> int:
+def _timestamp_ms(entry: Mapping[str, Any]) -> int:
     """Return the timestamp of a JSON object, in Unix milliseconds.
 
     Raises:
         ValueError, TypeError, OverflowError: the object has no valid timestamp.
     """
-    return ms_of(next((entry[key] for key in _TIMES if entry.get(key) is not None), None))
+    return ms_of(next((entry[key] for key in _TIME_KEYS if entry.get(key) is not None), None))
 
 
-def _place(value: Any) -> tuple[float, float]:
+def _parse_position(value: Any) -> tuple[float, float]:
     """Parse (latitude, longitude) from "52.37°, 4.88°", "geo:52.37,4.88" or a JSON object.
 
     Raises:
         ValueError, KeyError, TypeError: the value is in none of these forms.
     """
     if isinstance(value, str):
-        found = _DEGREES.fullmatch(value.strip())
-        if found is None:
+        match = _DEGREES.fullmatch(value.strip())
+        if match is None:
             raise ValueError
-        return float(found[1]), float(found[2])
+        return float(match[1]), float(match[2])
     for key in ("latLng", "LatLng", "placeLocation", "location"):
         if key in value:
-            return _place(value[key])
-    north = next((key for key in _NORTH if key in value), "lat")
-    east = next((key for key in _EAST if key in value), "lon")
-    per_degree = 1e7 if north.endswith("E7") else 1
-    return float(value[north]) / per_degree, float(value[east]) / per_degree
+            return _parse_position(value[key])
+    latitude_key = next((key for key in _LATITUDE_KEYS if key in value), "lat")
+    longitude_key = next((key for key in _LONGITUDE_KEYS if key in value), "lon")
+    per_degree = 1e7 if latitude_key.endswith("E7") else 1
+    return float(value[latitude_key]) / per_degree, float(value[longitude_key]) / per_degree
 
 
 # --- GeoJSON -----------------------------------------------------------------------------
 
 
-def _feature(entry: Mapping[str, Any], number: str) -> Iterator[tuple[str, TrackPoint]]:
+def _geojson_fixes(entry: Mapping[str, Any], number: str) -> Iterator[tuple[str, TrackPoint]]:
     geometry = entry.get("geometry") or entry
-    told = entry.get("properties") or {}
-    if not isinstance(geometry, Mapping) or not isinstance(told, Mapping):
+    properties = entry.get("properties") or {}
+    if not isinstance(geometry, Mapping) or not isinstance(properties, Mapping):
         return
-    places = geometry.get("coordinates")
-    if not isinstance(places, list) or not places:
+    coordinates = geometry.get("coordinates")
+    if not isinstance(coordinates, list) or not coordinates:
         return
-    if not isinstance(places[0], list):
-        with suppress(*_BAD):
-            at_ms = _told_ms(told)
-            yield "", fix_of(places[1], places[0], at_ms)
+    if not isinstance(coordinates[0], list):
+        with suppress(*_PARSE_ERRORS):
+            at_ms = _timestamp_ms(properties)
+            yield "", fix_of(coordinates[1], coordinates[0], at_ms)
         return
-    more = told.get("coordinateProperties")
-    times = next((told[key] for key in _LINE_TIMES if isinstance(told.get(key), list)), None)
-    if times is None and isinstance(more, Mapping):
-        times = more.get("times")
-    for place, time in zip(_flat(places), _flat_times(times, places), strict=False):
-        with suppress(*_BAD):
-            yield number, fix_of(place[1], place[0], ms_of(time))
+    coordinate_properties = properties.get("coordinateProperties")
+    times = next(
+        (properties[key] for key in _LINE_TIME_KEYS if isinstance(properties.get(key), list)), None
+    )
+    if times is None and isinstance(coordinate_properties, Mapping):
+        times = coordinate_properties.get("times")
+    for coordinate, time in zip(
+        _flat_coordinates(coordinates), _flat_times(times, coordinates), strict=False
+    ):
+        with suppress(*_PARSE_ERRORS):
+            yield number, fix_of(coordinate[1], coordinate[0], ms_of(time))
 
 
-def _flat(places: list[Any]) -> list[Any]:
+def _flat_coordinates(coordinates: list[Any]) -> list[Any]:
     """Return the coordinates of a GeoJSON LineString, or of all lines of a MultiLineString."""
-    if places and isinstance(places[0], list) and places[0] and isinstance(places[0][0], list):
-        return [point for line in places for point in line]
-    return places
+    if (
+        coordinates
+        and isinstance(coordinates[0], list)
+        and coordinates[0]
+        and isinstance(coordinates[0][0], list)
+    ):
+        return [point for line in coordinates for point in line]
+    return coordinates
 
 
-def _flat_times(times: Any, places: list[Any]) -> list[Any]:
+def _flat_times(times: Any, coordinates: list[Any]) -> list[Any]:
     """Return a flat list with the timestamp of each point of a GeoJSON line.
 
     If `times` is not a list, the fourth coordinate of each point is used.
     """
     if not isinstance(times, list):
-        return [point[3] if len(point) > 3 else None for point in _flat(places)]
+        return [point[3] if len(point) > 3 else None for point in _flat_coordinates(coordinates)]
     if times and isinstance(times[0], list):
         return [time for line in times for time in line]
     return times
@@ -201,41 +210,47 @@ def _flat_times(times: Any, places: list[Any]) -> list[Any]:
 # --- Google Timeline ---------------------------------------------------------------------
 
 
-def _segment(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
+def _timeline_fixes(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
     """Yield the points of a phone's Timeline segment: a path, a trip's ends, or a visit."""
-    with suppress(*_BAD):
-        starts_ms, ends_ms = ms_of(entry["startTime"]), ms_of(entry["endTime"])
+    with suppress(*_PARSE_ERRORS):
+        start_ms, end_ms = ms_of(entry["startTime"]), ms_of(entry["endTime"])
         for point in entry.get("timelinePath") or ():
-            with suppress(*_BAD):
-                after = point.get("durationMinutesOffsetFromStartTime")
-                at_ms = ms_of(point["time"]) if after is None else starts_ms + _minutes(after)
-                yield fix_of(*_place(point["point"]), at_ms)
+            with suppress(*_PARSE_ERRORS):
+                offset_minutes = point.get("durationMinutesOffsetFromStartTime")
+                at_ms = (
+                    ms_of(point["time"])
+                    if offset_minutes is None
+                    else start_ms + _minutes_to_ms(offset_minutes)
+                )
+                yield fix_of(*_parse_position(point["point"]), at_ms)
         activity, visit = entry.get("activity") or {}, entry.get("visit") or {}
         if "start" in activity and "end" in activity:
-            yield fix_of(*_place(activity["start"]), starts_ms)
-            yield fix_of(*_place(activity["end"]), ends_ms)
+            yield fix_of(*_parse_position(activity["start"]), start_ms)
+            yield fix_of(*_parse_position(activity["end"]), end_ms)
         if "topCandidate" in visit:
-            place = _place(visit["topCandidate"])
-            yield fix_of(*place, starts_ms)
-            yield fix_of(*place, ends_ms)
+            place = _parse_position(visit["topCandidate"])
+            yield fix_of(*place, start_ms)
+            yield fix_of(*place, end_ms)
 
 
-def _minutes(text: Any) -> int:
+def _minutes_to_ms(text: Any) -> int:
     return round(float(text) * _MINUTE_MS)
 
 
-def _taken_out(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
+def _takeout_fixes(entry: Mapping[str, Any]) -> Iterator[TrackPoint]:
     """Yield the points of one object in Google Takeout's Semantic Location History."""
-    with suppress(*_BAD):
+    with suppress(*_PARSE_ERRORS):
         activity, visit = entry.get("activitySegment"), entry.get("placeVisit")
-        told = activity or visit or {}
-        span = told["duration"]
-        starts_ms = ms_of(span.get("startTimestamp") or span["startTimestampMs"])
-        ends_ms = ms_of(span.get("endTimestamp") or span["endTimestampMs"])
-        starts, ends = ("startLocation", "endLocation") if activity else ("location", "location")
-        yield fix_of(*_place(told[starts]), starts_ms)
-        for point in (told.get("simplifiedRawPath") or {}).get("points") or ():
-            with suppress(*_BAD):
+        segment = activity or visit or {}
+        duration = segment["duration"]
+        start_ms = ms_of(duration.get("startTimestamp") or duration["startTimestampMs"])
+        end_ms = ms_of(duration.get("endTimestamp") or duration["endTimestampMs"])
+        start_key, end_key = (
+            ("startLocation", "endLocation") if activity else ("location", "location")
+        )
+        yield fix_of(*_parse_position(segment[start_key]), start_ms)
+        for point in (segment.get("simplifiedRawPath") or {}).get("points") or ():
+            with suppress(*_PARSE_ERRORS):
                 at_ms = ms_of(point.get("timestamp") or point["timestampMs"])
-                yield fix_of(*_place(point), at_ms)
-        yield fix_of(*_place(told[ends]), ends_ms)
+                yield fix_of(*_parse_position(point), at_ms)
+        yield fix_of(*_parse_position(segment[end_key]), end_ms)

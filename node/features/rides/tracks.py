@@ -46,43 +46,45 @@ def parted(trips: Iterable[list[TrackPoint]]) -> list[list[TrackPoint]]:
     during it. After an equally long gap in the recording that ends further away, the trip continues
     if the average speed was at least a walking pace. Otherwise a new trip begins.
     """
-    return [part for trip in trips for part in _parted(trip)]
+    return [part for trip in trips for part in _split_trip(trip)]
 
 
-def _parted(trip: Sequence[TrackPoint]) -> Iterator[list[TrackPoint]]:
-    part: list[TrackPoint] = []
-    at = 0
-    while at < len(trip):
-        stays = at + 1
-        while stays < len(trip) and _apart_m(trip[at], trip[stays]) <= STAY_M:
-            stays += 1
-        last = stays - 1
-        if last > at and trip[last][2] - trip[at][2] >= TRIP_GAP_MS:
+def _split_trip(trip: Sequence[TrackPoint]) -> Iterator[list[TrackPoint]]:
+    current: list[TrackPoint] = []
+    index = 0
+    while index < len(trip):
+        stay_end = index + 1
+        while stay_end < len(trip) and _distance_m(trip[index], trip[stay_end]) <= STAY_M:
+            stay_end += 1
+        last = stay_end - 1
+        if last > index and trip[last][2] - trip[index][2] >= TRIP_GAP_MS:
             # The trip ends at the first point of the stop, and the next starts at the last.
-            if part:
-                yield [*part, trip[at]]
-            part = []
-            at = last
-            if stays == len(trip):
+            if current:
+                yield [*current, trip[index]]
+            current = []
+            index = last
+            if stay_end == len(trip):
                 return
-        part += trip[at:stays]
-        if stays < len(trip) and _is_new(trip[last], trip[stays]):
-            yield part
-            part = []
-        at = stays
-    if part:
-        yield part
+        current += trip[index:stay_end]
+        if stay_end < len(trip) and _is_trip_break(trip[last], trip[stay_end]):
+            yield current
+            current = []
+        index = stay_end
+    if current:
+        yield current
 
 
-def _is_new(before: TrackPoint, now: TrackPoint) -> bool:
+def _is_trip_break(previous: TrackPoint, current: TrackPoint) -> bool:
     """Return whether the gap between two points is long and slow enough to end a trip."""
-    gap_ms = now[2] - before[2]
-    return gap_ms >= TRIP_GAP_MS and _apart_m(before, now) / gap_ms * 3600 < _SLOWEST_KM_H
+    gap_ms = current[2] - previous[2]
+    return gap_ms >= TRIP_GAP_MS and _distance_m(previous, current) / gap_ms * 3600 < _SLOWEST_KM_H
 
 
-def _apart_m(before: TrackPoint, now: TrackPoint) -> float:
-    north_m = (now[0] - before[0]) * _DEGREE_M
-    east_m = ((now[1] - before[1] + 180) % 360 - 180) * _DEGREE_M * math.cos(math.radians(now[0]))
+def _distance_m(first: TrackPoint, second: TrackPoint) -> float:
+    north_m = (second[0] - first[0]) * _DEGREE_M
+    east_m = (
+        ((second[1] - first[1] + 180) % 360 - 180) * _DEGREE_M * math.cos(math.radians(second[0]))
+    )
     return math.hypot(north_m, east_m)
 
 
@@ -95,20 +97,23 @@ def ways(trips: Iterable[list[TrackPoint]], most: int) -> list[list[TrackPoint]]
         trips: the points of each recording, in time order.
         most: the maximum total number of points. Each trip keeps at least two regardless.
     """
-    found = {
+    distinct = {
         (trip[0], trip[-1]): trip
         for trip in parted(trips)
-        if any(_apart_m(trip[0], fix) > STAY_M for fix in trip)
+        if any(_distance_m(trip[0], fix) > STAY_M for fix in trip)
     }
-    each = max(2, most // max(1, len(found)))
-    return [thinned(trip, each) for trip in sorted(found.values(), key=lambda trip: trip[0][2])]
+    points_per_trip = max(2, most // max(1, len(distinct)))
+    return [
+        thinned(trip, points_per_trip)
+        for trip in sorted(distinct.values(), key=lambda trip: trip[0][2])
+    ]
 
 
 def thinned(trip: Sequence[TrackPoint], most: int) -> list[TrackPoint]:
     """Downsample a trip evenly to at most `most` points (2 or more), keeping both ends."""
     if len(trip) <= most:
         return list(trip)
-    return [trip[round(place * (len(trip) - 1) / (most - 1))] for place in range(most)]
+    return [trip[round(index * (len(trip) - 1) / (most - 1))] for index in range(most)]
 
 
 def next_way(trips: Iterable[list[TrackPoint]], now_ms: int) -> list[TrackPoint]:
@@ -133,10 +138,10 @@ def moving(before: TrackPoint, now: TrackPoint) -> tuple[float, float] | None:
     """
     north_m = (now[0] - before[0]) * _DEGREE_M
     east_m = (now[1] - before[1]) * _DEGREE_M * math.cos(math.radians(now[0]))
-    way_m, passed_ms = math.hypot(north_m, east_m), now[2] - before[2]
-    if passed_ms <= 0 or way_m < _JITTER_M:
+    distance_m, elapsed_ms = math.hypot(north_m, east_m), now[2] - before[2]
+    if elapsed_ms <= 0 or distance_m < _JITTER_M:
         return None
-    return math.degrees(math.atan2(east_m, north_m)) % 360, way_m / passed_ms * 3600
+    return math.degrees(math.atan2(east_m, north_m)) % 360, distance_m / elapsed_ms * 3600
 
 
 def laid(
@@ -146,13 +151,13 @@ def laid(
 
     The track's shape in metres and the intervals between its points are preserved.
     """
-    latitude, longitude, began_ms = fixes[0]
-    narrower = math.cos(math.radians(latitude)) / math.cos(math.radians(start[0]))
+    latitude, longitude, first_ms = fixes[0]
+    longitude_scale = math.cos(math.radians(latitude)) / math.cos(math.radians(start[0]))
     return [
         (
-            start[0] + north - latitude,
-            start[1] + (east - longitude) * narrower,
-            depart_ms + at_ms - began_ms,
+            start[0] + lat - latitude,
+            start[1] + (lon - longitude) * longitude_scale,
+            depart_ms + at_ms - first_ms,
         )
-        for north, east, at_ms in fixes
+        for lat, lon, at_ms in fixes
     ]

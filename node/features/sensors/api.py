@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from passby.node.parsing.json_value import Json
 
 _DAY_MS: Final = 24 * 3_600_000
-_FOUND_SHOWN: Final = 200
+_DISCOVERED_SHOWN_MAX: Final = 200
 """Maximum number of discovered sensors in one API response, newest first.
 
 This is more than anyone would read through.
@@ -39,7 +39,7 @@ class SensorsFeature(NodeFeature):
         from passby.node.features.items.api import ItemsFeature
         from passby.node.features.sensors.components import make_parts
 
-        self._node, self._things = node, node.feature(ItemsFeature).things
+        self._node, self._inventory = node, node.feature(ItemsFeature).things
         self._rules_path = node.home / "rules.toml"
         self.sensors, self.sources, self.drafts, self.ways = make_parts(node)
 
@@ -49,9 +49,11 @@ class SensorsFeature(NodeFeature):
         import msgspec
 
         return {
-            "sensors": [self._json(one) for one in self.sensors.every()],
-            "found": [msgspec.to_builtins(one) for one in self.sensors.found()][:_FOUND_SHOWN],
-            "sources": [_source(one) for one in self.sources.every()],
+            "sensors": [self._sensor_json(sensor) for sensor in self.sensors.every()],
+            "found": [msgspec.to_builtins(discovered) for discovered in self.sensors.found()][
+                :_DISCOVERED_SHOWN_MAX
+            ],
+            "sources": [_source(source) for source in self.sources.every()],
         }
 
     @route("POST /v1/sensors")
@@ -76,54 +78,58 @@ class SensorsFeature(NodeFeature):
         """
         from passby.node.features.sensors.registry import SensorSaid
 
-        found = next((one for one in self.sensors.found() if one.sensor == sensor), None)
-        before = next((one for one in self.sensors.every() if one.name == sensor), None)
-        if before is not None:
-            quantity, title = quantity or before.said.quantity, title or before.said.title
-        elif found is not None:
-            quantity, title = quantity or found.quantity, title or found.name
-        if not quantity and found is None:
+        discovered = next(
+            (candidate for candidate in self.sensors.found() if candidate.sensor == sensor), None
+        )
+        existing = next(
+            (registered for registered in self.sensors.every() if registered.name == sensor), None
+        )
+        if existing is not None:
+            quantity, title = quantity or existing.said.quantity, title or existing.said.title
+        elif discovered is not None:
+            quantity, title = quantity or discovered.quantity, title or discovered.name
+        if not quantity and discovered is None:
             raise RefusedError(
                 _("There is no sensor {name}.", name=sensor),
                 "`passby sensor list` shows them.",
             )
-        measured = self._things.find(thing).id if thing else None
+        item_id = self._inventory.find(thing).id if thing else None
         try:
             signer = bytes.fromhex(key) if key else None
         except ValueError:
             raise UsageError("A device's key is written in hex.") from None
-        if before is not None:
-            measured = before.said.thing if thing is None else measured
-            signer = before.said.key if key is None else signer
-        said = SensorSaid(title=title or sensor, quantity=quantity, thing=measured, key=signer)
-        return self._json(await self.sensors.listen(sensor, said))
+        if existing is not None:
+            item_id = existing.said.thing if thing is None else item_id
+            signer = existing.said.key if key is None else signer
+        settings = SensorSaid(title=title or sensor, quantity=quantity, thing=item_id, key=signer)
+        return self._sensor_json(await self.sensors.listen(sensor, settings))
 
     @route("GET /v1/sensors/{id}")
     async def get(self, id: str, days: int = 7) -> Json:
         """Return a sensor with the aggregated time series of its readings over the last `days`."""
-        one = self._find(id)
+        sensor = self._find_sensor(id)
         now_ms = self.sensors.now_ms()
-        sums = await self.sensors.series(one.name, now_ms - days * _DAY_MS, now_ms)
+        buckets = await self.sensors.series(sensor.name, now_ms - days * _DAY_MS, now_ms)
         return {
-            **self._json(one),
+            **self._sensor_json(sensor),
             "series": [
                 {
-                    "at_ms": each.at_s * 1000,
-                    "low": each.low,
-                    "high": each.high,
-                    "mean": round(each.mean, 3),
-                    "last": each.last,
+                    "at_ms": bucket.at_s * 1000,
+                    "low": bucket.low,
+                    "high": bucket.high,
+                    "mean": round(bucket.mean, 3),
+                    "last": bucket.last,
                 }
-                for each in sums
+                for bucket in buckets
             ],
         }
 
     @route("POST /v1/sensors/{id}/forget")
     async def forget(self, id: str) -> Json:
         """Unregister a sensor and erase its stored readings."""
-        one = self._find(id)
-        await self.sensors.forget(one.name)
-        return {"id": id, "title": one.said.title}
+        sensor = self._find_sensor(id)
+        await self.sensors.forget(sensor.name)
+        return {"id": id, "title": sensor.said.title}
 
     @route("POST /v1/sources")
     async def add_source(self, address: str, *, shows_things: bool = False) -> Json:
@@ -139,13 +145,13 @@ class SensorsFeature(NodeFeature):
     @route("POST /v1/sources/{id}/remove")
     async def remove_source(self, id: str) -> Json:
         """Remove a source of sensor readings, such as an MQTT broker or a file."""
-        gone = self.sources.remove(id)
-        return {"id": gone.id, "address": gone.shown}
+        removed = self.sources.remove(id)
+        return {"id": removed.id, "address": removed.shown}
 
     @route("GET /v1/drafts")
     async def proposed(self) -> Json:
         """List the drafts that the user's inventory rules have created, newest first."""
-        return {"drafts": [draft_json(one) for one in self.drafts.proposed()]}
+        return {"drafts": [draft_json(draft) for draft in self.drafts.proposed()]}
 
     @route("POST /v1/drafts/{id}/{step}")
     async def answer(self, id: str, step: str) -> Json:
@@ -169,16 +175,16 @@ class SensorsFeature(NodeFeature):
         from passby.node.market.inventory_rules import READY
 
         rules = self._node.participant.rules
-        held, wrong = rules.all().when, rules.wrong()
-        about = self._things.find(thing) if thing else None
+        active, error = rules.all().when, rules.wrong()
+        item = self._inventory.find(thing) if thing else None
         return {
             "rules": [
                 rule_json(rule)
-                for rule in held
-                if about is None or self.drafts.is_about(rule, about)
+                for rule in active
+                if item is None or self.drafts.is_about(rule, item)
             ],
-            "ready": [{**rule_json(rule), "on": rule in held} for rule in READY.values()],
-            "fault": None if wrong is None else wrong.message,
+            "ready": [{**rule_json(rule), "on": rule in active} for rule in READY.values()],
+            "fault": None if error is None else error.message,
         }
 
     @route("POST /v1/rules")
@@ -199,32 +205,34 @@ class SensorsFeature(NodeFeature):
         self.drafts.drop(rule)
         return rule_json(rule)
 
-    def _find(self, number: str) -> SensorNow:
-        found = next((one for one in self.sensors.every() if str(one.number) == number), None)
-        if found is None:
+    def _find_sensor(self, number: str) -> SensorNow:
+        match = next(
+            (sensor for sensor in self.sensors.every() if str(sensor.number) == number), None
+        )
+        if match is None:
             raise RefusedError(
                 _("There is no sensor {name}.", name=number), "`passby sensor list` shows them."
             )
-        return found
+        return match
 
-    def _json(self, one: SensorNow) -> Json:
+    def _sensor_json(self, sensor: SensorNow) -> Json:
         from passby.node.features.sensors.quantities import QUANTITIES
 
-        thing = self._things.get(one.said.thing) if one.said.thing else None
+        thing = self._inventory.get(sensor.said.thing) if sensor.said.thing else None
         product = thing.life.product if thing is not None else None
         return {
-            "id": str(one.number),
-            "sensor": one.name,
-            "title": one.said.title,
-            "quantity": one.said.quantity,
-            "unit": QUANTITIES[one.said.quantity].unit,
-            "value": one.value,
-            "at_ms": one.at_ms or None,
-            "is_stale": one.is_stale,
-            "doubt": None if one.doubt is None else one.doubt.words,
-            "thing": one.said.thing.hex() if one.said.thing else None,
+            "id": str(sensor.number),
+            "sensor": sensor.name,
+            "title": sensor.said.title,
+            "quantity": sensor.said.quantity,
+            "unit": QUANTITIES[sensor.said.quantity].unit,
+            "value": sensor.value,
+            "at_ms": sensor.at_ms or None,
+            "is_stale": sensor.is_stale,
+            "doubt": None if sensor.doubt is None else sensor.doubt.words,
+            "thing": sensor.said.thing.hex() if sensor.said.thing else None,
             "thing_name": product.name if product else None,
-            "held_back": self.drafts.held_back(one.said.thing) if one.said.thing else "",
+            "held_back": self.drafts.held_back(sensor.said.thing) if sensor.said.thing else "",
         }
 
 

@@ -16,19 +16,19 @@ from passby.protocol.units import Unit
 
 DAYS: Final = 7
 """Number of days shown in a sensor chart. A week is enough to reveal a usage pattern."""
-_WIDE: Final = 700
-_HIGH: Final = 150
-_EDGE: Final = 8
+_WIDTH: Final = 700
+_HEIGHT: Final = 150
+_PADDING: Final = 8
 """Padding above and below the plotted data, so that the line is not clipped."""
-_ROOM: Final = 20
+_LABEL_HALF_WIDTH: Final = 20
 """Half the width of a weekday label, in chart coordinates."""
 _DAY_MS: Final = 24 * 3_600_000
 _GAP_MS: Final = 6 * 3_600_000
 """Longest interval between data points that is drawn without a gap in the chart."""
-_NEVER_MORE: Final = 100
-_SHORT: Final = 2
-_IN_UNITS: Final = {"amount": Unit.MILLILITRE.value, "weight": Unit.GRAM.value}
-_WRITTEN: Final = {"Cel": "°C", "1": ""}
+_PERCENT_MAX: Final = 100
+_WEEKDAY_CHARS: Final = 2
+_AMOUNT_UNITS: Final = {"amount": Unit.MILLILITRE.value, "weight": Unit.GRAM.value}
+_DISPLAY_UNITS: Final = {"Cel": "°C", "1": ""}
 """Display forms of the UCUM units that are normally written differently."""
 
 
@@ -88,23 +88,23 @@ async def sensors_of(visit: RequestContext, thing: dict[str, Any]) -> list[Shown
 
     For an item measured in millilitres or grams, a percentage level is shown as an amount.
     """
-    every = (await visit.node.feature(SensorsFeature).every())["sensors"]
-    found = []
-    for one in every:
-        if one["thing"] == thing["id"]:
-            shown = await with_picture(visit, one)
-            unit, value = unit_of(thing), one["value"]
-            if one["quantity"] == "level" and value is not None and unit in VESSELS:
-                much = formatting.amount(round(thing["whole"] * value / 100), unit)
-                shown = shown._replace(value=much, title=f"{shown.value}, {shown.title}")
-            found.append(shown)
-    return found
+    sensors = (await visit.node.feature(SensorsFeature).every())["sensors"]
+    views = []
+    for sensor in sensors:
+        if sensor["thing"] == thing["id"]:
+            view = await with_picture(visit, sensor)
+            unit, value = unit_of(thing), sensor["value"]
+            if sensor["quantity"] == "level" and value is not None and unit in VESSELS:
+                amount_text = formatting.amount(round(thing["whole"] * value / 100), unit)
+                view = view._replace(value=amount_text, title=f"{view.value}, {view.title}")
+            views.append(view)
+    return views
 
 
 async def with_picture(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
     """Build the view model, including the chart of recent days, from a sensor's API JSON."""
-    whole = await visit.node.feature(SensorsFeature).get(sensor["id"], DAYS)
-    picture = band_picture(whole["series"], sensor["quantity"], visit.now_ms, visit.zone)
+    details = await visit.node.feature(SensorsFeature).get(sensor["id"], DAYS)
+    picture = band_picture(details["series"], sensor["quantity"], visit.now_ms, visit.zone)
     return shown_sensor(visit, sensor)._replace(picture=picture)
 
 
@@ -115,7 +115,7 @@ def shown_sensor(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
         id=sensor["id"],
         title=sensor["title"],
         value="" if value is None else value_words(sensor["quantity"], value),
-        when=_age(sensor["at_ms"], visit) if value is not None else "",
+        when=_format_age(sensor["at_ms"], visit) if value is not None else "",
         is_stale=sensor["is_stale"],
         doubt=doubt,
         held_back=held_back if held_back != doubt else "",
@@ -125,7 +125,7 @@ def shown_sensor(visit: RequestContext, sensor: dict[str, Any]) -> ShownSensor:
     )
 
 
-def _age(at_ms: int, visit: RequestContext) -> str:
+def _format_age(at_ms: int, visit: RequestContext) -> str:
     minutes = (visit.now_ms - at_ms) // 60_000
     if minutes < 1:
         return _("just now")
@@ -136,13 +136,13 @@ def _age(at_ms: int, visit: RequestContext) -> str:
 
 def value_words(quantity: str, value: float) -> str:
     """Format a sensor value with its quantity's unit, such as "18 %" or "15,100 km"."""
-    if quantity in _IN_UNITS:
-        return formatting.amount(round(value), _IN_UNITS[quantity])
+    if quantity in _AMOUNT_UNITS:
+        return formatting.amount(round(value), _AMOUNT_UNITS[quantity])
     if quantity == "open":
         return _("open") if value else _("closed")
     unit = QUANTITIES[quantity].unit if quantity in QUANTITIES else ""
     # A no-break space keeps the number and its unit on one line.
-    return f"{formatting.number(value)}\N{NO-BREAK SPACE}{_WRITTEN.get(unit, unit)}".rstrip()
+    return f"{formatting.number(value)}\N{NO-BREAK SPACE}{_DISPLAY_UNITS.get(unit, unit)}".rstrip()
 
 
 def measured_in(unit: str) -> Iterator[tuple[str, str]]:
@@ -176,29 +176,32 @@ def band_picture(
     if not series:
         return None
     from_ms = now_ms - DAYS * _DAY_MS
-    low, high = min(one["low"] for one in series), max(one["high"] for one in series)
-    is_share = quantity in QUANTITIES and QUANTITIES[quantity].unit == "%"
-    bottom, top = (0.0, float(_NEVER_MORE)) if is_share else (low, high)
+    low, high = min(bucket["low"] for bucket in series), max(bucket["high"] for bucket in series)
+    is_percentage = quantity in QUANTITIES and QUANTITIES[quantity].unit == "%"
+    bottom, top = (0.0, float(_PERCENT_MAX)) if is_percentage else (low, high)
     span = (top - bottom) or 1.0
 
     def x(at_ms: int) -> int:
-        return min(max(round((at_ms - from_ms) * _WIDE / (DAYS * _DAY_MS)), 0), _WIDE)
+        return min(max(round((at_ms - from_ms) * _WIDTH / (DAYS * _DAY_MS)), 0), _WIDTH)
 
     def y(value: float) -> int:
-        return round(_EDGE + (top - value) * (_HIGH - 2 * _EDGE) / span)
+        return round(_PADDING + (top - value) * (_HEIGHT - 2 * _PADDING) / span)
 
     band, line = "", ""
-    for part in _parts(series):
-        upper = [(x(one["at_ms"]), y(one["high"])) for one in part]
-        lower = [(x(one["at_ms"]), y(one["low"])) for one in reversed(part)]
+    for segment in _parts(series):
+        upper = [(x(bucket["at_ms"]), y(bucket["high"])) for bucket in segment]
+        lower = [(x(bucket["at_ms"]), y(bucket["low"])) for bucket in reversed(segment)]
         band += f"{_path([*upper, *lower])}Z"
-        line += _path([(x(one["at_ms"]), y(one["mean"])) for one in part])
+        line += _path([(x(bucket["at_ms"]), y(bucket["mean"])) for bucket in segment])
     last = series[-1]
-    days = _days(series, quantity, now_ms, zone)
+    days = _chart_days(series, quantity, now_ms, zone)
     placed = [day._replace(x=x(day.x)) for day in days]
     # Omit labels that would be cut off at the edge of the chart.
-    shown = [day if _ROOM < day.x < _WIDE - _ROOM else day._replace(short="") for day in placed]
-    return BandPicture(band, line, x(last["at_ms"]), y(last["last"]), shown)
+    labelled = [
+        day if _LABEL_HALF_WIDTH < day.x < _WIDTH - _LABEL_HALF_WIDTH else day._replace(short="")
+        for day in placed
+    ]
+    return BandPicture(band, line, x(last["at_ms"]), y(last["last"]), labelled)
 
 
 def _path(points: Sequence[tuple[int, int]]) -> str:
@@ -208,28 +211,30 @@ def _path(points: Sequence[tuple[int, int]]) -> str:
 
 def _parts(series: Sequence[dict[str, Any]]) -> Iterator[Sequence[dict[str, Any]]]:
     """Split a time series at every gap longer than `_GAP_MS`."""
-    begin = 0
-    for at in range(1, len(series)):
-        if series[at]["at_ms"] - series[at - 1]["at_ms"] > _GAP_MS:
-            yield series[begin:at]
-            begin = at
-    yield series[begin:]
+    start = 0
+    for index in range(1, len(series)):
+        if series[index]["at_ms"] - series[index - 1]["at_ms"] > _GAP_MS:
+            yield series[start:index]
+            start = index
+    yield series[start:]
 
 
-def _days(
+def _chart_days(
     series: Sequence[dict[str, Any]], quantity: str, now_ms: int, zone: tzinfo
 ) -> Iterator[PictureDay]:
     """Yield the recent days that have readings, with `x` set to noon in Unix milliseconds."""
     today = datetime.fromtimestamp(now_ms / 1000, zone)
-    for back in range(DAYS, -1, -1):
-        begin = datetime.combine(today.date() - timedelta(days=back), datetime.min.time(), zone)
-        from_ms = int(begin.timestamp() * 1000)
-        said = [one for one in series if from_ms <= one["at_ms"] < from_ms + _DAY_MS]
-        if said:
+    for days_ago in range(DAYS, -1, -1):
+        midnight = datetime.combine(
+            today.date() - timedelta(days=days_ago), datetime.min.time(), zone
+        )
+        from_ms = int(midnight.timestamp() * 1000)
+        buckets = [bucket for bucket in series if from_ms <= bucket["at_ms"] < from_ms + _DAY_MS]
+        if buckets:
             yield PictureDay(
                 x=from_ms + _DAY_MS // 2,
-                short=formatting.weekday(begin)[:_SHORT],
-                name=formatting.day(begin, today),
-                low=value_words(quantity, min(one["low"] for one in said)),
-                high=value_words(quantity, max(one["high"] for one in said)),
+                short=formatting.weekday(midnight)[:_WEEKDAY_CHARS],
+                name=formatting.day(midnight, today),
+                low=value_words(quantity, min(bucket["low"] for bucket in buckets)),
+                high=value_words(quantity, max(bucket["high"] for bucket in buckets)),
             )

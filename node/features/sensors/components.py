@@ -69,19 +69,19 @@ def make_parts(service: Service) -> tuple[Sensors, SensorSources, RuleDrafts, Le
 
     drafts.on_draft(tell)
     service.at_end.append(sensors.close)
-    for name, part in (
+    for name, component in (
         *(("sensors", sensors), ("sources", sources), ("drafts", drafts), ("ways", ways)),
     ):
-        service.tasks[f"the {name} of rules and readings"] = part.run
+        service.tasks[f"the {name} of rules and readings"] = component.run
     return sensors, sources, drafts, ways
 
 
 def _is_answered(node: Participant, request: bytes) -> bool:
     """Return whether one of the user's requests has led to a trade or to someone's message."""
-    asked = node.fulfilled_requests.request_of
-    return any(asked(trade.id) == request for trade in node.desk.trades()) or any(
-        held.message.about == request and held.message.author != node.chains.author
-        for held in node.messenger.every()
+    request_of = node.fulfilled_requests.request_of
+    return any(request_of(trade.id) == request for trade in node.desk.trades()) or any(
+        stored.message.about == request and stored.message.author != node.chains.author
+        for stored in node.messenger.every()
     )
 
 
@@ -93,28 +93,30 @@ def tell_draft(book: NoticeStore, draft: RuleDraft, now_ms: int) -> None:
 
     The notification asks for approval or, if the rule acted on its own, explains how to undo that.
     """
-    text = f"{draft.name}: {draft.reason} {_then(draft)}".rstrip()
-    named = notice_id("rule", draft.id, draft.state)
-    book.add(Notice(named, "rule", shortened(text), now_ms, lot=draft.entry, thing=draft.thing))
+    text = f"{draft.name}: {draft.reason} {_action_text(draft)}".rstrip()
+    notification_id = notice_id("rule", draft.id, draft.state)
+    book.add(
+        Notice(notification_id, "rule", shortened(text), now_ms, lot=draft.entry, thing=draft.thing)
+    )
 
 
-def _then(draft: RuleDraft) -> str:
+def _action_text(draft: RuleDraft) -> str:
     lot = draft.lot
     if lot is None:
         return draft.link
-    much = show_amount(TypedAmount(lot["amount"], Unit(lot["unit"])))
+    amount_text = show_amount(TypedAmount(lot["amount"], Unit(lot["unit"])))
     if not draft.alone:
         return {
-            "ask": _("Ask your neighbours for {amount}?", amount=much),
-            "offer": _("Offer your neighbours {amount}?", amount=much),
-            "give": _("Give {amount} away?", amount=much),
+            "ask": _("Ask your neighbours for {amount}?", amount=amount_text),
+            "offer": _("Offer your neighbours {amount}?", amount=amount_text),
+            "give": _("Give {amount} away?", amount=amount_text),
         }[draft.then]
-    done = {
-        "ask": _("Your neighbours were asked for {amount}.", amount=much),
-        "offer": _("{amount} of it is on offer now.", amount=much),
-        "give": _("{amount} of it is given away now.", amount=much),
+    action_text = {
+        "ask": _("Your neighbours were asked for {amount}.", amount=amount_text),
+        "offer": _("{amount} of it is on offer now.", amount=amount_text),
+        "give": _("{amount} of it is given away now.", amount=amount_text),
     }[draft.then]
-    return f"{done} {_('`passby rule undo` or your home page takes that back.')}"
+    return f"{action_text} {_('`passby rule undo` or your home page takes that back.')}"
 
 
 # Commutes learnt from the user's positions, so that offers along them are known before departure.
@@ -149,7 +151,7 @@ class LearntWays:
     def __init__(self, sensors: Sensors, rides: Rides) -> None:
         self._sensors = sensors
         self._rides = rides
-        self._seen: list[tuple[int, int]] = []
+        self._last_fingerprint: list[tuple[int, int]] = []
         self._forgotten = trio.Event()
         rides.on_forgotten(self._forget)
 
@@ -173,41 +175,41 @@ class LearntWays:
         tracks = await self._sensors.tracks()
         # Compare the counts too, since old positions can arrive late, as in a log copied after the
         # drive.
-        seen = [(len(track), track[-1][2]) for track in tracks if track]
-        if seen == self._seen:
+        fingerprint = [(len(track), track[-1][2]) for track in tracks if track]
+        if fingerprint == self._last_fingerprint:
             return
-        trips = await trio.to_thread.run_sync(_trips, tracks)
+        trips = await trio.to_thread.run_sync(_distinct_trips, tracks)
         self._rides.learn_more(trips, WAY_KEPT_S * 1000)
-        self._seen = seen
+        self._last_fingerprint = fingerprint
 
 
-def _trips(tracks: list[list[TrackPoint]]) -> list[list[TrackPoint]]:
+def _distinct_trips(tracks: list[list[TrackPoint]]) -> list[list[TrackPoint]]:
     """Split tracks into trips, merging duplicates such as those of a phone and a car.
 
     Of two trips that overlap in time, the one with more points is kept.
     """
-    found: list[list[TrackPoint]] = []
-    for trip in ways([_possible(track) for track in tracks if track], WAY_POINTS_MAX):
-        if not found or trip[0][2] >= found[-1][-1][2]:
-            found.append(trip)
-        elif len(trip) > len(found[-1]):
-            found[-1] = trip
-    return found
+    trips: list[list[TrackPoint]] = []
+    for trip in ways([_without_outliers(track) for track in tracks if track], WAY_POINTS_MAX):
+        if not trips or trip[0][2] >= trips[-1][-1][2]:
+            trips.append(trip)
+        elif len(trip) > len(trips[-1]):
+            trips[-1] = trip
+    return trips
 
 
-def _possible(track: list[TrackPoint]) -> list[TrackPoint]:
+def _without_outliers(track: list[TrackPoint]) -> list[TrackPoint]:
     """Remove the points of a track that are impossibly far from both adjacent points."""
 
-    def is_far(one: TrackPoint, other: TrackPoint) -> bool:
-        moved = moving(one, other)
-        return moved is not None and moved[1] > _FASTEST_KM_H
+    def is_far(first: TrackPoint, second: TrackPoint) -> bool:
+        course = moving(first, second)
+        return course is not None and course[1] > _FASTEST_KM_H
 
     return [
         point
-        for at, point in enumerate(track)
+        for index, point in enumerate(track)
         if not (
-            0 < at < len(track) - 1
-            and is_far(track[at - 1], point)
-            and is_far(point, track[at + 1])
+            0 < index < len(track) - 1
+            and is_far(track[index - 1], point)
+            and is_far(point, track[index + 1])
         )
     ]
