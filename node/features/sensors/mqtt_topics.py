@@ -1,7 +1,8 @@
-"""Every message of a broker becomes readings, by whoever's form it has.
+"""Detects the format of each MQTT message and parses it into sensor readings.
 
-What devices announce (Home Assistant, Homie) is remembered: it says where values come, and in
-which unit. A message that the broker has kept may be old: if nothing in it says, nobody knows.
+Discovery metadata from Home Assistant and Homie devices is cached, because it gives the topic and
+unit of their values. A retained message may be old, so its time is unknown unless the payload has a
+timestamp.
 """
 
 from __future__ import annotations
@@ -46,34 +47,38 @@ from passby.protocol.errors import RemoteError
 from passby.protocol.limits import AT_MS_MAX
 
 ANNOUNCED_EACH_MAX: Final = 100
-"""Sensors whose values come in the messages of one topic: an inverter has sixty."""
+"""Maximum number of announced sensors that share one state topic. An inverter has sixty."""
 
 Told = Measured | FoundSensor | NoReading
 _SIGNED: Final = "signed"
-"""The field of a JSON message that holds a signed reading in base64."""
+"""The field of a JSON message that holds a base64-encoded signed reading."""
 
 
 class Topics:
-    """Reads messages.
+    """Parser for MQTT messages in all supported formats, with a cache of discovery metadata.
 
     Args:
-        zone: of devices that tell local times without one.
+        zone: the time zone for devices that report local times without a zone.
     """
 
     def __init__(self, zone: tzinfo) -> None:
         self._zone = zone
         self._announced: OrderedDict[str, dict[str, Announced]] = OrderedDict()
-        """By the topic of their values, by their own names."""
+        """The sensors announced through Home Assistant discovery, by state topic and sensor name.
+        """
         self._homie: OrderedDict[str, Described] = OrderedDict()
 
     def read(self, topic: str, payload: bytes, now_ms: int, *, retained: bool) -> Iterator[Told]:
-        """Yield what a message says.
+        """Parse an MQTT message into readings, positions and discovered sensors.
+
+        Unusable content yields a `NoReading`. A measurement without a valid timestamp is dated
+        `now_ms`, or None if the message was retained.
 
         Args:
-            topic: as the broker names it.
-            payload: the message.
-            now_ms: when it came, Unix milliseconds.
-            retained: the broker kept it.
+            topic: the topic of the message.
+            payload: the body of the message.
+            now_ms: the time of arrival, in Unix milliseconds.
+            retained: whether this is a retained message, whose age is unknown.
         """
         if len(topic) > SENSOR_NAME_MAX or len(payload) > MESSAGE_MAX:
             yield NoReading(topic[:SENSOR_NAME_MAX], "too long")
@@ -122,7 +127,7 @@ class Topics:
             yield NoReading(topic, error.detail)
 
     def _plain(self, topic: str, payload: bytes) -> Iterator[Told]:
-        """Yield the bare number on a topic, as ESPHome sends it."""
+        """Parse a payload that is a bare number with an optional unit, as ESPHome sends it."""
         text = payload.decode(errors="replace")
         found = with_unit(text)
         value = number_in(text) if found is None else found[0]
@@ -132,7 +137,7 @@ class Topics:
             unit = "" if found is None else found[1]
             yield SensorReading(sensor=topic, value=value, unit=unit, at_ms=None)
 
-    # --- what devices announce -----------------------------------------------------------------
+    # --- device discovery ----------------------------------------------------------------------
 
     def _announce(self, topic: str, said: Any) -> Iterator[Told]:
         for one in announced(topic, said):
@@ -146,7 +151,7 @@ class Topics:
             yield one.sensor
 
     def _expected(self, topic: str, payload: bytes, said: Any) -> Iterator[Told]:
-        """Yield the values that were announced for a topic."""
+        """Extract the value of each sensor that Home Assistant discovery announced for a topic."""
         for one in self._announced[topic].values():
             value = said if one.path else payload.decode(errors="replace")
             for step in one.path:
@@ -171,7 +176,7 @@ class Topics:
             known = list(described(topic, json_in(payload)))
         elif last.startswith("$"):
             if parent.count("/") != 3:
-                return  # of the device or of a node
+                return  # an attribute of the device or of a Homie node, not of a property
             known = [attribute(self._homie.get(parent), topic, payload.decode(errors="replace"))]
         elif is_value(topic):
             unit = self._homie.get(topic, Described(topic)).unit
@@ -190,20 +195,21 @@ class Topics:
                 yield found
 
 
-# SenML, the form of constrained devices (RFC 8428): a list of records with common beginnings.
+# SenML (RFC 8428), the format for constrained devices: a list of records that share base fields.
 #
-# A time below 2**28 is relative to now. An unknown field that ends in `_` must be understood, so
-# the whole message is refused with one. `%` is a ratio in the unit registry: 0.4 is 40 per cent.
+# A time below 2**28 is relative to now. A field whose name ends in `_` must be understood, so a
+# message with an unknown one is rejected as a whole. In SenML's unit registry, `%` is a ratio: 0.4
+# means 40 per cent.
 
-# Where a phone is, as OwnTracks says it (owntracks.org/booklet/tech/json).
+# OwnTracks messages (owntracks.org/booklet/tech/json), which report a phone's position.
 #
-# `tst` is the time of the fix, in seconds; `vel` is km/h, `acc` metres, `batt` per cent. Other
-# kinds of message (`lwt`, `card`, `transition` ...) are no position. Old apps write numbers as
-# text.
+# `tst` is the time of the fix in seconds, `vel` is in km/h, `acc` in metres and `batt` in per cent.
+# Other message types (`lwt`, `card`, `transition` ...) are not positions. Old versions of the app
+# write numbers as strings.
 
 
 def owntracks(topic: str, said: Any) -> Iterator[PositionFix | SensorReading | NoReading]:
-    """Yield the position in a message, and the battery of the phone."""
+    """Yield the position and the phone's battery level from a parsed OwnTracks message."""
     kind = said.get("_type") if isinstance(said, Mapping) else None
     if kind != "location":
         yield NoReading(topic, "it is encrypted" if kind == "encrypted" else "no position")
@@ -233,7 +239,7 @@ _RATIO: Final = frozenset({"/", "%"})
 
 
 def senml(topic: str, said: Any, now_ms: int) -> Iterator[SensorReading | NoReading]:
-    """Yield the readings of a pack."""
+    """Yield the readings in a parsed SenML pack (RFC 8428), or a `NoReading` if invalid."""
     records = [one for one in said if isinstance(one, Mapping)] if isinstance(said, list) else []
     if not records or len(records) > _RECORDS_MAX:
         yield NoReading(topic, "no SenML")
@@ -270,7 +276,7 @@ def _resolved(
 
 
 def _at_ms(at_s: float, now_ms: int) -> int | None:
-    """Return a time in Unix milliseconds, None for one that no clock shows."""
+    """Convert an absolute or relative SenML time to Unix milliseconds, or None if out of range."""
     if abs(at_s) > AT_MS_MAX:
         return None
     return int(now_ms + at_s * 1000 if at_s < _RELATIVE_BELOW else at_s * 1000)

@@ -1,4 +1,4 @@
-"""A car asked live, by an ELM327 adapter on a serial line or in a network."""
+"""Polls a car's OBD-II values through an ELM327 adapter on a serial port or over TCP."""
 
 from __future__ import annotations
 
@@ -18,35 +18,38 @@ from passby.protocol.errors import LocalError
 from passby.protocol.i18n import gettext as _
 
 CAR_ASK_S: Final = 10
-"""How often a car is asked what it measures."""
+"""Seconds between polls of a car's OBD-II values."""
 CAR_AWAY_S: Final = 60
-"""How long a car is left alone that does not answer: asking keeps its battery awake."""
-CAR_ANSWER_S: Final = 10
-"""How long an answer may take; finding out how a car speaks takes the longest."""
-CAR_ANSWER_MAX: Final = 4096
-"""Bytes of an answer: what a dozen control units say at once."""
+"""Seconds to wait before retrying a car that does not respond.
 
-# What an ELM327 adapter answers, and what a car says by it (ELM327 data sheet; SAE J1979).
+Polling keeps the car's electronics awake, which drains its battery.
+"""
+CAR_ANSWER_S: Final = 10
+"""Timeout for one adapter response, in seconds. Protocol detection takes the longest."""
+CAR_ANSWER_MAX: Final = 4096
+"""Maximum size of one adapter response in bytes, enough for a dozen control units."""
+
+# The ELM327 protocol and OBD-II responses (ELM327 data sheet; SAE J1979).
 #
-#     010D          asks for the speed; ends with a carriage return
-#     41 0D 32      the answer: 40 more than what was asked, the number of the value, the value
-#     >             the adapter waits
+#     010D          requests the speed, terminated by a carriage return
+#     41 0D 32      the response: the service number plus 0x40, the PID, the value
+#     >             the prompt: the adapter is ready for the next command
 #
-# Before an answer there may be an echo of what was asked and SEARCHING...; zero bytes come in
-# between and mean nothing. A long answer comes in parts, after its length in hexadecimal digits:
+# A response may be preceded by an echo of the command and by SEARCHING..., and may contain zero
+# bytes, which are ignored. A long response is split into frames, preceded by its length in hex:
 #
 #     00A           ten bytes
 #     0: 41 0D 32 0C 1A F8
 #     1: 05 7B 2F 80
 #
-# Several control units may answer, each with a line of its own.
+# Several control units may respond, each on its own line.
 
 PROMPT: Final = b">"
 SETTINGS: Final = ("ATZ", "ATE0", "ATL0", "ATH0", "ATSP0")
-"""Begin anew; no echo, no line feeds, no headers; find out how the car speaks."""
+"""ELM327 setup commands: reset, no echo, no line feeds, no headers, detect the protocol."""
 _ANSWER: Final = 0x40
 _CURRENT: Final = 0x01
-"""The service that tells what is measured now."""
+"""The OBD-II service that returns current data."""
 _LENGTH: Final = re.compile(r"[0-9A-F]{3}")
 _PART: Final = re.compile(r"([0-9A-F]):(.*)")
 _MEANS_NOTHING: Final = re.compile(r"SEARCHING\.*|BUS INIT: ?(\.*OK)?|OK|STOPPED")
@@ -57,7 +60,7 @@ _FAULTS: Final = re.compile(
 
 
 class CarValue(NamedTuple):
-    """A value that a car may know: how many bytes it has, and what they mean."""
+    """An OBD-II parameter: its key in `CAR_QUANTITIES`, its length in bytes and its decoder."""
 
     key: str
     length: int
@@ -77,13 +80,13 @@ CAR_VALUES: Final[dict[int, CarValue]] = {
     0xA6: CarValue("odometer", 4, lambda data: _whole(data) / 10),
 }
 KNOWN_FROM: Final = tuple(range(0x00, 0xA1, 0x20))
-"""Each of these tells which of the next 32 values a car knows, as bits."""
+"""The OBD-II PIDs that each return a bitmap of which of the next 32 PIDs a car supports."""
 
 
 class ElmAnswer(NamedTuple):
-    """What came before the prompt: messages of the car, and what the adapter says in their place.
+    """A parsed ELM327 response: the car's messages, and any error from the adapter.
 
-    `fault` is "" if nothing went wrong.
+    `fault` is "" if there was no error.
     """
 
     messages: tuple[bytes, ...]
@@ -91,17 +94,17 @@ class ElmAnswer(NamedTuple):
 
 
 def read_answer(raw: bytes, asked: str) -> ElmAnswer:
-    """Return what an adapter has answered.
+    """Parse an ELM327 adapter's response, reassembling multi-frame messages.
 
     Args:
         raw: all bytes up to the prompt.
-        asked: what it was asked, which it may repeat.
+        asked: the command that was sent, which the adapter may echo.
     """
     text = raw.replace(b"\0", b"").decode("ascii", "replace").upper()
     messages: list[bytes] = []
     parts, length, fault = bytearray(), 0, ""
     for line in re.split(r"[\r\n]+", text):
-        # The first answer may stand behind what was searched for.
+        # The first response may follow SEARCHING... on the same line.
         told = re.sub(r"^SEARCHING\.*", "", line.strip())
         joined = told.replace(" ", "")
         if not joined or joined == asked or _MEANS_NOTHING.fullmatch(told):
@@ -113,7 +116,7 @@ def read_answer(raw: bytes, asked: str) -> ElmAnswer:
         elif (part := _PART.fullmatch(joined)) is not None:
             parts += _bytes_in(part[2])
             if length and len(parts) >= length:
-                # The last part is filled up, and that says nothing.
+                # Drop the padding of the last frame.
                 messages.append(bytes(parts[:length]))
                 length = 0
         elif found := _bytes_in(joined):
@@ -129,7 +132,7 @@ def _bytes_in(text: str) -> bytes:
 
 
 def known_values(messages: tuple[bytes, ...], asked: int) -> set[int]:
-    """Return the numbers of the values that a car knows, of the 32 behind `asked`."""
+    """Decode the car's bitmap of supported PIDs, which covers the 32 PIDs after `asked`."""
     return {
         asked + 1 + bit
         for message in messages
@@ -140,12 +143,12 @@ def known_values(messages: tuple[bytes, ...], asked: int) -> set[int]:
 
 
 def readings_in(source: str, messages: tuple[bytes, ...], at_ms: int) -> Iterator[SensorReading]:
-    """Yield what a car has measured; of several control units the first counts.
+    """Decode OBD-II messages into readings. If several control units respond, the first wins.
 
     Args:
-        source: what the sensors are called: `source`#speed.
-        messages: the car's; one may hold several values.
-        at_ms: when they came.
+        source: the prefix of the sensor names, as in `source`#speed.
+        messages: the car's messages, each of which may hold several values.
+        at_ms: the time at which they were received, in Unix milliseconds.
     """
     seen: set[int] = set()
     for message in messages:
@@ -169,14 +172,14 @@ def readings_in(source: str, messages: tuple[bytes, ...], at_ms: int) -> Iterato
 
 
 ADAPTER_PORT: Final = 35_000
-"""On which adapters with Wi-Fi answer."""
+"""Default TCP port of Wi-Fi ELM327 adapters."""
 SETTLED_S: Final = 0.3
-"""An adapter that has begun anew and is silent for so long waits for its next command."""
+"""Seconds for which leftover output is discarded after resetting an adapter."""
 log = logging.getLogger(__name__)
 
 
 class AdapterAddress(msgspec.Struct, frozen=True, kw_only=True):
-    """Where an adapter is: a serial device, or a host with its port."""
+    """The address of an ELM327 adapter: either a serial device, or a host and port."""
 
     device: str = ""
     host: str = ""
@@ -184,15 +187,17 @@ class AdapterAddress(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def name(self) -> str:
-        """What its sensors belong to."""
+        """The prefix of the names of this adapter's sensors, such as "elm327/rfcomm0"."""
         return f"elm327/{self.host or self.device.rpartition('/')[2]}"
 
 
 class CarAdapter:
-    """Asks a car for as long as `run` runs.
+    """Polls a car through an ELM327 adapter while `run` is running.
 
     Args:
-        take: stores what the car says.
+        address: the adapter to connect to.
+        take: the handler that stores the readings.
+        clock: the source of the readings' timestamps.
     """
 
     def __init__(
@@ -206,10 +211,10 @@ class CarAdapter:
         self._clock = clock
         self._heard = bytearray()
         self.fault: str | None = _("not connected yet")
-        """Why nothing comes; None while the car answers."""
+        """The reason why no readings arrive, or None while the car is responding."""
 
     async def run(self) -> None:
-        """Ask until cancelled; an adapter or a car that is away is tried again later."""
+        """Poll the car until cancelled, retrying later if the adapter or the car is unreachable."""
         while True:
             try:
                 async with await _connect(self._address) as link:
@@ -224,11 +229,11 @@ class CarAdapter:
             await trio.sleep(CAR_AWAY_S)
 
     async def _ask_on(self, link: trio.abc.Stream) -> None:
-        """Ask for all that the car knows, until it falls silent."""
+        """Set up the adapter, then poll all supported PIDs until the car stops responding."""
         await self._ask(link, SETTINGS[0])
         with trio.move_on_after(SETTLED_S):
             while await link.receive_some():
-                pass  # what it had still to say to whoever asked before
+                pass  # discard output left over from an earlier session
         self._heard.clear()
         for setting in SETTINGS[1:]:
             await self._ask(link, setting)
@@ -240,7 +245,7 @@ class CarAdapter:
                 if not known:
                     self.fault = answer.fault or _("the car does not answer")
                     return
-                break  # it knows none beyond
+                break  # the car supports no higher PIDs
         wanted = sorted(CAR_VALUES.keys() & known)
         while True:
             readings: list[SensorReading] = []
@@ -255,10 +260,11 @@ class CarAdapter:
             await trio.sleep(CAR_ASK_S)
 
     async def _ask(self, link: trio.abc.Stream, asked: str) -> ElmAnswer:
-        """Return what the adapter answers.
+        """Send a command to the adapter and return its parsed response.
 
         Raises:
-            trio.TooSlowError: nothing, within CAR_ANSWER_S.
+            trio.TooSlowError: no complete response arrived within `CAR_ANSWER_S`.
+            trio.BrokenResourceError: the connection ended or the response is too long.
         """
         with trio.fail_after(CAR_ANSWER_S):
             await link.send_all(asked.encode() + b"\r")
@@ -273,11 +279,11 @@ class CarAdapter:
 
 
 async def _connect(address: AdapterAddress) -> trio.abc.Stream:
-    """Return a line to the adapter.
+    """Open a TCP or serial stream to an ELM327 adapter.
 
     Raises:
-        OSError: there is none.
-        trio.TooSlowError: it does not answer.
+        OSError: the adapter is unreachable.
+        trio.TooSlowError: the TCP connection timed out.
     """
     if address.host:
         with trio.fail_after(CAR_ANSWER_S):
@@ -286,10 +292,10 @@ async def _connect(address: AdapterAddress) -> trio.abc.Stream:
 
 
 def _open_serial(device: str) -> int:
-    """Return a serial line that takes bytes as they are.
+    """Open a serial device in raw, non-blocking mode and return its file descriptor.
 
     Raises:
-        OSError: there is none.
+        OSError: the device cannot be opened or configured.
     """
     import termios
     import tty
@@ -298,7 +304,7 @@ def _open_serial(device: str) -> int:
     try:
         tty.setraw(line, termios.TCSANOW)
         settings = termios.tcgetattr(line)
-        # Adapters on a wire speak so fast; one by Bluetooth takes any speed.
+        # Wired adapters use this baud rate. Bluetooth adapters accept any.
         settings[4] = settings[5] = termios.B38400
         termios.tcsetattr(line, termios.TCSANOW, settings)
     except termios.error as error:

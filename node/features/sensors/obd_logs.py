@@ -1,12 +1,13 @@
-"""Log files that apps for cars write: a table with titles, read row by row as it grows.
+"""Parses the CSV logs of OBD-II car apps, row by row as the files grow.
 
-Torque       a column for each value, longitude first; `-` and `∞` are missing
-Car Scanner  SECONDS;PID;VALUE;UNITS;LATITUDE;LONGTITUDE, one value a row, or a column for each;
-             seconds since midnight or since the start, of the day in the file's name
-AndrOBD      a column for each value; a missing one takes its comma along, so that nobody knows
-             which it was, and the row is left out
+- Torque: one column per value, with longitude first. `-` and `∞` mark missing values.
+- Car Scanner: either one value per row (SECONDS;PID;VALUE;UNITS;LATITUDE;LONGTITUDE) or one column
+  per value. Times are seconds since midnight or since the start of the log, on the date in the file
+  name.
+- AndrOBD: one column per value. A missing value is omitted together with its comma, so it cannot be
+  identified and the whole row is skipped.
 
-Torque and AndrOBD write their titles again where they begin anew.
+Torque and AndrOBD repeat the header row when they restart.
 """
 
 from __future__ import annotations
@@ -31,15 +32,16 @@ from passby.node.parsing.table_loader import lines_of, tables
 from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
-# What cars tell, by the names that apps for them use in the phone's language.
+# The quantities that cars report, recognised by the localised names that apps use for them.
 #
-# Each has a name here that stays the same, whichever app or adapter says it.
+# Each quantity has a stable key, which is the same for every app and adapter.
 
 
 class CarQuantity(NamedTuple):
-    """Something that a car tells.
+    """A quantity that a car reports, with its default unit and patterns for its names.
 
-    `named` finds its names, in lower case and without accents; `but` those that mean another thing.
+    `named` matches the names in lower case and without accents. `but` excludes similar names that
+    mean something else.
     """
 
     quantity: str
@@ -60,15 +62,18 @@ CAR_QUANTITIES: Final[dict[str, CarQuantity]] = {
     for kind, named, but in [said.split(" ; ")]
     for quantity, unit in [kind.split()]
 }
-"""`since_reset` is the way since a garage has cleared the faults, which most cars know."""
+"""The supported car quantities, by key.
+
+`since_reset` is the distance driven since the fault codes were cleared, which most cars report.
+"""
 
 
 def car_quantity(name: str, unit: str) -> str:
-    """Return the key in CAR_QUANTITIES of what an app names so; "" for anything else.
+    """Return the `CAR_QUANTITIES` key for a value name in a car app's log, or "" if unknown.
 
     Args:
-        name: as the app writes it.
-        unit: the same; a name whose unit measures something else means something else.
+        name: the name as the app writes it.
+        unit: the unit as the app writes it. A name with an incompatible unit does not match.
     """
     text = folded(name)
     for key, one in CAR_QUANTITIES.items():
@@ -79,7 +84,7 @@ def car_quantity(name: str, unit: str) -> str:
 
 
 def car_title(key: str) -> str:
-    """Return what people call a key of CAR_QUANTITIES."""
+    """Return the translated display name for a key of `CAR_QUANTITIES`."""
     return {
         "speed": _("Speed"),
         "revolutions": _("Revolutions"),
@@ -97,11 +102,11 @@ _OFFSET: Final = re.compile(r"(?:GMT|UTC)([+-])(\d\d):?(\d\d)")
 _CLOCK: Final = re.compile(r"(\d{1,2}):(\d\d):(\d\d(?:[.,]\d+)?)")
 _DAY_S: Final = 24 * 3600
 _WITHIN_S: Final = 2 * _DAY_S
-"""Larger numbers are no seconds of a day, but those since 1970."""
+"""Upper bound for a time in seconds within a day. Larger numbers are Unix times."""
 
 
 class _LogColumn(NamedTuple):
-    """A column that holds a value: what it is, and its unit as the title has it."""
+    """A value column of a car log: its index, its quantity key and the unit in its header."""
 
     at: int
     key: str
@@ -109,7 +114,11 @@ class _LogColumn(NamedTuple):
 
 
 class _LogTitles(NamedTuple):
-    """Which column holds what; `name`, `value` and `unit` of a table with one value a row."""
+    """The layout of a car log, parsed from its header row.
+
+    `name`, `value` and `unit` are column indexes for logs with one value per row. Otherwise `name`
+    is None and `values` lists the value columns.
+    """
 
     first: str
     width: int
@@ -125,7 +134,7 @@ class _LogTitles(NamedTuple):
 
 
 def log_titles(line: str) -> _LogTitles | None:
-    """Return what the titles of a car's log say; None if a line is none."""
+    """Parse the header row of a car app's log, or return None if `line` is not one."""
     line = line.removeprefix("\ufeff")
     separator = max(_SEPARATORS, key=line.count)
     row = _cells(line, separator)
@@ -137,7 +146,7 @@ def log_titles(line: str) -> _LogTitles | None:
         return next((at for at, title in enumerate(titles) if title in names), None)
 
     name, value = place("pid"), place("value")
-    # Car Scanner has always written one with a T too many.
+    # Car Scanner has always misspelt longitude as "longtitude".
     north, east = place("latitude", "lat"), place("longitude", "longtitude", "lon")
     values = []
     if name is None or value is None:
@@ -162,11 +171,11 @@ def log_titles(line: str) -> _LogTitles | None:
 
 
 def _column(at: int, title: str) -> _LogColumn | None:
-    """Return what a column holds by its title, as "Speed (OBD)(km/h)"; None for all else."""
+    """Identify a column from a header such as "Speed (OBD)(km/h)", or return None."""
     found = _UNIT.fullmatch(title)
     name, unit = (found[1], found[2]) if found else (title, "")
     if unit in ("OBD", "ECU"):
-        name, unit = title, ""  # who says it, and no unit
+        name, unit = title, ""  # the brackets hold the data source, not a unit
     key = car_quantity(name, unit)
     return _LogColumn(at, key, unit) if key and at else None
 
@@ -179,7 +188,7 @@ def _cells(line: str, separator: str) -> list[str] | None:
 
 
 def _began(file: str) -> datetime | None:
-    """Return the day in a file's name, with its time if that is there; None if there is none."""
+    """Parse the date, and the time if present, from a file name. Return None if undated."""
     day = _DAY.search(file)
     if day is None:
         return None
@@ -191,13 +200,13 @@ def _began(file: str) -> datetime | None:
 
 
 class CarLog:
-    """One log, from its titles on.
+    """Parser for the rows that follow the header of one car log file.
 
     Args:
-        source: what its sensors belong to, the same for each file of one app.
-        file: its name, which may tell the day.
-        titles: as `log_titles` has read them.
-        zone: of times that name none.
+        source: the prefix of the sensor names, which is the same for all files of one app.
+        file: the file name, which may contain the date.
+        titles: the layout that `log_titles` parsed from the header.
+        zone: the time zone for times that have none.
     """
 
     def __init__(self, source: str, file: str, titles: _LogTitles, zone: tzinfo) -> None:
@@ -210,7 +219,7 @@ class CarLog:
         self._fixed_ms = 0
 
     def read(self, line: str) -> Iterator[Measured | NoReading]:
-        """Yield what a row says; nothing for titles that come again."""
+        """Yield the position and readings in a row. A repeated header only updates the layout."""
         titles = self._titles
         row = _cells(line, titles.separator)
         if row is None:
@@ -253,7 +262,7 @@ class CarLog:
         if titles.north is None or titles.east is None or at_ms is None:
             return
         north, east = number_in(row[titles.north]), number_in(row[titles.east])
-        # Before the first fix apps write nought and nought, a place in the sea.
+        # Until the first GPS fix, apps write (0, 0), which is in the ocean.
         is_one = north is not None and east is not None and (north, east) != (0, 0)
         if not is_one or at_ms - self._fixed_ms < POSITIONS_EVERY_S * 1000:
             return
@@ -264,10 +273,11 @@ class CarLog:
             yield PositionFix(sensor=self._source, latitude=north, longitude=east, at_ms=at_ms)
 
     def _time(self, row: Sequence[str]) -> int | None:
-        """Return when a row was written, Unix milliseconds; None if that cannot be known."""
+        """Return the time of a row in Unix milliseconds, or None if it cannot be determined."""
         text, zone = row[self._titles.time].strip(), self._zone
         if self._titles.zoned is not None:
-            # The phone's own clock goes on without a signal, and tells no zone; the other does.
+            # The device time keeps running without a GPS signal but has no zone, so take the zone
+            # from the GPS time.
             offset = _OFFSET.search(row[self._titles.zoned])
             if offset is not None:
                 span = timedelta(hours=int(offset[2]), minutes=int(offset[3]))
@@ -284,7 +294,11 @@ class CarLog:
             return None
 
     def _of_day(self, seconds: float) -> int | None:
-        """Return the time of a row that tells seconds, from midnight or from the start."""
+        """Convert seconds since midnight or since the log's start to Unix milliseconds.
+
+        The first row decides which of the two the log uses. Returns None if the file name has no
+        date.
+        """
         began = self._began
         if not began:
             return None
