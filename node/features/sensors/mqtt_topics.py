@@ -50,7 +50,7 @@ ANNOUNCED_EACH_MAX: Final = 100
 """Maximum number of announced sensors that share one state topic. An inverter has sixty."""
 
 Told = Measured | FoundSensor | NoReading
-_SIGNED: Final = "signed"
+_SIGNED_FIELD: Final = "signed"
 """The field of a JSON message that holds a base64-encoded signed reading."""
 
 
@@ -83,80 +83,82 @@ class Topics:
         if len(topic) > SENSOR_NAME_MAX or len(payload) > MESSAGE_MAX:
             yield NoReading(topic[:SENSOR_NAME_MAX], "too long")
             return
-        for told in self._read(topic, payload, now_ms):
-            if len(told.sensor) > SENSOR_NAME_MAX:
+        for result in self._dispatch(topic, payload, now_ms):
+            if len(result.sensor) > SENSOR_NAME_MAX:
                 yield NoReading(topic, "a name that is too long")
-            elif isinstance(told, SensorReading) and not math.isfinite(told.value):
-                yield NoReading(told.sensor, "no number")
-            elif isinstance(told, Measured) and not 0 <= (told.at_ms or -1) <= AT_MS_MAX:
-                yield msgspec.structs.replace(told, at_ms=None if retained else now_ms)
+            elif isinstance(result, SensorReading) and not math.isfinite(result.value):
+                yield NoReading(result.sensor, "no number")
+            elif isinstance(result, Measured) and not 0 <= (result.at_ms or -1) <= AT_MS_MAX:
+                yield msgspec.structs.replace(result, at_ms=None if retained else now_ms)
             else:
-                yield told
+                yield result
 
-    def _read(self, topic: str, payload: bytes, now_ms: int) -> Iterable[Told]:
-        first, _, rest = topic.partition("/")
+    def _dispatch(self, topic: str, payload: bytes, now_ms: int) -> Iterable[Told]:
+        root, _, rest = topic.partition("/")
         if looks_signed(payload):
-            return self._signed(topic, payload, now_ms)
-        if first == PREFIX and topic.endswith("/config"):
-            return self._announce(topic, json_in(payload))
-        if first == "homie" and rest:
-            return self._of_homie(topic, payload)
-        said = json_in(payload)
-        if isinstance(said, Mapping) and isinstance(text := said.get(_SIGNED), str):
-            return self._signed(topic, text, now_ms)
-        if first == "owntracks":
-            return owntracks(topic, said)
+            return self._parse_signed(topic, payload, now_ms)
+        if root == PREFIX and topic.endswith("/config"):
+            return self._register_discovery(topic, json_in(payload))
+        if root == "homie" and rest:
+            return self._parse_homie(topic, payload)
+        document = json_in(payload)
+        if isinstance(document, Mapping) and isinstance(text := document.get(_SIGNED_FIELD), str):
+            return self._parse_signed(topic, text, now_ms)
+        if root == "owntracks":
+            return owntracks(topic, document)
         if topic in self._announced:
-            return self._expected(topic, payload, said)
-        if first == "zigbee2mqtt":
-            own = rest.startswith("bridge/") or rest.endswith(("/availability", "/set", "/get"))
-            return () if own else zigbee2mqtt(topic, said)
+            return self._parse_announced(topic, payload, document)
+        if root == "zigbee2mqtt":
+            is_housekeeping = rest.startswith("bridge/") or rest.endswith(
+                ("/availability", "/set", "/get")
+            )
+            return () if is_housekeeping else zigbee2mqtt(topic, document)
         if topic.endswith(("/SENSOR", "/STATUS10", "/STATUS8")):
-            return tasmota(topic, said, self._zone)
-        if isinstance(said, list) and said and isinstance(said[0], Mapping):
-            return senml(topic, said, now_ms)
-        if isinstance(said, Mapping):
-            return fields_in(topic, said, None)
-        return self._plain(topic, payload)
+            return tasmota(topic, document, self._zone)
+        if isinstance(document, list) and document and isinstance(document[0], Mapping):
+            return senml(topic, document, now_ms)
+        if isinstance(document, Mapping):
+            return fields_in(topic, document, None)
+        return self._parse_number(topic, payload)
 
-    def _signed(self, topic: str, payload: bytes | str, now_ms: int) -> Iterator[Told]:
+    def _parse_signed(self, topic: str, payload: bytes | str, now_ms: int) -> Iterator[Told]:
         try:
             raw = from_text(payload) if isinstance(payload, str) else payload
             yield read_signed(topic, raw, now_ms)
         except RemoteError as error:
             yield NoReading(topic, error.detail)
 
-    def _plain(self, topic: str, payload: bytes) -> Iterator[Told]:
+    def _parse_number(self, topic: str, payload: bytes) -> Iterator[Told]:
         """Parse a payload that is a bare number with an optional unit, as ESPHome sends it."""
         text = payload.decode(errors="replace")
-        found = with_unit(text)
-        value = number_in(text) if found is None else found[0]
+        number_and_unit = with_unit(text)
+        value = number_in(text) if number_and_unit is None else number_and_unit[0]
         if value is None:
             yield NoReading(topic, "no number")
         else:
-            unit = "" if found is None else found[1]
+            unit = "" if number_and_unit is None else number_and_unit[1]
             yield SensorReading(sensor=topic, value=value, unit=unit, at_ms=None)
 
     # --- device discovery ----------------------------------------------------------------------
 
-    def _announce(self, topic: str, said: Any) -> Iterator[Told]:
-        for one in announced(topic, said):
-            there = self._announced.setdefault(one.topic, {})
-            there[one.sensor.sensor] = one
-            if len(there) > ANNOUNCED_EACH_MAX:
-                del there[next(iter(there))]
-            self._announced.move_to_end(one.topic)
+    def _register_discovery(self, topic: str, document: Any) -> Iterator[Told]:
+        for announcement in announced(topic, document):
+            topic_sensors = self._announced.setdefault(announcement.topic, {})
+            topic_sensors[announcement.sensor.sensor] = announcement
+            if len(topic_sensors) > ANNOUNCED_EACH_MAX:
+                del topic_sensors[next(iter(topic_sensors))]
+            self._announced.move_to_end(announcement.topic)
             if len(self._announced) > FOUND_SENSORS_MAX:
                 self._announced.popitem(last=False)
-            yield one.sensor
+            yield announcement.sensor
 
-    def _expected(self, topic: str, payload: bytes, said: Any) -> Iterator[Told]:
+    def _parse_announced(self, topic: str, payload: bytes, document: Any) -> Iterator[Told]:
         """Extract the value of each sensor that Home Assistant discovery announced for a topic."""
-        for one in self._announced[topic].values():
-            value = said if one.path else payload.decode(errors="replace")
-            for step in one.path:
+        for announcement in self._announced[topic].values():
+            value = document if announcement.path else payload.decode(errors="replace")
+            for step in announcement.path:
                 value = value.get(step) if isinstance(value, Mapping) else None
-            number, sensor = one.number(value), one.sensor
+            number, sensor = announcement.number(value), announcement.sensor
             if number is None:
                 yield NoReading(sensor.sensor, "no number")
             else:
@@ -170,29 +172,31 @@ class Topics:
                     own_id=sensor.own_id,
                 )
 
-    def _of_homie(self, topic: str, payload: bytes) -> Iterator[Told]:
+    def _parse_homie(self, topic: str, payload: bytes) -> Iterator[Told]:
         parent, _, last = topic.rpartition("/")
         if last == "$description":
-            known = list(described(topic, json_in(payload)))
+            properties = list(described(topic, json_in(payload)))
         elif last.startswith("$"):
             if parent.count("/") != 3:
                 return  # an attribute of the device or of a Homie node, not of a property
-            known = [attribute(self._homie.get(parent), topic, payload.decode(errors="replace"))]
+            properties = [
+                attribute(self._homie.get(parent), topic, payload.decode(errors="replace"))
+            ]
         elif is_value(topic):
             unit = self._homie.get(topic, Described(topic)).unit
-            for told in self._plain(topic, payload):
-                is_bare = isinstance(told, SensorReading) and not told.unit
-                yield msgspec.structs.replace(told, unit=unit) if is_bare else told
+            for result in self._parse_number(topic, payload):
+                lacks_unit = isinstance(result, SensorReading) and not result.unit
+                yield msgspec.structs.replace(result, unit=unit) if lacks_unit else result
             return
         else:
             return
-        for one in known:
-            self._homie[one.topic] = one
-            self._homie.move_to_end(one.topic)
+        for metadata in properties:
+            self._homie[metadata.topic] = metadata
+            self._homie.move_to_end(metadata.topic)
             if len(self._homie) > FOUND_SENSORS_MAX:
                 self._homie.popitem(last=False)
-            if (found := one.found()) is not None:
-                yield found
+            if (discovered := metadata.found()) is not None:
+                yield discovered
 
 
 # SenML (RFC 8428), the format for constrained devices: a list of records that share base fields.
@@ -235,53 +239,60 @@ def owntracks(topic: str, said: Any) -> Iterator[PositionFix | SensorReading | N
 
 _RELATIVE_BELOW: Final = 2**28
 _RECORDS_MAX: Final = 1_000
-_RATIO: Final = frozenset({"/", "%"})
+_RATIO_UNITS: Final = frozenset({"/", "%"})
 
 
 def senml(topic: str, said: Any, now_ms: int) -> Iterator[SensorReading | NoReading]:
     """Yield the readings in a parsed SenML pack (RFC 8428), or a `NoReading` if invalid."""
-    records = [one for one in said if isinstance(one, Mapping)] if isinstance(said, list) else []
+    records = (
+        [element for element in said if isinstance(element, Mapping)]
+        if isinstance(said, list)
+        else []
+    )
     if not records or len(records) > _RECORDS_MAX:
         yield NoReading(topic, "no SenML")
         return
     if any(str(name).endswith("_") for record in records for name in record):
         yield NoReading(topic, "a SenML field that must be understood, and is unknown")
         return
-    yield from _resolved(topic, records, now_ms)
+    yield from _resolve_senml_records(topic, records, now_ms)
 
 
-def _resolved(
+def _resolve_senml_records(
     topic: str, records: Sequence[Mapping[str, Any]], now_ms: int
 ) -> Iterator[SensorReading | NoReading]:
-    name = unit = ""
-    time = value = 0.0
+    base_name = base_unit = ""
+    base_time = base_value = 0.0
     for record in records:
-        name, unit = str(record.get("bn", name)), str(record.get("bu", unit))
-        time, value = _number(record, "bt", time), _number(record, "bv", value)
+        base_name, base_unit = str(record.get("bn", base_name)), str(record.get("bu", base_unit))
+        base_time, base_value = (
+            _number_field(record, "bt", base_time),
+            _number_field(record, "bv", base_value),
+        )
         if not {"v", "vb", "vs"} & record.keys():
             continue
-        sensor = f"{topic}#{name}{record.get('n', '')}"
-        said = number_in(record.get("v", record.get("vb")))
-        at_s = time + (number_in(record.get("t")) or 0)
-        if said is None:
+        sensor = f"{topic}#{base_name}{record.get('n', '')}"
+        number = number_in(record.get("v", record.get("vb")))
+        at_s = base_time + (number_in(record.get("t")) or 0)
+        if number is None:
             yield NoReading(sensor, "no number")
             continue
-        measured = str(record.get("u", unit))
+        record_unit = str(record.get("u", base_unit))
         yield SensorReading(
             sensor=sensor,
-            value=(value if "v" in record else 0) + said,
-            unit="/" if measured in _RATIO else measured,
-            at_ms=_at_ms(at_s, now_ms),
+            value=(base_value if "v" in record else 0) + number,
+            unit="/" if record_unit in _RATIO_UNITS else record_unit,
+            at_ms=_senml_time_ms(at_s, now_ms),
         )
 
 
-def _at_ms(at_s: float, now_ms: int) -> int | None:
+def _senml_time_ms(at_s: float, now_ms: int) -> int | None:
     """Convert an absolute or relative SenML time to Unix milliseconds, or None if out of range."""
     if abs(at_s) > AT_MS_MAX:
         return None
     return int(now_ms + at_s * 1000 if at_s < _RELATIVE_BELOW else at_s * 1000)
 
 
-def _number(record: Mapping[str, Any], name: str, before: float) -> float:
-    found = number_in(record.get(name))
-    return before if found is None else found
+def _number_field(record: Mapping[str, Any], name: str, default: float) -> float:
+    number = number_in(record.get(name))
+    return default if number is None else number

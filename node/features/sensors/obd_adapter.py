@@ -47,13 +47,13 @@ CAR_ANSWER_MAX: Final = 4096
 PROMPT: Final = b">"
 SETTINGS: Final = ("ATZ", "ATE0", "ATL0", "ATH0", "ATSP0")
 """ELM327 setup commands: reset, no echo, no line feeds, no headers, detect the protocol."""
-_ANSWER: Final = 0x40
-_CURRENT: Final = 0x01
+_RESPONSE_OFFSET: Final = 0x40
+_SERVICE_CURRENT_DATA: Final = 0x01
 """The OBD-II service that returns current data."""
 _LENGTH: Final = re.compile(r"[0-9A-F]{3}")
-_PART: Final = re.compile(r"([0-9A-F]):(.*)")
-_MEANS_NOTHING: Final = re.compile(r"SEARCHING\.*|BUS INIT: ?(\.*OK)?|OK|STOPPED")
-_FAULTS: Final = re.compile(
+_FRAME: Final = re.compile(r"([0-9A-F]):(.*)")
+_STATUS_LINE: Final = re.compile(r"SEARCHING\.*|BUS INIT: ?(\.*OK)?|OK|STOPPED")
+_ERROR_LINE: Final = re.compile(
     r"NO DATA|\?|UNABLE TO CONNECT|.*ERROR.*|BUS BUSY|BUFFER FULL|FB ERROR|LV RESET|ACT ALERT"
     r"|LP ALERT|ERR\d+|<RX ERROR"
 )
@@ -67,17 +67,17 @@ class CarValue(NamedTuple):
     read: Callable[[bytes], float]
 
 
-def _whole(data: bytes) -> float:
+def _unsigned(data: bytes) -> float:
     return int.from_bytes(data, "big")
 
 
 CAR_VALUES: Final[dict[int, CarValue]] = {
     0x05: CarValue("coolant", 1, lambda data: data[0] - 40),
-    0x0C: CarValue("revolutions", 2, lambda data: _whole(data) / 4),
-    0x0D: CarValue("speed", 1, _whole),
+    0x0C: CarValue("revolutions", 2, lambda data: _unsigned(data) / 4),
+    0x0D: CarValue("speed", 1, _unsigned),
     0x2F: CarValue("fuel", 1, lambda data: data[0] * 100 / 255),
-    0x31: CarValue("since_reset", 2, _whole),
-    0xA6: CarValue("odometer", 4, lambda data: _whole(data) / 10),
+    0x31: CarValue("since_reset", 2, _unsigned),
+    0xA6: CarValue("odometer", 4, lambda data: _unsigned(data) / 10),
 }
 KNOWN_FROM: Final = tuple(range(0x00, 0xA1, 0x20))
 """The OBD-II PIDs that each return a bitmap of which of the next 32 PIDs a car supports."""
@@ -102,29 +102,29 @@ def read_answer(raw: bytes, asked: str) -> ElmAnswer:
     """
     text = raw.replace(b"\0", b"").decode("ascii", "replace").upper()
     messages: list[bytes] = []
-    parts, length, fault = bytearray(), 0, ""
+    frames, length, fault = bytearray(), 0, ""
     for line in re.split(r"[\r\n]+", text):
         # The first response may follow SEARCHING... on the same line.
-        told = re.sub(r"^SEARCHING\.*", "", line.strip())
-        joined = told.replace(" ", "")
-        if not joined or joined == asked or _MEANS_NOTHING.fullmatch(told):
+        text_line = re.sub(r"^SEARCHING\.*", "", line.strip())
+        compact = text_line.replace(" ", "")
+        if not compact or compact == asked or _STATUS_LINE.fullmatch(text_line):
             continue
-        if _FAULTS.fullmatch(told):
-            fault = fault or told
-        elif _LENGTH.fullmatch(joined):
-            length, parts = int(joined, 16), bytearray()
-        elif (part := _PART.fullmatch(joined)) is not None:
-            parts += _bytes_in(part[2])
-            if length and len(parts) >= length:
+        if _ERROR_LINE.fullmatch(text_line):
+            fault = fault or text_line
+        elif _LENGTH.fullmatch(compact):
+            length, frames = int(compact, 16), bytearray()
+        elif (frame := _FRAME.fullmatch(compact)) is not None:
+            frames += _parse_hex(frame[2])
+            if length and len(frames) >= length:
                 # Drop the padding of the last frame.
-                messages.append(bytes(parts[:length]))
+                messages.append(bytes(frames[:length]))
                 length = 0
-        elif found := _bytes_in(joined):
-            messages.append(found)
+        elif message := _parse_hex(compact):
+            messages.append(message)
     return ElmAnswer(tuple(messages), fault)
 
 
-def _bytes_in(text: str) -> bytes:
+def _parse_hex(text: str) -> bytes:
     try:
         return bytes.fromhex(text)
     except ValueError:
@@ -136,7 +136,8 @@ def known_values(messages: tuple[bytes, ...], asked: int) -> set[int]:
     return {
         asked + 1 + bit
         for message in messages
-        if message[:2] == bytes((_CURRENT + _ANSWER, asked)) and len(message) >= 6
+        if message[:2] == bytes((_SERVICE_CURRENT_DATA + _RESPONSE_OFFSET, asked))
+        and len(message) >= 6
         for bit in range(32)
         if message[2 + bit // 8] >> (7 - bit % 8) & 1
     }
@@ -150,25 +151,25 @@ def readings_in(source: str, messages: tuple[bytes, ...], at_ms: int) -> Iterato
         messages: the car's messages, each of which may hold several values.
         at_ms: the time at which they were received, in Unix milliseconds.
     """
-    seen: set[int] = set()
+    seen_pids: set[int] = set()
     for message in messages:
-        if message[:1] != bytes((_CURRENT + _ANSWER,)):
+        if message[:1] != bytes((_SERVICE_CURRENT_DATA + _RESPONSE_OFFSET,)):
             continue
-        at = 1
-        while at < len(message) and (value := CAR_VALUES.get(message[at])) is not None:
-            data = message[at + 1 : at + 1 + value.length]
-            if len(data) == value.length and message[at] not in seen:
-                seen.add(message[at])
-                known = CAR_QUANTITIES[value.key]
+        offset = 1
+        while offset < len(message) and (parameter := CAR_VALUES.get(message[offset])) is not None:
+            data = message[offset + 1 : offset + 1 + parameter.length]
+            if len(data) == parameter.length and message[offset] not in seen_pids:
+                seen_pids.add(message[offset])
+                spec = CAR_QUANTITIES[parameter.key]
                 yield SensorReading(
-                    sensor=f"{source}#{value.key}",
-                    name=car_title(value.key),
-                    quantity=known.quantity,
-                    value=round(value.read(data), 1),
-                    unit=known.unit,
+                    sensor=f"{source}#{parameter.key}",
+                    name=car_title(parameter.key),
+                    quantity=spec.quantity,
+                    value=round(parameter.read(data), 1),
+                    unit=spec.unit,
                     at_ms=at_ms,
                 )
-            at += 1 + value.length
+            offset += 1 + parameter.length
 
 
 ADAPTER_PORT: Final = 35_000
@@ -209,7 +210,7 @@ class CarAdapter:
         self._address = address
         self._take = take
         self._clock = clock
-        self._heard = bytearray()
+        self._buffer = bytearray()
         self.fault: str | None = _("not connected yet")
         """The reason why no readings arrive, or None while the car is responding."""
 
@@ -217,8 +218,8 @@ class CarAdapter:
         """Poll the car until cancelled, retrying later if the adapter or the car is unreachable."""
         while True:
             try:
-                async with await _connect(self._address) as link:
-                    await self._ask_on(link)
+                async with await _connect(self._address) as stream:
+                    await self._poll(stream)
             except (OSError, LocalError, trio.BrokenResourceError) as error:
                 self.fault = (
                     getattr(error, "strerror", None) or str(error) or _("the connection has ended")
@@ -228,30 +229,30 @@ class CarAdapter:
             log.info("%s is away: %s", self._address.name, self.fault)
             await trio.sleep(CAR_AWAY_S)
 
-    async def _ask_on(self, link: trio.abc.Stream) -> None:
+    async def _poll(self, stream: trio.abc.Stream) -> None:
         """Set up the adapter, then poll all supported PIDs until the car stops responding."""
-        await self._ask(link, SETTINGS[0])
+        await self._send_command(stream, SETTINGS[0])
         with trio.move_on_after(SETTLED_S):
-            while await link.receive_some():
+            while await stream.receive_some():
                 pass  # discard output left over from an earlier session
-        self._heard.clear()
+        self._buffer.clear()
         for setting in SETTINGS[1:]:
-            await self._ask(link, setting)
-        known: set[int] = set()
-        for first in KNOWN_FROM:
-            answer = await self._ask(link, f"01{first:02X}")
-            known |= known_values(answer.messages, first)
-            if first + 0x20 not in known:
-                if not known:
-                    self.fault = answer.fault or _("the car does not answer")
+            await self._send_command(stream, setting)
+        supported: set[int] = set()
+        for bitmap_pid in KNOWN_FROM:
+            response = await self._send_command(stream, f"01{bitmap_pid:02X}")
+            supported |= known_values(response.messages, bitmap_pid)
+            if bitmap_pid + 0x20 not in supported:
+                if not supported:
+                    self.fault = response.fault or _("the car does not answer")
                     return
                 break  # the car supports no higher PIDs
-        wanted = sorted(CAR_VALUES.keys() & known)
+        pids = sorted(CAR_VALUES.keys() & supported)
         while True:
             readings: list[SensorReading] = []
-            for number in wanted:
-                answer = await self._ask(link, f"01{number:02X}")
-                readings += readings_in(self._address.name, answer.messages, self._clock())
+            for pid in pids:
+                response = await self._send_command(stream, f"01{pid:02X}")
+                readings += readings_in(self._address.name, response.messages, self._clock())
             if not readings:
                 self.fault = _("the car does not answer")
                 return
@@ -259,7 +260,7 @@ class CarAdapter:
             self.fault = None
             await trio.sleep(CAR_ASK_S)
 
-    async def _ask(self, link: trio.abc.Stream, asked: str) -> ElmAnswer:
+    async def _send_command(self, stream: trio.abc.Stream, command: str) -> ElmAnswer:
         """Send a command to the adapter and return its parsed response.
 
         Raises:
@@ -267,15 +268,15 @@ class CarAdapter:
             trio.BrokenResourceError: the connection ended or the response is too long.
         """
         with trio.fail_after(CAR_ANSWER_S):
-            await link.send_all(asked.encode() + b"\r")
-            while PROMPT not in self._heard:
-                data = await link.receive_some()
-                if not data or len(self._heard) > CAR_ANSWER_MAX:
+            await stream.send_all(command.encode() + b"\r")
+            while PROMPT not in self._buffer:
+                data = await stream.receive_some()
+                if not data or len(self._buffer) > CAR_ANSWER_MAX:
                     raise trio.BrokenResourceError
-                self._heard += data
-        answer, _, rest = bytes(self._heard).partition(PROMPT)
-        self._heard[:] = rest
-        return read_answer(answer, asked)
+                self._buffer += data
+        response, _, rest = bytes(self._buffer).partition(PROMPT)
+        self._buffer[:] = rest
+        return read_answer(response, command)
 
 
 async def _connect(address: AdapterAddress) -> trio.abc.Stream:
@@ -300,14 +301,14 @@ def _open_serial(device: str) -> int:
     import termios
     import tty
 
-    line = os.open(device, os.O_RDWR | os.O_NOCTTY | os.O_NONBLOCK)
+    fd = os.open(device, os.O_RDWR | os.O_NOCTTY | os.O_NONBLOCK)
     try:
-        tty.setraw(line, termios.TCSANOW)
-        settings = termios.tcgetattr(line)
+        tty.setraw(fd, termios.TCSANOW)
+        settings = termios.tcgetattr(fd)
         # Wired adapters use this baud rate. Bluetooth adapters accept any.
         settings[4] = settings[5] = termios.B38400
-        termios.tcsetattr(line, termios.TCSANOW, settings)
+        termios.tcsetattr(fd, termios.TCSANOW, settings)
     except termios.error as error:
-        os.close(line)
+        os.close(fd)
         raise OSError(*error.args) from error
-    return line
+    return fd

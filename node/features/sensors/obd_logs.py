@@ -55,10 +55,10 @@ def _pattern(words: str) -> re.Pattern[str]:
 
 
 _TABLES: Final = tables(__file__)
-_NOT_NOW: Final = lines_of(_TABLES["words"])["not_now"]
+_EXCLUDED_WORDS: Final = lines_of(_TABLES["words"])["not_now"]
 CAR_QUANTITIES: Final[dict[str, CarQuantity]] = {
     key: CarQuantity(quantity, unit, _pattern(named), _pattern(but))
-    for key, said in lines_of(_TABLES["quantities"].replace("<not_now>", _NOT_NOW)).items()
+    for key, said in lines_of(_TABLES["quantities"].replace("<not_now>", _EXCLUDED_WORDS)).items()
     for kind, named, but in [said.split(" ; ")]
     for quantity, unit in [kind.split()]
 }
@@ -76,9 +76,9 @@ def car_quantity(name: str, unit: str) -> str:
         unit: the unit as the app writes it. A name with an incompatible unit does not match.
     """
     text = folded(name)
-    for key, one in CAR_QUANTITIES.items():
-        fits = one.named.search(text) and not one.but.search(text)
-        if fits and converted(0, unit or one.unit, one.quantity) is not None:
+    for key, spec in CAR_QUANTITIES.items():
+        matches = spec.named.search(text) and not spec.but.search(text)
+        if matches and converted(0, unit or spec.unit, spec.quantity) is not None:
             return key
     return ""
 
@@ -96,12 +96,12 @@ def car_title(key: str) -> str:
 
 
 _SEPARATORS: Final = ",;\t|"
-_UNIT: Final = re.compile(r"(.*?)\s*[(\[]([^()\[\]]*)[)\]]\s*")
-_DAY: Final = re.compile(r"(20\d\d-\d\d-\d\d)(?:[ _T](\d\d)[-.:](\d\d)(?:[-.:](\d\d))?)?")
+_NAME_WITH_UNIT: Final = re.compile(r"(.*?)\s*[(\[]([^()\[\]]*)[)\]]\s*")
+_FILE_DATE: Final = re.compile(r"(20\d\d-\d\d-\d\d)(?:[ _T](\d\d)[-.:](\d\d)(?:[-.:](\d\d))?)?")
 _OFFSET: Final = re.compile(r"(?:GMT|UTC)([+-])(\d\d):?(\d\d)")
 _CLOCK: Final = re.compile(r"(\d{1,2}):(\d\d):(\d\d(?:[.,]\d+)?)")
 _DAY_S: Final = 24 * 3600
-_WITHIN_S: Final = 2 * _DAY_S
+_DAY_SECONDS_MAX: Final = 2 * _DAY_S
 """Upper bound for a time in seconds within a day. Larger numbers are Unix times."""
 
 
@@ -113,7 +113,7 @@ class _LogColumn(NamedTuple):
     unit: str
 
 
-class _LogTitles(NamedTuple):
+class _LogLayout(NamedTuple):
     """The layout of a car log, parsed from its header row.
 
     `name`, `value` and `unit` are column indexes for logs with one value per row. Otherwise `name`
@@ -133,54 +133,57 @@ class _LogTitles(NamedTuple):
     unit: int | None
 
 
-def log_titles(line: str) -> _LogTitles | None:
+def log_titles(line: str) -> _LogLayout | None:
     """Parse the header row of a car app's log, or return None if `line` is not one."""
     line = line.removeprefix("\ufeff")
     separator = max(_SEPARATORS, key=line.count)
-    row = _cells(line, separator)
+    row = _split_row(line, separator)
     if row is None or len(row) < 2 or line.lstrip()[0] in "{[":
         return None
     titles = [folded(title).strip() for title in row]
 
-    def place(*names: str) -> int | None:
-        return next((at for at, title in enumerate(titles) if title in names), None)
+    def find_column(*names: str) -> int | None:
+        return next((index for index, title in enumerate(titles) if title in names), None)
 
-    name, value = place("pid"), place("value")
+    name, value = find_column("pid"), find_column("value")
     # Car Scanner has always misspelt longitude as "longtitude".
-    north, east = place("latitude", "lat"), place("longitude", "longtitude", "lon")
+    latitude_column, longitude_column = (
+        find_column("latitude", "lat"),
+        find_column("longitude", "longtitude", "lon"),
+    )
     values = []
     if name is None or value is None:
-        columns = (_column(at, title) for at, title in enumerate(row))
-        values, name = [one for one in columns if one is not None], None
-        if not values and (north is None or east is None):
+        columns = (_parse_column(index, title) for index, title in enumerate(row))
+        values, name = [column for column in columns if column is not None], None
+        if not values and (latitude_column is None or longitude_column is None):
             return None
-    device = place("device time")
-    return _LogTitles(
+    device_time = find_column("device time")
+    return _LogLayout(
         first=row[0].strip(),
         width=len(row),
         separator=separator,
-        time=0 if device is None else device,
-        zoned=None if device is None else place("gps time"),
-        north=north,
-        east=east,
+        time=0 if device_time is None else device_time,
+        zoned=None if device_time is None else find_column("gps time"),
+        north=latitude_column,
+        east=longitude_column,
         values=tuple(values),
         name=name,
         value=value or 0,
-        unit=place("units", "unit"),
+        unit=find_column("units", "unit"),
     )
 
 
-def _column(at: int, title: str) -> _LogColumn | None:
+def _parse_column(index: int, title: str) -> _LogColumn | None:
     """Identify a column from a header such as "Speed (OBD)(km/h)", or return None."""
-    found = _UNIT.fullmatch(title)
-    name, unit = (found[1], found[2]) if found else (title, "")
+    match = _NAME_WITH_UNIT.fullmatch(title)
+    name, unit = (match[1], match[2]) if match else (title, "")
     if unit in ("OBD", "ECU"):
         name, unit = title, ""  # the brackets hold the data source, not a unit
     key = car_quantity(name, unit)
-    return _LogColumn(at, key, unit) if key and at else None
+    return _LogColumn(index, key, unit) if key and index else None
 
 
-def _cells(line: str, separator: str) -> list[str] | None:
+def _split_row(line: str, separator: str) -> list[str] | None:
     try:
         return next(csv.reader([line], delimiter=separator), None)
     except csv.Error:
@@ -189,7 +192,7 @@ def _cells(line: str, separator: str) -> list[str] | None:
 
 def _began(file: str) -> datetime | None:
     """Parse the date, and the time if present, from a file name. Return None if undated."""
-    day = _DAY.search(file)
+    day = _FILE_DATE.search(file)
     if day is None:
         return None
     hour, minute, second = (part or "00" for part in day.groups()[1:])
@@ -209,29 +212,29 @@ class CarLog:
         zone: the time zone for times that have none.
     """
 
-    def __init__(self, source: str, file: str, titles: _LogTitles, zone: tzinfo) -> None:
+    def __init__(self, source: str, file: str, titles: _LogLayout, zone: tzinfo) -> None:
         self._source = source
-        self._titles = titles
+        self._layout = titles
         self._zone = zone
         self._began = _began(file)
         self._base: datetime | None = None
         self._last_s = 0.0
-        self._fixed_ms = 0
+        self._last_fix_ms = 0
 
     def read(self, line: str) -> Iterator[Measured | NoReading]:
         """Yield the position and readings in a row. A repeated header only updates the layout."""
-        titles = self._titles
-        row = _cells(line, titles.separator)
+        titles = self._layout
+        row = _split_row(line, titles.separator)
         if row is None:
             yield NoReading(self._source, "no row of a table")
             return
         if row and row[0].strip() == titles.first:
-            self._titles = log_titles(line) or titles
+            self._layout = log_titles(line) or titles
             return
         if len(row) != titles.width:
             yield NoReading(self._source, "a value is missing, and nobody knows which")
             return
-        at_ms = self._time(row)
+        at_ms = self._row_time_ms(row)
         yield from self._position(row, at_ms)
         if titles.name is None:
             for column in titles.values:
@@ -244,70 +247,76 @@ class CarLog:
     def _reading(
         self, key: str, text: str, unit: str, at_ms: int | None
     ) -> SensorReading | NoReading:
-        sensor, known = f"{self._source}#{key}", CAR_QUANTITIES[key]
+        sensor, spec = f"{self._source}#{key}", CAR_QUANTITIES[key]
         value = number_in(text)
         if value is None:
             return NoReading(sensor, "nothing measured")
         return SensorReading(
             sensor=sensor,
             name=car_title(key),
-            quantity=known.quantity,
+            quantity=spec.quantity,
             value=value,
-            unit=unit or known.unit,
+            unit=unit or spec.unit,
             at_ms=at_ms,
         )
 
     def _position(self, row: Sequence[str], at_ms: int | None) -> Iterator[PositionFix]:
-        titles = self._titles
+        titles = self._layout
         if titles.north is None or titles.east is None or at_ms is None:
             return
-        north, east = number_in(row[titles.north]), number_in(row[titles.east])
+        latitude, longitude = number_in(row[titles.north]), number_in(row[titles.east])
         # Until the first GPS fix, apps write (0, 0), which is in the ocean.
-        is_one = north is not None and east is not None and (north, east) != (0, 0)
-        if not is_one or at_ms - self._fixed_ms < POSITIONS_EVERY_S * 1000:
+        has_fix = latitude is not None and longitude is not None and (latitude, longitude) != (0, 0)
+        if not has_fix or at_ms - self._last_fix_ms < POSITIONS_EVERY_S * 1000:
             return
-        assert north is not None
-        assert east is not None
-        if abs(north) <= 90 and abs(east) <= 180:
-            self._fixed_ms = at_ms
-            yield PositionFix(sensor=self._source, latitude=north, longitude=east, at_ms=at_ms)
+        assert latitude is not None
+        assert longitude is not None
+        if abs(latitude) <= 90 and abs(longitude) <= 180:
+            self._last_fix_ms = at_ms
+            yield PositionFix(
+                sensor=self._source, latitude=latitude, longitude=longitude, at_ms=at_ms
+            )
 
-    def _time(self, row: Sequence[str]) -> int | None:
+    def _row_time_ms(self, row: Sequence[str]) -> int | None:
         """Return the time of a row in Unix milliseconds, or None if it cannot be determined."""
-        text, zone = row[self._titles.time].strip(), self._zone
-        if self._titles.zoned is not None:
+        text, zone = row[self._layout.time].strip(), self._zone
+        if self._layout.zoned is not None:
             # The device time keeps running without a GPS signal but has no zone, so take the zone
             # from the GPS time.
-            offset = _OFFSET.search(row[self._titles.zoned])
+            offset = _OFFSET.search(row[self._layout.zoned])
             if offset is not None:
-                span = timedelta(hours=int(offset[2]), minutes=int(offset[3]))
-                zone = timezone(-span if offset[1] == "-" else span)
-        clock = _CLOCK.fullmatch(text)
+                utc_offset = timedelta(hours=int(offset[2]), minutes=int(offset[3]))
+                zone = timezone(-utc_offset if offset[1] == "-" else utc_offset)
+        clock_match = _CLOCK.fullmatch(text)
         seconds = number_in(text)
-        if clock is not None:
-            seconds = int(clock[1]) * 3600 + int(clock[2]) * 60 + float(clock[3].replace(",", "."))
-        if seconds is not None and 0 <= seconds < _WITHIN_S:
-            return self._of_day(seconds)
+        if clock_match is not None:
+            seconds = (
+                int(clock_match[1]) * 3600
+                + int(clock_match[2]) * 60
+                + float(clock_match[3].replace(",", "."))
+            )
+        if seconds is not None and 0 <= seconds < _DAY_SECONDS_MAX:
+            return self._from_relative_seconds(seconds)
         try:
             return ms_of(text, tz=zone)
         except (ValueError, TypeError, OverflowError):
             return None
 
-    def _of_day(self, seconds: float) -> int | None:
+    def _from_relative_seconds(self, seconds: float) -> int | None:
         """Convert seconds since midnight or since the log's start to Unix milliseconds.
 
         The first row decides which of the two the log uses. Returns None if the file name has no
         date.
         """
-        began = self._began
-        if not began:
+        started = self._began
+        if not started:
             return None
         if self._base is None:
-            midnight = began.replace(hour=0, minute=0, second=0)
-            after_s = abs((midnight - began).total_seconds() + seconds)
-            self._base = began if seconds < after_s else midnight
+            midnight = started.replace(hour=0, minute=0, second=0)
+            offset_from_start_s = abs((midnight - started).total_seconds() + seconds)
+            self._base = started if seconds < offset_from_start_s else midnight
         elif seconds < self._last_s - _DAY_S / 2:
             self._base += timedelta(days=1)
         self._last_s = seconds
-        at = (self._base + timedelta(seconds=seconds)).replace(tzinfo=self._zone)
-        return int(at.timestamp() * 1000)
+        moment = (self._base + timedelta(seconds=seconds)).replace(tzinfo=self._zone)
+        return int(moment.timestamp() * 1000)
