@@ -1,7 +1,7 @@
-"""What can be measured: each quantity with its unit here, what it may be, and how fast it changes.
+"""The measurable quantities, with unit conversion and plausibility checks for readings.
 
-Units are read as UCUM writes them (`Cel`, `km`), as UN/CEFACT Recommendation 20 does (`CEL`, `KMT`)
-and as people and programs do (`°C`, `km/h`). Factors are exact where the units are defined so.
+Units may be written in UCUM (`Cel`, `km`), in UN/CEFACT Recommendation 20 (`CEL`, `KMT`) or
+informally (`°C`, `km/h`). Conversion factors are exact where the units are defined exactly.
 """
 
 from __future__ import annotations
@@ -17,13 +17,14 @@ from passby.protocol.i18n import gettext as _
 
 
 class Quantity(NamedTuple):
-    """What a value of this kind means.
+    """The storage unit and the plausibility limits of a measurable quantity.
 
     Attributes:
-        unit: the one in which it is kept, as UCUM writes it.
-        least, most: what it can be at all.
-        rate: the most that it changes in an hour; None: it may jump.
-        is_alive: it never stays exactly the same for a day while it works.
+        unit: the unit in which values are stored, in UCUM notation.
+        least, most: the range of possible values.
+        rate: the largest normal change per hour, or None if the value may jump.
+        is_alive: whether the value always fluctuates, so that a sensor is stuck if it reports
+            exactly the same value for a day.
     """
 
     unit: str
@@ -53,12 +54,15 @@ QUANTITIES: Final[dict[str, Quantity]] = {
     "open": Quantity("1", 0, 1),
     "position": Quantity("m", 0, 1e6),
 }
-"""Levels and fuel may jump: somebody fills up. Sound has its limit where air is torn apart. The
-value of a position is how exactly it is known."""
+"""The quantities that sensors can measure, by name.
+
+Levels and fuel have no rate limit, because they jump on a refill. The limit for sound is the
+physical maximum in air. The value of a position is its accuracy.
+"""
 
 
 class _Conversion(NamedTuple):
-    """A unit as a factor and an offset to another: value * factor + offset."""
+    """A linear conversion to the unit `base`: value * factor + offset."""
 
     base: str
     factor: float = 1.0
@@ -72,16 +76,16 @@ _UNITS: Final = {
 
 
 def converted(value: float, unit: str, quantity: str) -> float | None:
-    """Return a value in the unit in which a quantity is kept; None if its unit is another kind's.
+    """Convert a value to a quantity's storage unit, or return None if the units do not fit.
 
     Args:
-        value: as the source says it.
-        unit: as the source writes it; "" is taken for the quantity's own.
-        quantity: a key of QUANTITIES.
+        value: the value as the source reports it.
+        unit: the unit as the source writes it. "" means the quantity's storage unit.
+        quantity: a key of `QUANTITIES`.
     """
     wanted = QUANTITIES[quantity].unit
-    # The Kelvin sign and a capital K fold to the same letter, and nothing else here differs by case
-    # but millivolt and megavolt, which no household measures.
+    # Units can be matched ignoring case. That folds the Kelvin sign and K together, and confuses
+    # only millivolts with megavolts, which no household measures.
     found = _UNITS.get(unit.strip().casefold()) if unit.strip() else _Conversion(wanted)
     if found is None or found.base != wanted:
         return None
@@ -89,12 +93,12 @@ def converted(value: float, unit: str, quantity: str) -> float | None:
 
 
 def written_unit(unit: str) -> str:
-    """Return a unit as people write it: °C, and none for a plain number."""
+    """Return the display form of a UCUM unit: "°C" for "Cel", and "" for a plain number."""
     return {"Cel": "°C", "1": ""}.get(unit, unit)
 
 
 def quantity_of(unit: str) -> str:
-    """Return what a unit measures, where only one quantity has it; "" if that is open."""
+    """Return the only quantity that is measured in `unit`, or "" if unknown or ambiguous."""
     found = _UNITS.get(unit.strip().casefold()) if unit.strip() else None
     if found is None:
         return ""
@@ -102,22 +106,26 @@ def quantity_of(unit: str) -> str:
     return kinds[0] if len(kinds) == 1 else ""
 
 
-# Whether a reading can be true. One that cannot is kept with the reason, and drafts nothing.
+# Plausibility checks. An implausible reading is stored with the reason, and triggers no rule.
 #
-# range     no such value exists, or its unit is that of something else
-# jump      it has changed faster than such things do
-# replay    a device's counter has not gone on, or it is older than what is known
-# ahead     it is dated in the future
-# frozen    what is never still has not moved for a day
+# range     the value is impossible for the quantity
+# unit      the unit belongs to a different quantity
+# jump      the value changed faster than the quantity can
+# replay    the counter of a signed reading did not increase
+# ahead     the reading is dated in the future
+# frozen    a value that always fluctuates has not changed for a day
 
 FROZEN_S: Final = 24 * 3600
-"""For how long a value that is never still may be the same before its sensor counts as stuck."""
+"""Seconds for which a fluctuating quantity may stay constant before its sensor is stuck."""
 JUMP_TOLERANCE: Final = 3.0
-"""How many times faster than usual a value may change; a window that is opened is no fault."""
+"""Factor by which a value may exceed its normal rate of change before it is rejected.
+
+This tolerates real events such as opening a window.
+"""
 
 
 class Doubt(StrEnum):
-    """Why a reading is not believed."""
+    """The reason why a sensor reading is rejected as implausible or untrusted."""
 
     RANGE = "range"
     UNIT = "unit"
@@ -126,7 +134,7 @@ class Doubt(StrEnum):
     AHEAD = "ahead"
     FROZEN = "frozen"
     UNSIGNED = "unsigned"
-    """Its device has signed before, and this one is not, or falsely."""
+    """The sensor has a registered signing key, but the reading was not signed with that key."""
 
     @property
     def words(self) -> str:
@@ -142,14 +150,14 @@ class Doubt(StrEnum):
 
 
 class Known(NamedTuple):
-    """What is known of a sensor before a reading; see `after`.
+    """The state of a sensor against which its next reading is checked. `after` updates it.
 
     Attributes:
-        at_ms: of the last reading that was believed.
-        value: of it.
-        counter: of the last signed one.
-        since_ms: since when the value is the same.
-        doubted: the last value that was taken for a jump: the same again is the truth.
+        at_ms: the time of the last accepted reading.
+        value: the value of the last accepted reading.
+        counter: the counter of the last accepted signed reading.
+        since_ms: the time since which the value has not changed.
+        doubted: the last value that was rejected as a jump. A similar value confirms it.
     """
 
     at_ms: int = 0
@@ -162,15 +170,15 @@ class Known(NamedTuple):
 def doubt_of(
     known: Known, quantity: str, value: float | None, at_ms: int, counter: int | None, now_ms: int
 ) -> Doubt | None:
-    """Return why a reading cannot be true; None if it can.
+    """Check a reading for plausibility. Return the reason to reject it, or None to accept it.
 
     Args:
-        known: what is known of its sensor.
-        quantity: a key of QUANTITIES.
-        value: in the quantity's unit; None if it could not be converted.
-        at_ms: when it was measured.
-        counter: if it is signed.
-        now_ms: this machine's time.
+        known: the state of the sensor before this reading.
+        quantity: a key of `QUANTITIES`.
+        value: the value in the quantity's unit, or None if it could not be converted.
+        at_ms: the time of the measurement.
+        counter: the counter of a signed reading, otherwise None.
+        now_ms: the current time on this machine.
     """
     kind = QUANTITIES[quantity]
     if value is None:
@@ -191,7 +199,7 @@ def doubt_of(
 
 
 def _jumps(known: Known, rate: float, value: float, at_ms: int) -> bool:
-    """Tell whether a value has gone further than it can, and not stayed there."""
+    """Return whether a value changed implausibly fast and does not confirm an earlier jump."""
     assert known.value is not None
     hours = (at_ms - known.at_ms) / 3.6e6
     far = JUMP_TOLERANCE * rate * max(hours, 1 / 60)
@@ -203,7 +211,7 @@ def _jumps(known: Known, rate: float, value: float, at_ms: int) -> bool:
 def after(
     known: Known, value: float, at_ms: int, counter: int | None, doubt: Doubt | None
 ) -> Known:
-    """Return what is known of a sensor after a reading."""
+    """Return a sensor's state after a reading, given the result of `doubt_of` for it."""
     if doubt is Doubt.JUMP:
         return known._replace(doubted=value)
     if doubt is not None and doubt is not Doubt.FROZEN:

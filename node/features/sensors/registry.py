@@ -1,9 +1,11 @@
-"""The sensors of this home: what they say is converted, doubted or believed, kept, and told on.
+"""The registry of the user's sensors, which converts, validates and stores their readings.
 
-take(readings)    as a source brings them, many at once; on disk when it returns
-take_positions    the same of where something was, which teaches ways (`parts.py`)
-assign            which thing a sensor belongs to
-now               the value that counts, with its age and with why it is doubted
+The main methods of `Sensors` are:
+
+    take              store a batch of readings from a source, durably
+    take_positions    store GPS positions, from which `components.py` learns commutes
+    listen            register a sensor and link it to an item
+    now               return a sensor's current value, its age and any reason to doubt it
 """
 
 from __future__ import annotations
@@ -60,32 +62,37 @@ from passby.protocol.errors import LocalError, RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 SENSORS_MAX: Final = 1_000
-"""Sensors that are listened to: a large house with everything in it has two hundred."""
+"""Maximum number of registered sensors. A large, fully equipped house has two hundred."""
 SERIES_BYTES_MAX: Final = 512 * 1024 * 1024
-"""What all of it may take on the disk, looked at each hour: ten years of a busy house. More comes
-from a sensor that is broken, and its single readings go first."""
+"""Maximum size of the sensor database, enforced hourly: ten years of a busy house.
+
+Only a faulty sensor produces more, and its raw readings are deleted first.
+"""
 STALE_S: Final = 24 * 3600
-"""A value older than that says nothing about now, and drafts nothing."""
+"""Age in seconds after which a sensor value is stale and triggers no rule."""
 STEADY_S: Final = 6 * 3600
-"""Of levels that jump the middle value of so long counts: one wrong reading buys nothing."""
+"""Length in seconds of the window for the median filter on values that may jump.
+
+Rules use the median, so that a single wrong reading does not trigger a purchase.
+"""
 STEADY_MAX: Final = 9
-"""Of so many values at most: what is filled up is believed after five."""
+"""Maximum number of readings in the median filter. A refill takes effect after five."""
 FIX_WITHIN_M: Final = 300
-"""A position that is known less exactly says nothing about a way."""
+"""Largest accuracy radius, in metres, of a position that is stored for learning commutes."""
 
 _TIDY_EVERY_S: Final = 3600
 _Named = TypeVar("_Named", SensorReading, FoundSensor)
 
 
 class SensorSaid(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """What the person has said of a sensor, or its source.
+    """The stored settings of a registered sensor, given by the user or by its source.
 
     Attributes:
-        title: what people call it.
-        quantity: a key of QUANTITIES.
-        thing: the id of the thing that it measures; None for none.
-        key: of the device that signs; once it has signed, it must go on doing so.
-        own_id: by which its device knows it; "" until it has announced one.
+        title: the display name.
+        quantity: a key of `QUANTITIES`.
+        thing: the ID of the item that the sensor measures, or None.
+        key: the device's public key. If it is set, readings not signed with it are rejected.
+        own_id: a stable ID that survives renaming, or "" until the device has announced one.
     """
 
     title: str
@@ -96,15 +103,15 @@ class SensorSaid(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
 
 
 class SensorNow(NamedTuple):
-    """A sensor with the value that counts.
+    """A snapshot of a registered sensor with its current value.
 
     Attributes:
-        value: in the unit of its quantity; None if it has said nothing that is believed.
-        at_ms: when that was measured.
-        doubt: why its latest reading is not believed; None if it is.
-        is_stale: the value is too old to say anything about now.
-        steady: the middle one of the last values where they may jump; else the value.
-        steady_ms: when it said that the last time.
+        value: the last accepted value in the quantity's unit, or None if there is none.
+        at_ms: the time at which `value` was measured.
+        doubt: why the latest reading was rejected, or None if it was accepted.
+        is_stale: whether `value` is too old to count as current.
+        steady: the median of recent values if the quantity may jump, otherwise `value`.
+        steady_ms: the last time at which the sensor reported the `steady` value.
     """
 
     name: str
@@ -119,7 +126,7 @@ class SensorNow(NamedTuple):
 
 
 def _read_said(raw: bytes) -> SensorSaid | None:
-    """Read what is kept of a sensor; None if it is damaged."""
+    """Decode a sensor's stored settings, or return None if they are corrupt."""
     try:
         return msgspec.msgpack.decode(raw, type=SensorSaid)
     except (msgspec.DecodeError, UnicodeDecodeError):
@@ -127,7 +134,10 @@ def _read_said(raw: bytes) -> SensorSaid | None:
 
 
 def _opened(path: Path) -> SeriesStore:
-    """Open the file of series; a node that runs goes on without sensors that are damaged in it."""
+    """Open the sensor database, and drop any sensors whose settings are corrupt.
+
+    Only the running node drops them, and it does so in a copy of the file.
+    """
     store = SeriesStore(path)
     wrong = [number for number, raw in store.sensors().values() if _read_said(raw) is None]
     if wrong and is_run_here(path):
@@ -140,7 +150,7 @@ def _opened(path: Path) -> SeriesStore:
 
 
 class _Held:
-    """A sensor as it is in memory."""
+    """The in-memory state of a registered sensor."""
 
     __slots__ = ("came_ms", "doubt", "known", "number", "recent", "said")
 
@@ -150,21 +160,24 @@ class _Held:
         self.known = known
         self.doubt = doubt
         self.came_ms = known.at_ms
-        """How its last reading was dated: one with the same date is the next of that moment."""
+        """The latest timestamp that the sensor has reported.
+
+        A different value with the same timestamp counts as the next reading of that instant.
+        """
         self.recent: deque[tuple[int, float]] = deque(maxlen=STEADY_MAX)
-        """When it said what, as far as it is believed and its values may jump."""
+        """Recent accepted (time, value) pairs for the median filter, if the quantity may jump."""
 
     def state(self) -> tuple[Known, Doubt | None, list[tuple[int, float]], int]:
-        """Return what a reading changes, for `put_back`."""
+        """Return a snapshot of the fields that readings change, for `put_back`."""
         return self.known, self.doubt, list(self.recent), self.came_ms
 
     def put_back(self, state: tuple[Known, Doubt | None, list[tuple[int, float]], int]) -> None:
-        """Be as before readings that could not be kept: they will come again."""
+        """Roll back to a snapshot after readings failed to be stored. They will be redelivered."""
         self.known, self.doubt, recent, self.came_ms = state
         self.recent = deque(recent, maxlen=STEADY_MAX)
 
     def note(self, at_ms: int, value: float) -> None:
-        """Remember a value that is believed."""
+        """Add an accepted value to the median filter's window, if the quantity may jump."""
         if QUANTITIES[self.said.quantity].rate is None:
             while self.recent and self.recent[0][0] <= at_ms - STEADY_S * 1000:
                 self.recent.popleft()
@@ -172,10 +185,11 @@ class _Held:
 
 
 class Sensors:
-    """All sensors that this home listens to.
+    """The registry of registered and discovered sensors, and the store of their readings.
 
     Args:
-        path: the file of their series; None keeps them in memory.
+        path: the database file for the readings, or None to store them in memory.
+        clock: the source of the current time.
     """
 
     def __init__(self, path: Path | None, clock: Clock) -> None:
@@ -187,19 +201,21 @@ class Sensors:
         self._held: dict[str, _Held] = {}
         for name, (number, raw) in self._store.sensors().items():
             said = _read_said(raw)
-            if said is not None and said.quantity in QUANTITIES:  # or a later passby has kept it
+            if said is not None and said.quantity in QUANTITIES:  # else from a newer passby
                 self._held[name] = self._remembered(number, said)
         self._names = {one.said.own_id: name for name, one in self._held.items() if one.said.own_id}
-        """By their own ids: a sensor keeps the name under which it was first listened to."""
+        """Sensor names by stable ID. A sensor keeps the name under which it was first registered.
+        """
         self._found: OrderedDict[str, FoundSensor] = OrderedDict()
         self._heard: dict[str, SensorReading] = {}
-        """What those have said last: it counts once the person listens to one."""
+        """The last reading of each unregistered sensor, which is stored if the user registers it.
+        """
         self.on_value = Callbacks[Callable[[SensorNow], None]]()
-        """Called with each sensor that has said something new, believed or not."""
+        """Callbacks for each registered sensor that has a new reading, accepted or rejected."""
 
     def _remembered(self, number: int, said: SensorSaid) -> _Held:
         last = self._store.last(number, 100)
-        # A sensor that is stuck says the last value that is known, however long it has done so.
+        # A stuck sensor still reports the last known value, however long it has been stuck.
         believed = next((one for one in last if one.doubt in (None, Doubt.FROZEN)), None)
         known = Known() if believed is None else Known(believed.at_ms, believed.value)
         since_ms = known.at_ms
@@ -221,15 +237,16 @@ class Sensors:
         self._store.close()
 
     def now_ms(self) -> int:
-        """Return the time by which readings are judged, Unix milliseconds."""
+        """Return the current time against which readings are checked, in Unix milliseconds."""
         return self._clock()
 
-    # --- what sources bring ------------------------------------------------------------------
+    # --- input from sources ------------------------------------------------------------------
 
     def _named(self, told: _Named) -> _Named:
-        """Return what a source tells under the name that its sensor has here.
+        """Rename a reading or discovered sensor to the name registered for its stable ID.
 
-        A device that was renamed is still the same, and another that gets its name is not.
+        A renamed device thus stays the same sensor. A different device that takes over a registered
+        name gets its stable ID appended, so the two are not confused.
         """
         if not told.own_id:
             return told
@@ -238,28 +255,29 @@ class Sensors:
             name = f"{told.sensor[: SENSOR_NAME_MAX - len(told.own_id) - 1]} {told.own_id}"
         if name is None or name == told.sensor:
             return told
-        self._found.pop(told.sensor, None)  # its values may have come before it said who it is
+        self._found.pop(told.sensor, None)  # its values may have arrived before its stable ID
         self._heard.pop(told.sensor, None)
         return msgspec.structs.replace(told, sensor=name)
 
     def find(self, sensors: Iterable[FoundSensor]) -> None:
-        """Remember sensors that a source tells of, to offer them to the person."""
+        """Record sensors that a source has discovered, so that the user can register them."""
         for one in map(self._named, sensors):
             before = self._found.get(one.sensor)
             if before is not None and one.value is None:
-                one = msgspec.structs.replace(one, value=before.value)  # noqa: PLW2901  # announced again
+                # re-announced
+                one = msgspec.structs.replace(one, value=before.value)  # noqa: PLW2901
             self._found[one.sensor] = one
             self._found.move_to_end(one.sensor)
             if len(self._found) > FOUND_SENSORS_MAX:
                 self._heard.pop(self._found.popitem(last=False)[0], None)
 
     async def take(self, readings: Sequence[SensorReading]) -> None:
-        """Keep readings; they are on disk when this returns.
+        """Validate and store readings, then call `on_value`. The readings are durable on return.
 
-        Those of sensors that nobody has asked for are only remembered as found.
+        A reading from an unregistered sensor only marks that sensor as discovered.
 
         Raises:
-            LocalError: the disk; nothing is kept then.
+            LocalError: writing to disk failed. No reading was stored.
         """
         await self._learn_ids(readings)
         now_ms, kept, heard = self._clock(), list[KeptReading](), dict[str, _Held]()
@@ -269,7 +287,7 @@ class Sensors:
             if held is None:
                 self._notice(reading)
             elif reading.at_ms is None and held.known.value is not None:
-                continue  # of unknown age, and something newer may be known
+                continue  # its age is unknown, so the known value may be newer
             else:
                 if reading.sensor not in heard:
                     heard[reading.sensor], before[reading.sensor] = held, held.state()
@@ -288,19 +306,20 @@ class Sensors:
                 tell(now)
 
     async def _learn_ids(self, readings: Sequence[SensorReading]) -> None:
-        """Keep the own id of each sensor that was listened to before it announced one."""
+        """Store the stable ID of each sensor that was registered before it announced one."""
         for one in readings:
             held = self._held.get(one.sensor) if one.own_id else None
             if held is not None and not held.said.own_id and one.own_id not in self._names:
                 await self._say(one.sensor, msgspec.structs.replace(held.said, own_id=one.own_id))
 
     async def take_positions(self, fixes: Sequence[PositionFix]) -> None:
-        """Keep where something was, of sensors that the person listens to.
+        """Store the GPS positions of registered sensors, for learning commutes.
 
-        One whose time nobody knows, or that is not exact, says nothing about a way.
+        Positions that are undated, too old, in the future or too inaccurate are skipped. Each fix
+        is also passed to `take` as a "position" reading whose value is its accuracy.
 
         Raises:
-            LocalError: the disk; nothing is kept then.
+            LocalError: writing to disk failed.
         """
         now_ms, step_ms = self._clock(), POSITIONS_EVERY_S * 1000
         kept: list[KeptPosition] = []
@@ -324,20 +343,20 @@ class Sensors:
         await self.take(exact)
 
     async def tracks(self) -> list[list[tuple[float, float, int]]]:
-        """Return where each sensor was: latitude, longitude and Unix milliseconds, oldest first."""
+        """Return each position sensor's track as (latitude, longitude, Unix ms), oldest first."""
         numbers = [held.number for held in self._held.values() if held.said.quantity == "position"]
         found = await self._use(lambda: [self._store.positions(number) for number in numbers])
         return [[(one.latitude, one.longitude, one.at_ms) for one in track] for track in found]
 
     async def forget_positions(self) -> None:
-        """Erase where all sensors were."""
+        """Erase the stored GPS positions of all sensors."""
         before_ms = self._clock() + AHEAD_MAX_S * 1000 + 1
         await self._use(lambda: self._store.let_go_positions(before_ms))
 
     def _notice(self, reading: SensorReading) -> None:
         known = self._found.get(reading.sensor)
         if known is not None:
-            # In its place: whoever speaks most is no news.
+            # Update in place, so that frequent readings do not make a sensor look new.
             self._found[reading.sensor] = msgspec.structs.replace(known, value=reading.value)
         else:
             quantity = reading.quantity or quantity_of(reading.unit)
@@ -353,18 +372,20 @@ class Sensors:
         self._heard[reading.sensor] = reading
 
     def _judge(self, held: _Held, reading: SensorReading, now_ms: int) -> KeptReading | None:
-        """Return a reading as it is kept; None for one that is known already.
+        """Validate a reading, update the sensor's state, and return the row to store.
 
-        A broker sends again what it was not told to be stored, as after a stop of the node.
+        Returns None for a repeated signed reading, and for a reading too old to store. Repeats
+        occur because a broker redelivers unacknowledged messages, for example after the node stops.
         """
         quantity = held.said.quantity
         if held.known.at_ms > now_ms + AHEAD_MAX_S * 1000:
-            # This machine's clock was wrong: by what is dated so, all that comes would be old.
+            # This machine's clock was wrong earlier. Reset, or every new reading would look older
+            # than the last.
             held.known = Known(counter=held.known.counter)
             held.recent.clear()
             held.came_ms = 0
         value = converted(reading.value, reading.unit, quantity)
-        # A value of unknown age may be years old: it is shown, and never says anything about now.
+        # A value of unknown age may be years old, so date it as stale: shown, but never current.
         at_ms = reading.at_ms if reading.at_ms is not None else now_ms - STALE_S * 1000 - 1
         if reading.counter is not None and reading.counter == held.known.counter:
             held.doubt = None if held.doubt is Doubt.REPLAY else held.doubt
@@ -373,8 +394,8 @@ class Sensors:
             at_ms = held.known.at_ms + 1
         held.came_ms = max(held.came_ms, min(reading.at_ms or 0, now_ms))
         if at_ms < now_ms - RAW_KEPT_S * 1000:
-            # It is shown, if nothing newer is known. Kept it would be let go soon, and then count
-            # once more whenever a file or a broker tells it again.
+            # Show it if nothing newer is known, but do not store it. It would be pruned soon, and
+            # then be counted again whenever a file or broker repeats it.
             if held.known.value is None and value is not None:
                 held.known = after(held.known, value, at_ms, reading.counter, None)
             return None
@@ -388,20 +409,24 @@ class Sensors:
         held.doubt = doubt
         return KeptReading(held.number, at_ms, said, doubt, reading.proof or None)
 
-    # --- what the person says ----------------------------------------------------------------
+    # --- registration ------------------------------------------------------------------------
 
     def found(self) -> Iterator[FoundSensor]:
-        """Yield the sensors that were heard of and are not listened to, the newest first."""
+        """Yield the discovered sensors that are not registered, newest first."""
         every = reversed(self._found.values())
         return (
             one for one in every if one.sensor not in self._held and one.own_id not in self._names
         )
 
     async def listen(self, sensor: str, said: SensorSaid) -> SensorNow:
-        """Listen to a sensor from now on, or change what is said of it.
+        """Register a sensor or update its settings, and return its current state.
 
-        What it said last counts already. Where it measures something else than was thought, what
-        it said before is erased.
+        The last reading seen before registration is stored at once. Changing the quantity erases
+        the sensor's earlier readings.
+
+        Raises:
+            UsageError: the quantity is unknown.
+            RefusedError: `SENSORS_MAX` sensors are already registered.
         """
         if said.quantity not in QUANTITIES:
             raise UsageError(
@@ -419,7 +444,7 @@ class Sensors:
         held = await self._say(sensor, said)
         if (last := self._heard.pop(sensor, None)) is not None:
             await self.take([last])
-            held.recent.clear()  # shown until the next comes, which is not weighed against it
+            held.recent.clear()  # shown for now, but excluded from later medians
         return self._now(sensor, held)
 
     async def _say(self, sensor: str, said: SensorSaid) -> _Held:
@@ -432,13 +457,13 @@ class Sensors:
         return held
 
     async def forget(self, sensor: str) -> None:
-        """Listen to a sensor no longer, and erase what it said."""
+        """Unregister a sensor and erase its stored readings."""
         held = self._of(sensor)
         await self._use(lambda: self._store.forget(held.number))
         del self._held[sensor]
         self._names.pop(held.said.own_id, None)
 
-    # --- reading -------------------------------------------------------------------------------
+    # --- queries -------------------------------------------------------------------------------
 
     def every(self) -> Iterator[SensorNow]:
         return (self._now(name, held) for name, held in list(self._held.items()))
@@ -447,20 +472,26 @@ class Sensors:
         return self._now(sensor, self._of(sensor))
 
     async def series(self, sensor: str, from_ms: int, to_ms: int) -> list[Sum]:
-        """Return what a sensor said between two times: some hundred sums, each of a time."""
+        """Return a sensor's readings between two times, aggregated by minute, hour or day.
+
+        The bucket size is chosen from the length of the period to give a few hundred buckets.
+        """
         held, length_s = self._of(sensor), (to_ms - from_ms) // 1000
         span = MINUTE_S if length_s <= 6 * HOUR_S else HOUR_S if length_s <= 21 * DAY_S else DAY_S
         times = from_ms // 1000, to_ms // 1000
         return await self._use(lambda: self._store.sums(held.number, span, *times))
 
     async def proof(self, sensor: str) -> bytes | None:
-        """Return the newest reading as its device has signed it; None if it signs nothing."""
+        """Return the signed bytes of a sensor's newest accepted signed reading.
+
+        Returns None if there is none among its last 100 readings.
+        """
         held = self._of(sensor)
         last = await self._use(lambda: self._store.last(held.number, 100))
         return next((one.proof for one in last if one.proof and one.doubt is None), None)
 
     async def run(self) -> None:
-        """Let go of what is old, until cancelled."""
+        """Prune old readings and positions and enforce the size limit hourly, until cancelled."""
         while True:
             now_ms = self._clock()
             kept = {0: RAW_KEPT_S, MINUTE_S: MINUTES_KEPT_S, HOUR_S: HOURS_KEPT_S}
@@ -481,9 +512,10 @@ class Sensors:
 
     def _now(self, name: str, held: _Held) -> SensorNow:
         known = held.known
-        # Dated far ahead it is from a time when this machine's clock was wrong.
+        # A value dated far in the future stems from a time when this machine's clock was wrong.
         is_stale = not -AHEAD_MAX_S * 1000 <= self._clock() - known.at_ms <= STALE_S * 1000
-        # One that it has said, and of two the higher: one wrong reading buys nothing.
+        # Use a value that was really reported, and the higher of two, so that a single wrong
+        # reading does not trigger a purchase.
         steady = median_high(value for _, value in held.recent) if held.recent else known.value
         said_ms = max((at for at, value in held.recent if value == steady), default=known.at_ms)
         latest = known.value, known.at_ms, held.doubt

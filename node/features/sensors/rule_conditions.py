@@ -1,6 +1,8 @@
-"""Whether a rule holds for a thing, and by what: what was written down, or what a sensor says.
+"""Evaluates inventory rules for an item, and works out the listing that a rule drafts.
 
-A reading that is old or doubted fires nothing; `Verdict.held_back` says so, for who wonders why.
+Conditions use sensor readings where available, and otherwise the amounts that the user has
+recorded. A stale or rejected reading never fires a rule. `Verdict.held_back` explains this to the
+user.
 """
 
 from __future__ import annotations
@@ -26,16 +28,19 @@ from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
 
 REFILLED_PART: Final = 0.05
-"""By how much of the whole a level must rise above a rule's limit until the rule is over: a sensor
-that trembles would ask again and again."""
+"""Hysteresis for stock rules, as a fraction of the item's full amount.
+
+A measured level must rise this far above the threshold before the rule resets. Otherwise a noisy
+sensor would fire the rule repeatedly.
+"""
 
 _DAY_MS: Final = 24 * 3_600_000
 AMOUNTS: Final = {Unit.MILLILITRE: "amount", Unit.GRAM: "weight", Unit.PIECE: "count"}
-"""What is measured of a thing that is counted in a unit."""
+"""Maps an item's unit to the sensor quantity that measures its stock."""
 
 
 class RunsOut(NamedTuple):
-    """In how many days it is used up: at the earliest, most likely, at the latest (5, 50, 95 %)."""
+    """Forecast of the days until an item is used up: the 5th, 50th and 95th percentiles."""
 
     early: float
     likely: float
@@ -43,12 +48,12 @@ class RunsOut(NamedTuple):
 
 
 class Verdict(NamedTuple):
-    """What a rule says of a thing.
+    """The result of evaluating an inventory rule for an item.
 
     Attributes:
-        holds: it is so.
-        reason: by what, as a sentence; of each condition.
-        held_back: why nothing is done although it would be so; "" for no such thing.
+        holds: whether all the conditions are met by reliable data.
+        reason: sentences for the user that explain how each condition is met.
+        held_back: why the rule does not fire although its conditions appear to be met, or "".
     """
 
     holds: bool
@@ -57,9 +62,9 @@ class Verdict(NamedTuple):
 
 
 class LeftNow(NamedTuple):
-    """How much of a thing is there, by its newest source.
+    """The remaining and the full amount of an item, in the item's unit.
 
-    `sensor` has said so; None if it was written down.
+    `sensor` is the sensor that measured the remainder, or None if it comes from the inventory.
     """
 
     amount: int
@@ -68,7 +73,10 @@ class LeftNow(NamedTuple):
 
 
 def left_now(thing: OwnThing, sensors: list[SensorNow]) -> LeftNow:
-    """Return how much of a thing there is: by a sensor that measures it, or by what is written."""
+    """Return an item's remaining stock, from a sensor if possible, else from the inventory.
+
+    Sensors with a current value are preferred to those with a stale one.
+    """
     life = thing.life
     unit = life.product.unit if life.product else Unit.PIECE
     for one in sorted(sensors, key=lambda one: one.is_stale):
@@ -92,17 +100,17 @@ def judge_rule(
     *,
     has_fired: bool = False,
 ) -> Verdict:
-    """Tell whether a rule holds for a thing.
+    """Evaluate the conditions of an inventory rule for an item.
 
     Args:
-        rule: one that `check_when` has let pass.
-        thing: one that is here.
-        sensors: those that measure it.
-        used_ms: when something happened to it the last time.
-        now_ms: the time.
-        also: how much of the same there is besides, and was once, in the thing's unit.
-        lasts: in how many days it is used up; None if that cannot be told.
-        has_fired: it held before, and holds until that is clearly over.
+        rule: a rule that `check_when` has validated.
+        thing: the inventory item.
+        sensors: the sensors that measure the item.
+        used_ms: the time of the last event in the item's history.
+        now_ms: the current time.
+        also: the (remaining, full) amounts of other items of the same product, in the item's unit.
+        lasts: the forecast of when the item runs out, or None if there is none.
+        has_fired: whether the rule has already fired, in which case hysteresis applies.
     """
     reasons: list[str] = []
     relied: SensorNow | None = None
@@ -142,7 +150,10 @@ def judge_rule(
 def _by_time(
     rule: WhenRule, thing: OwnThing, used_ms: int, now_ms: int, lasts: RunsOut | None
 ) -> list[str] | None:
-    """Return the reasons of the conditions that time decides; None if one does not hold."""
+    """Evaluate a rule's expiry, run-out, opened and idle conditions.
+
+    Returns a sentence for each condition that the rule has, or None if any of them is not met.
+    """
     reasons: list[str] = []
     until_ms = thing.life.best_before_ms
     good_days = None if until_ms is None else (until_ms - now_ms) / _DAY_MS
@@ -171,7 +182,7 @@ def _by_time(
 
 
 def lasts_words(lasts: RunsOut) -> str:
-    """Return when something is used up, as a sentence."""
+    """Format a forecast of when an item runs out as a translated sentence."""
     return _(
         "As it is used, it lasts for about {days} days more, {early} to {late}.",
         days=round(lasts.likely),
@@ -185,7 +196,7 @@ def _with(left: LeftNow, also: tuple[int, int]) -> LeftNow:
 
 
 def _doubt(sensor: SensorNow | None) -> str:
-    """Return why what a sensor says is not relied on."""
+    """Return why a sensor's value is unreliable (rejected or stale), or "" if it is fine."""
     if sensor is None:
         return ""
     if sensor.doubt is not None:
@@ -207,9 +218,9 @@ def _is_below(text: str, left: LeftNow, thing: OwnThing, *, has_fired: bool) -> 
 
 
 def _tremble(left: LeftNow, *, has_fired: bool) -> float:
-    """Return how much more there must be than a rule's limit until the rule is over.
+    """Return the margin by which stock must exceed the threshold for a fired rule to reset.
 
-    What was written down does not tremble.
+    The margin is 0 for amounts that the user has recorded, which have no sensor noise.
     """
     return REFILLED_PART * left.whole if has_fired and left.sensor is not None else 0
 
@@ -231,21 +242,24 @@ def _left_words(left: LeftNow, thing: OwnThing, now_ms: int) -> str:
     )
 
 
-# What a rule would put on the market for a thing: how much, and at which price.
+# Building a rule's listing: its amount and its price.
 
 USED_UP_MS: Final = 7 * 24 * 3_600_000
-"""For so long after the last of it a thing is missed; who has done without longer needs none."""
+"""Milliseconds for which a used-up item can still trigger a request for more.
 
-# Where a thing can be had if no neighbour has any: what its maker offers, or the maker's page.
+A user who has done without the item for longer does not need it.
+"""
+
+# Where to get an item if no neighbour has it: the maker's offer, or the maker's website.
 
 
 class MakerWay(NamedTuple):
-    """How the maker is found.
+    """A suggestion to get an item from its maker, after no neighbour answered a request.
 
     Attributes:
-        words: that as a sentence or two.
-        offer: what the maker offers near here, hex of its id; "" for nothing.
-        link: the maker's page; "" where none is known, or it is no https address.
+        words: the suggestion in one or two sentences.
+        offer: the hex ID of the maker's offer nearby, or "" if there is none.
+        link: the maker's web page, or "" if no HTTPS link is known.
     """
 
     words: str
@@ -254,7 +268,7 @@ class MakerWay(NamedTuple):
 
 
 def maker_way(thing: OwnThing, node: Lister) -> MakerWay:
-    """Return where more of a thing can be had from its maker, as far as that is known."""
+    """Suggest where to get more of an item from its maker: an offer, a link or the brand."""
     product = thing.life.product
     nobody = _("No neighbour has answered for three days.")
     if product is None:
@@ -276,15 +290,15 @@ def maker_way(thing: OwnThing, node: Lister) -> MakerWay:
     return MakerWay(nobody)
 
 
-# Things of the same kind together: where there is a second bottle, nothing is missing.
+# Stock is summed over items of the same product, so a spare bottle prevents a request.
 
 
 class SameThings:
-    """How much there is of things that are called alike and counted alike.
+    """The total stock of each group of items that have the same name and unit.
 
     Args:
-        things: those that are here, or are missed.
-        sensors: by the id of the thing that they measure.
+        things: the items that are in stock or were recently used up.
+        sensors: the sensors, by the ID of the item that they measure.
     """
 
     def __init__(
@@ -298,19 +312,19 @@ class SameThings:
             self._whole[alike(thing)] += left.whole
 
     def besides(self, thing: OwnThing) -> tuple[int, int]:
-        """Return how much there is besides a thing, and how much that was once."""
+        """Return the (remaining, full) amounts of the other items with the same name and unit."""
         left, name = left_now(thing, self._sensors.get(thing.id, [])), alike(thing)
         return self._amount[name] - left.amount, self._whole[name] - left.whole
 
 
 def is_missed(thing: OwnThing, now_ms: int) -> bool:
-    """Tell whether the last of a thing was used up just now."""
+    """Return whether an item was used up within the last `USED_UP_MS` milliseconds."""
     life = thing.life
     return life.last is Happened.USED and not life.amount and now_ms - life.last_ms < USED_UP_MS
 
 
 def alike(thing: OwnThing) -> str:
-    """Return what is the same for things that are called alike and counted alike."""
+    """Return a grouping key that is equal for items with the same name and unit."""
     product = thing.life.product
     return f"{folded(product.name)}/{product.unit.value}" if product else thing.id.hex()
 
@@ -318,13 +332,15 @@ def alike(thing: OwnThing) -> str:
 def lot_of(
     rule: WhenRule, thing: OwnThing, sensors: list[SensorNow], currency: str
 ) -> dict[str, Any] | None:
-    """Return what would be listed; None for a rule that only reminds.
+    """Build the listing that a rule drafts for an item, in the JSON form of the API.
+
+    Returns None if the rule only reminds the user, or if the item has no product description.
 
     Args:
-        rule: one that `check_when` has let pass.
-        thing: of which there is too little, or too much.
-        sensors: those that measure it.
-        currency: of a price that names none.
+        rule: a rule that `check_when` has validated.
+        thing: the item to restock or to offer.
+        sensors: the sensors that measure the item.
+        currency: the default currency for prices.
     """
     product = thing.life.product
     if rule.then == "remind" or product is None:
@@ -360,7 +376,11 @@ def lot_of(
 
 
 def _price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) -> dict[str, Any]:
-    """Return the price that a rule names; else half of what an offer has cost, or a gift."""
+    """Return the price for a rule's listing.
+
+    This is the rule's own price if it has one. Otherwise an offer costs half of what the user paid
+    for that amount, if known, and anything else is free.
+    """
     if rule.price is not None:
         typed = parse_price(rule.price, currency)
         minor, currency = typed.minor, typed.currency
@@ -373,9 +393,9 @@ def _price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) -> dict[
 
 
 def _round_up(amount: int, most: int) -> int:
-    """Return a round amount of at least `amount`: an exact one would tell what a sensor has said.
+    """Round an amount up to one significant digit, capped at the second argument.
 
-    Nothing above `most`.
+    An exact amount in a public request would reveal the sensor's reading.
     """
     step: int = 10 ** (len(str(amount)) - 1)
     return min(-(-amount // step) * step, most)
