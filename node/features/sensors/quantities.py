@@ -69,7 +69,7 @@ class _Conversion(NamedTuple):
     offset: float = 0.0
 
 
-_UNITS: Final = {
+_CONVERSIONS: Final = {
     unit: _Conversion(said.split()[0], *(float(Fraction(part)) for part in said.split()[1:]))
     for unit, said in meanings_of(tables(__file__)["units"]).items()
 } | {"": _Conversion("1")}
@@ -83,13 +83,15 @@ def converted(value: float, unit: str, quantity: str) -> float | None:
         unit: the unit as the source writes it. "" means the quantity's storage unit.
         quantity: a key of `QUANTITIES`.
     """
-    wanted = QUANTITIES[quantity].unit
+    storage_unit = QUANTITIES[quantity].unit
     # Units can be matched ignoring case. That folds the Kelvin sign and K together, and confuses
     # only millivolts with megavolts, which no household measures.
-    found = _UNITS.get(unit.strip().casefold()) if unit.strip() else _Conversion(wanted)
-    if found is None or found.base != wanted:
+    conversion = (
+        _CONVERSIONS.get(unit.strip().casefold()) if unit.strip() else _Conversion(storage_unit)
+    )
+    if conversion is None or conversion.base != storage_unit:
         return None
-    return value * found.factor + found.offset
+    return value * conversion.factor + conversion.offset
 
 
 def written_unit(unit: str) -> str:
@@ -99,11 +101,11 @@ def written_unit(unit: str) -> str:
 
 def quantity_of(unit: str) -> str:
     """Return the only quantity that is measured in `unit`, or "" if unknown or ambiguous."""
-    found = _UNITS.get(unit.strip().casefold()) if unit.strip() else None
-    if found is None:
+    conversion = _CONVERSIONS.get(unit.strip().casefold()) if unit.strip() else None
+    if conversion is None:
         return ""
-    kinds = [name for name, kind in QUANTITIES.items() if kind.unit == found.base]
-    return kinds[0] if len(kinds) == 1 else ""
+    names = [name for name, spec in QUANTITIES.items() if spec.unit == conversion.base]
+    return names[0] if len(names) == 1 else ""
 
 
 # Plausibility checks. An implausible reading is stored with the reason, and triggers no rule.
@@ -180,10 +182,10 @@ def doubt_of(
         counter: the counter of a signed reading, otherwise None.
         now_ms: the current time on this machine.
     """
-    kind = QUANTITIES[quantity]
+    spec = QUANTITIES[quantity]
     if value is None:
         return Doubt.UNIT
-    if not math.isfinite(value) or not kind.least <= value <= kind.most:
+    if not math.isfinite(value) or not spec.least <= value <= spec.most:
         return Doubt.RANGE
     if at_ms > now_ms + AHEAD_MAX_S * 1000:
         return Doubt.AHEAD
@@ -191,21 +193,21 @@ def doubt_of(
         return Doubt.REPLAY
     if known.value is None or at_ms <= known.at_ms:
         return None
-    if kind.rate is not None and _jumps(known, kind.rate, value, at_ms):
+    if spec.rate is not None and _is_jump(known, spec.rate, value, at_ms):
         return Doubt.JUMP
-    if kind.is_alive and value == known.value and at_ms - known.since_ms >= FROZEN_S * 1000:
+    if spec.is_alive and value == known.value and at_ms - known.since_ms >= FROZEN_S * 1000:
         return Doubt.FROZEN
     return None
 
 
-def _jumps(known: Known, rate: float, value: float, at_ms: int) -> bool:
+def _is_jump(known: Known, rate: float, value: float, at_ms: int) -> bool:
     """Return whether a value changed implausibly fast and does not confirm an earlier jump."""
     assert known.value is not None
     hours = (at_ms - known.at_ms) / 3.6e6
-    far = JUMP_TOLERANCE * rate * max(hours, 1 / 60)
-    if abs(value - known.value) <= far:
+    max_change = JUMP_TOLERANCE * rate * max(hours, 1 / 60)
+    if abs(value - known.value) <= max_change:
         return False
-    return known.doubted is None or abs(value - known.doubted) > far
+    return known.doubted is None or abs(value - known.doubted) > max_change
 
 
 def after(
@@ -219,5 +221,5 @@ def after(
     counter = known.counter if counter is None else counter
     if at_ms <= known.at_ms:
         return known._replace(counter=counter)
-    same = value == known.value
-    return Known(at_ms, value, counter, known.since_ms if same else at_ms)
+    is_unchanged = value == known.value
+    return Known(at_ms, value, counter, known.since_ms if is_unchanged else at_ms)

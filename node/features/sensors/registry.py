@@ -80,7 +80,7 @@ STEADY_MAX: Final = 9
 FIX_WITHIN_M: Final = 300
 """Largest accuracy radius, in metres, of a position that is stored for learning commutes."""
 
-_TIDY_EVERY_S: Final = 3600
+_PRUNE_EVERY_S: Final = 3600
 _Named = TypeVar("_Named", SensorReading, FoundSensor)
 
 
@@ -125,7 +125,7 @@ class SensorNow(NamedTuple):
     steady_ms: int = 0
 
 
-def _read_said(raw: bytes) -> SensorSaid | None:
+def _decode_settings(raw: bytes) -> SensorSaid | None:
     """Decode a sensor's stored settings, or return None if they are corrupt."""
     try:
         return msgspec.msgpack.decode(raw, type=SensorSaid)
@@ -133,23 +133,23 @@ def _read_said(raw: bytes) -> SensorSaid | None:
         return None
 
 
-def _opened(path: Path) -> SeriesStore:
+def _open_store(path: Path) -> SeriesStore:
     """Open the sensor database, and drop any sensors whose settings are corrupt.
 
     Only the running node drops them, and it does so in a copy of the file.
     """
     store = SeriesStore(path)
-    wrong = [number for number, raw in store.sensors().values() if _read_said(raw) is None]
-    if wrong and is_run_here(path):
+    corrupt = [number for number, raw in store.sensors().values() if _decode_settings(raw) is None]
+    if corrupt and is_run_here(path):
         store.close()
         go_on_with_copy(path)
         store = SeriesStore(path)
-        for number in wrong:
+        for number in corrupt:
             store.forget(number)
     return store
 
 
-class _Held:
+class _LiveSensor:
     """The in-memory state of a registered sensor."""
 
     __slots__ = ("came_ms", "doubt", "known", "number", "recent", "said")
@@ -194,44 +194,46 @@ class Sensors:
 
     def __init__(self, path: Path | None, clock: Clock) -> None:
         self._store = (
-            SeriesStore(path) if path is None else read_or_begin(path, lambda: _opened(path))
+            SeriesStore(path) if path is None else read_or_begin(path, lambda: _open_store(path))
         )
-        self._use = StoreAccess(path).do
+        self._with_store = StoreAccess(path).do
         self._clock = clock
-        self._held: dict[str, _Held] = {}
+        self._registered: dict[str, _LiveSensor] = {}
         for name, (number, raw) in self._store.sensors().items():
-            said = _read_said(raw)
-            if said is not None and said.quantity in QUANTITIES:  # else from a newer passby
-                self._held[name] = self._remembered(number, said)
-        self._names = {one.said.own_id: name for name, one in self._held.items() if one.said.own_id}
+            settings = _decode_settings(raw)
+            if settings is not None and settings.quantity in QUANTITIES:  # else from a newer passby
+                self._registered[name] = self._load_sensor(number, settings)
+        self._names_by_id = {
+            state.said.own_id: name for name, state in self._registered.items() if state.said.own_id
+        }
         """Sensor names by stable ID. A sensor keeps the name under which it was first registered.
         """
-        self._found: OrderedDict[str, FoundSensor] = OrderedDict()
-        self._heard: dict[str, SensorReading] = {}
+        self._discovered: OrderedDict[str, FoundSensor] = OrderedDict()
+        self._last_unregistered: dict[str, SensorReading] = {}
         """The last reading of each unregistered sensor, which is stored if the user registers it.
         """
         self.on_value = Callbacks[Callable[[SensorNow], None]]()
         """Callbacks for each registered sensor that has a new reading, accepted or rejected."""
 
-    def _remembered(self, number: int, said: SensorSaid) -> _Held:
-        last = self._store.last(number, 100)
+    def _load_sensor(self, number: int, settings: SensorSaid) -> _LiveSensor:
+        latest = self._store.last(number, 100)
         # A stuck sensor still reports the last known value, however long it has been stuck.
-        believed = next((one for one in last if one.doubt in (None, Doubt.FROZEN)), None)
-        known = Known() if believed is None else Known(believed.at_ms, believed.value)
+        accepted = next((row for row in latest if row.doubt in (None, Doubt.FROZEN)), None)
+        known = Known() if accepted is None else Known(accepted.at_ms, accepted.value)
         since_ms = known.at_ms
-        if known.value is not None and QUANTITIES[said.quantity].is_alive:
+        if known.value is not None and QUANTITIES[settings.quantity].is_alive:
             since_ms = self._store.same_since(number, known.value)
-        signed = next((one for one in last if one.proof), None)
+        signed = next((row for row in latest if row.proof), None)
         counter = None
         if signed is not None and signed.proof:
             counter = read_signed("", signed.proof, 0).counter
         known = known._replace(since_ms=since_ms, counter=counter)
-        doubt = Doubt(last[0].doubt) if last and last[0].doubt else None
-        held = _Held(number, said, known, doubt)
-        for one in reversed(last):
-            if one.doubt is None:
-                held.note(one.at_ms, one.value)
-        return held
+        doubt = Doubt(latest[0].doubt) if latest and latest[0].doubt else None
+        state = _LiveSensor(number, settings, known, doubt)
+        for row in reversed(latest):
+            if row.doubt is None:
+                state.note(row.at_ms, row.value)
+        return state
 
     def close(self) -> None:
         self._store.close()
@@ -242,34 +244,36 @@ class Sensors:
 
     # --- input from sources ------------------------------------------------------------------
 
-    def _named(self, told: _Named) -> _Named:
+    def _with_registered_name(self, report: _Named) -> _Named:
         """Rename a reading or discovered sensor to the name registered for its stable ID.
 
         A renamed device thus stays the same sensor. A different device that takes over a registered
         name gets its stable ID appended, so the two are not confused.
         """
-        if not told.own_id:
-            return told
-        name, held = self._names.get(told.own_id), self._held.get(told.sensor)
-        if name is None and held is not None and held.said.own_id:
-            name = f"{told.sensor[: SENSOR_NAME_MAX - len(told.own_id) - 1]} {told.own_id}"
-        if name is None or name == told.sensor:
-            return told
-        self._found.pop(told.sensor, None)  # its values may have arrived before its stable ID
-        self._heard.pop(told.sensor, None)
-        return msgspec.structs.replace(told, sensor=name)
+        if not report.own_id:
+            return report
+        name, state = self._names_by_id.get(report.own_id), self._registered.get(report.sensor)
+        if name is None and state is not None and state.said.own_id:
+            name = f"{report.sensor[: SENSOR_NAME_MAX - len(report.own_id) - 1]} {report.own_id}"
+        if name is None or name == report.sensor:
+            return report
+        self._discovered.pop(
+            report.sensor, None
+        )  # its values may have arrived before its stable ID
+        self._last_unregistered.pop(report.sensor, None)
+        return msgspec.structs.replace(report, sensor=name)
 
     def find(self, sensors: Iterable[FoundSensor]) -> None:
         """Record sensors that a source has discovered, so that the user can register them."""
-        for one in map(self._named, sensors):
-            before = self._found.get(one.sensor)
-            if before is not None and one.value is None:
+        for discovered in map(self._with_registered_name, sensors):
+            previous = self._discovered.get(discovered.sensor)
+            if previous is not None and discovered.value is None:
                 # re-announced
-                one = msgspec.structs.replace(one, value=before.value)  # noqa: PLW2901
-            self._found[one.sensor] = one
-            self._found.move_to_end(one.sensor)
-            if len(self._found) > FOUND_SENSORS_MAX:
-                self._heard.pop(self._found.popitem(last=False)[0], None)
+                discovered = msgspec.structs.replace(discovered, value=previous.value)  # noqa: PLW2901
+            self._discovered[discovered.sensor] = discovered
+            self._discovered.move_to_end(discovered.sensor)
+            if len(self._discovered) > FOUND_SENSORS_MAX:
+                self._last_unregistered.pop(self._discovered.popitem(last=False)[0], None)
 
     async def take(self, readings: Sequence[SensorReading]) -> None:
         """Validate and store readings, then call `on_value`. The readings are durable on return.
@@ -280,37 +284,43 @@ class Sensors:
             LocalError: writing to disk failed. No reading was stored.
         """
         await self._learn_ids(readings)
-        now_ms, kept, heard = self._clock(), list[KeptReading](), dict[str, _Held]()
-        before = {}
-        for reading in map(self._named, readings):
-            held = self._held.get(reading.sensor)
-            if held is None:
-                self._notice(reading)
-            elif reading.at_ms is None and held.known.value is not None:
+        now_ms, rows, updated = self._clock(), list[KeptReading](), dict[str, _LiveSensor]()
+        snapshots = {}
+        for reading in map(self._with_registered_name, readings):
+            state = self._registered.get(reading.sensor)
+            if state is None:
+                self._record_unregistered(reading)
+            elif reading.at_ms is None and state.known.value is not None:
                 continue  # its age is unknown, so the known value may be newer
             else:
-                if reading.sensor not in heard:
-                    heard[reading.sensor], before[reading.sensor] = held, held.state()
-                if (judged := self._judge(held, reading, now_ms)) is not None:
-                    kept.append(judged)
-        if kept:
+                if reading.sensor not in updated:
+                    updated[reading.sensor], snapshots[reading.sensor] = state, state.state()
+                if (row := self._judge(state, reading, now_ms)) is not None:
+                    rows.append(row)
+        if rows:
             try:
-                await self._use(lambda: self._store.add(kept))
+                await self._with_store(lambda: self._store.add(rows))
             except LocalError:
-                for name, held in heard.items():
-                    held.put_back(before[name])
+                for name, state in updated.items():
+                    state.put_back(snapshots[name])
                 raise
-        for name, held in heard.items():
-            now = self._now(name, held)
-            for tell in self.on_value:
-                tell(now)
+        for name, state in updated.items():
+            status = self._now(name, state)
+            for callback in self.on_value:
+                callback(status)
 
     async def _learn_ids(self, readings: Sequence[SensorReading]) -> None:
         """Store the stable ID of each sensor that was registered before it announced one."""
-        for one in readings:
-            held = self._held.get(one.sensor) if one.own_id else None
-            if held is not None and not held.said.own_id and one.own_id not in self._names:
-                await self._say(one.sensor, msgspec.structs.replace(held.said, own_id=one.own_id))
+        for reading in readings:
+            state = self._registered.get(reading.sensor) if reading.own_id else None
+            if (
+                state is not None
+                and not state.said.own_id
+                and reading.own_id not in self._names_by_id
+            ):
+                await self._say(
+                    reading.sensor, msgspec.structs.replace(state.said, own_id=reading.own_id)
+                )
 
     async def take_positions(self, fixes: Sequence[PositionFix]) -> None:
         """Store the GPS positions of registered sensors, for learning commutes.
@@ -322,45 +332,54 @@ class Sensors:
             LocalError: writing to disk failed.
         """
         now_ms, step_ms = self._clock(), POSITIONS_EVERY_S * 1000
-        kept: list[KeptPosition] = []
+        rows: list[KeptPosition] = []
         for fix in fixes:
-            held = self._held.get(fix.sensor)
-            is_dated = fix.at_ms is not None and (
+            state = self._registered.get(fix.sensor)
+            has_valid_time = fix.at_ms is not None and (
                 now_ms - POSITIONS_KEPT_S * 1000 < fix.at_ms <= now_ms + AHEAD_MAX_S * 1000
             )
-            if held is not None and is_dated and (fix.accuracy_m or 0) <= FIX_WITHIN_M:
+            if state is not None and has_valid_time and (fix.accuracy_m or 0) <= FIX_WITHIN_M:
                 assert fix.at_ms is not None
                 at_ms = fix.at_ms - fix.at_ms % step_ms
-                kept.append(KeptPosition(held.number, at_ms, fix.latitude, fix.longitude))
-        if kept:
-            await self._use(lambda: self._store.add_positions(kept))
-        exact = [
+                rows.append(KeptPosition(state.number, at_ms, fix.latitude, fix.longitude))
+        if rows:
+            await self._with_store(lambda: self._store.add_positions(rows))
+        accuracy_readings = [
             SensorReading(
                 sensor=fix.sensor, quantity="position", value=fix.accuracy_m or 0, at_ms=fix.at_ms
             )
             for fix in fixes
         ]
-        await self.take(exact)
+        await self.take(accuracy_readings)
 
     async def tracks(self) -> list[list[tuple[float, float, int]]]:
         """Return each position sensor's track as (latitude, longitude, Unix ms), oldest first."""
-        numbers = [held.number for held in self._held.values() if held.said.quantity == "position"]
-        found = await self._use(lambda: [self._store.positions(number) for number in numbers])
-        return [[(one.latitude, one.longitude, one.at_ms) for one in track] for track in found]
+        numbers = [
+            state.number for state in self._registered.values() if state.said.quantity == "position"
+        ]
+        stored_tracks = await self._with_store(
+            lambda: [self._store.positions(number) for number in numbers]
+        )
+        return [
+            [(position.latitude, position.longitude, position.at_ms) for position in track]
+            for track in stored_tracks
+        ]
 
     async def forget_positions(self) -> None:
         """Erase the stored GPS positions of all sensors."""
         before_ms = self._clock() + AHEAD_MAX_S * 1000 + 1
-        await self._use(lambda: self._store.let_go_positions(before_ms))
+        await self._with_store(lambda: self._store.let_go_positions(before_ms))
 
-    def _notice(self, reading: SensorReading) -> None:
-        known = self._found.get(reading.sensor)
-        if known is not None:
+    def _record_unregistered(self, reading: SensorReading) -> None:
+        existing = self._discovered.get(reading.sensor)
+        if existing is not None:
             # Update in place, so that frequent readings do not make a sensor look new.
-            self._found[reading.sensor] = msgspec.structs.replace(known, value=reading.value)
+            self._discovered[reading.sensor] = msgspec.structs.replace(
+                existing, value=reading.value
+            )
         else:
             quantity = reading.quantity or quantity_of(reading.unit)
-            found = FoundSensor(
+            discovered = FoundSensor(
                 sensor=reading.sensor,
                 name=reading.name or called(reading.sensor),
                 quantity=quantity if quantity in QUANTITIES else "",
@@ -368,10 +387,10 @@ class Sensors:
                 value=reading.value,
                 own_id=reading.own_id,
             )
-            self.find((found,))
-        self._heard[reading.sensor] = reading
+            self.find((discovered,))
+        self._last_unregistered[reading.sensor] = reading
 
-    def _judge(self, held: _Held, reading: SensorReading, now_ms: int) -> KeptReading | None:
+    def _judge(self, held: _LiveSensor, reading: SensorReading, now_ms: int) -> KeptReading | None:
         """Validate a reading, update the sensor's state, and return the row to store.
 
         Returns None for a repeated signed reading, and for a reading too old to store. Repeats
@@ -402,20 +421,22 @@ class Sensors:
         doubt = doubt_of(held.known, quantity, value, at_ms, reading.counter, now_ms)
         if held.said.key is not None and reading.signed_by != held.said.key:
             doubt = Doubt.UNSIGNED
-        said = reading.value if value is None else value
+        stored_value = reading.value if value is None else value
         if doubt is None and at_ms > held.known.at_ms:
-            held.note(at_ms, said)
-        held.known = after(held.known, said, at_ms, reading.counter, doubt)
+            held.note(at_ms, stored_value)
+        held.known = after(held.known, stored_value, at_ms, reading.counter, doubt)
         held.doubt = doubt
-        return KeptReading(held.number, at_ms, said, doubt, reading.proof or None)
+        return KeptReading(held.number, at_ms, stored_value, doubt, reading.proof or None)
 
     # --- registration ------------------------------------------------------------------------
 
     def found(self) -> Iterator[FoundSensor]:
         """Yield the discovered sensors that are not registered, newest first."""
-        every = reversed(self._found.values())
+        newest_first = reversed(self._discovered.values())
         return (
-            one for one in every if one.sensor not in self._held and one.own_id not in self._names
+            sensor
+            for sensor in newest_first
+            if sensor.sensor not in self._registered and sensor.own_id not in self._names_by_id
         )
 
     async def listen(self, sensor: str, said: SensorSaid) -> SensorNow:
@@ -433,40 +454,40 @@ class Sensors:
                 _("Nothing is known that is called {name}.", name=said.quantity or "?"),
                 _("What can be measured: {all}.", all=", ".join(QUANTITIES)),
             )
-        held = self._held.get(sensor)
-        if held is None and len(self._held) >= SENSORS_MAX:
+        state = self._registered.get(sensor)
+        if state is None and len(self._registered) >= SENSORS_MAX:
             raise RefusedError(_("A home has at most {most} sensors.", most=SENSORS_MAX))
-        before = self._found.get(sensor) if held is None else held.said
-        if before is not None and self._names.get(before.own_id, sensor) == sensor:
-            said = msgspec.structs.replace(said, own_id=before.own_id)
-        if held is not None and held.said.quantity != said.quantity:
+        previous = self._discovered.get(sensor) if state is None else state.said
+        if previous is not None and self._names_by_id.get(previous.own_id, sensor) == sensor:
+            said = msgspec.structs.replace(said, own_id=previous.own_id)
+        if state is not None and state.said.quantity != said.quantity:
             await self.forget(sensor)
-        held = await self._say(sensor, said)
-        if (last := self._heard.pop(sensor, None)) is not None:
-            await self.take([last])
-            held.recent.clear()  # shown for now, but excluded from later medians
-        return self._now(sensor, held)
+        state = await self._say(sensor, said)
+        if (last_reading := self._last_unregistered.pop(sensor, None)) is not None:
+            await self.take([last_reading])
+            state.recent.clear()  # shown for now, but excluded from later medians
+        return self._now(sensor, state)
 
-    async def _say(self, sensor: str, said: SensorSaid) -> _Held:
-        packed = msgspec.msgpack.encode(said)
-        number = await self._use(lambda: self._store.say(sensor, packed))
-        held = self._held.setdefault(sensor, _Held(number, said, Known(), None))
-        held.said = said
+    async def _say(self, sensor: str, said: SensorSaid) -> _LiveSensor:
+        encoded = msgspec.msgpack.encode(said)
+        number = await self._with_store(lambda: self._store.say(sensor, encoded))
+        state = self._registered.setdefault(sensor, _LiveSensor(number, said, Known(), None))
+        state.said = said
         if said.own_id:
-            self._names[said.own_id] = sensor
-        return held
+            self._names_by_id[said.own_id] = sensor
+        return state
 
     async def forget(self, sensor: str) -> None:
         """Unregister a sensor and erase its stored readings."""
-        held = self._of(sensor)
-        await self._use(lambda: self._store.forget(held.number))
-        del self._held[sensor]
-        self._names.pop(held.said.own_id, None)
+        state = self._of(sensor)
+        await self._with_store(lambda: self._store.forget(state.number))
+        del self._registered[sensor]
+        self._names_by_id.pop(state.said.own_id, None)
 
     # --- queries -------------------------------------------------------------------------------
 
     def every(self) -> Iterator[SensorNow]:
-        return (self._now(name, held) for name, held in list(self._held.items()))
+        return (self._now(name, state) for name, state in list(self._registered.items()))
 
     def now(self, sensor: str) -> SensorNow:
         return self._now(sensor, self._of(sensor))
@@ -476,47 +497,51 @@ class Sensors:
 
         The bucket size is chosen from the length of the period to give a few hundred buckets.
         """
-        held, length_s = self._of(sensor), (to_ms - from_ms) // 1000
-        span = MINUTE_S if length_s <= 6 * HOUR_S else HOUR_S if length_s <= 21 * DAY_S else DAY_S
+        state, length_s = self._of(sensor), (to_ms - from_ms) // 1000
+        bucket_s = (
+            MINUTE_S if length_s <= 6 * HOUR_S else HOUR_S if length_s <= 21 * DAY_S else DAY_S
+        )
         times = from_ms // 1000, to_ms // 1000
-        return await self._use(lambda: self._store.sums(held.number, span, *times))
+        return await self._with_store(lambda: self._store.sums(state.number, bucket_s, *times))
 
     async def proof(self, sensor: str) -> bytes | None:
         """Return the signed bytes of a sensor's newest accepted signed reading.
 
         Returns None if there is none among its last 100 readings.
         """
-        held = self._of(sensor)
-        last = await self._use(lambda: self._store.last(held.number, 100))
-        return next((one.proof for one in last if one.proof and one.doubt is None), None)
+        state = self._of(sensor)
+        latest = await self._with_store(lambda: self._store.last(state.number, 100))
+        return next((row.proof for row in latest if row.proof and row.doubt is None), None)
 
     async def run(self) -> None:
         """Prune old readings and positions and enforce the size limit hourly, until cancelled."""
         while True:
             now_ms = self._clock()
-            kept = {0: RAW_KEPT_S, MINUTE_S: MINUTES_KEPT_S, HOUR_S: HOURS_KEPT_S}
-            before = {span: now_ms - kept_s * 1000 for span, kept_s in kept.items()}
-            await self._use(partial(self._store.let_go, before))
-            await self._use(partial(self._store.shrink, SERIES_BYTES_MAX))
-            gone_ms = now_ms - POSITIONS_KEPT_S * 1000
-            await self._use(partial(self._store.let_go_positions, gone_ms))
-            await trio.sleep(_TIDY_EVERY_S)
+            retention = {0: RAW_KEPT_S, MINUTE_S: MINUTES_KEPT_S, HOUR_S: HOURS_KEPT_S}
+            cutoffs = {span: now_ms - retention_s * 1000 for span, retention_s in retention.items()}
+            await self._with_store(partial(self._store.let_go, cutoffs))
+            await self._with_store(partial(self._store.shrink, SERIES_BYTES_MAX))
+            position_cutoff_ms = now_ms - POSITIONS_KEPT_S * 1000
+            await self._with_store(partial(self._store.let_go_positions, position_cutoff_ms))
+            await trio.sleep(_PRUNE_EVERY_S)
 
-    def _of(self, sensor: str) -> _Held:
-        held = self._held.get(sensor)
-        if held is None:
+    def _of(self, sensor: str) -> _LiveSensor:
+        state = self._registered.get(sensor)
+        if state is None:
             raise RefusedError(
                 _("There is no sensor {name}.", name=sensor), "`passby sensor list` shows them."
             )
-        return held
+        return state
 
-    def _now(self, name: str, held: _Held) -> SensorNow:
+    def _now(self, name: str, held: _LiveSensor) -> SensorNow:
         known = held.known
         # A value dated far in the future stems from a time when this machine's clock was wrong.
         is_stale = not -AHEAD_MAX_S * 1000 <= self._clock() - known.at_ms <= STALE_S * 1000
         # Use a value that was really reported, and the higher of two, so that a single wrong
         # reading does not trigger a purchase.
         steady = median_high(value for _, value in held.recent) if held.recent else known.value
-        said_ms = max((at for at, value in held.recent if value == steady), default=known.at_ms)
+        steady_ms = max(
+            (at_ms for at_ms, value in held.recent if value == steady), default=known.at_ms
+        )
         latest = known.value, known.at_ms, held.doubt
-        return SensorNow(name, held.number, held.said, *latest, is_stale, steady, said_ms)
+        return SensorNow(name, held.number, held.said, *latest, is_stale, steady, steady_ms)

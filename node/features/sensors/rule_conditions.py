@@ -79,13 +79,13 @@ def left_now(thing: OwnThing, sensors: list[SensorNow]) -> LeftNow:
     """
     life = thing.life
     unit = life.product.unit if life.product else Unit.PIECE
-    for one in sorted(sensors, key=lambda one: one.is_stale):
-        if one.steady is None:
+    for sensor in sorted(sensors, key=lambda sensor: sensor.is_stale):
+        if sensor.steady is None:
             continue
-        if one.said.quantity in ("level", "fuel"):
-            return LeftNow(round(life.whole * one.steady / 100), life.whole, one)
-        if one.said.quantity == AMOUNTS.get(unit):
-            return LeftNow(round(one.steady), life.whole, one)
+        if sensor.said.quantity in ("level", "fuel"):
+            return LeftNow(round(life.whole * sensor.steady / 100), life.whole, sensor)
+        if sensor.said.quantity == AMOUNTS.get(unit):
+            return LeftNow(round(sensor.steady), life.whole, sensor)
     return LeftNow(life.amount, life.whole, None)
 
 
@@ -113,41 +113,51 @@ def judge_rule(
         has_fired: whether the rule has already fired, in which case hysteresis applies.
     """
     reasons: list[str] = []
-    relied: SensorNow | None = None
+    deciding_sensor: SensorNow | None = None
     if rule.below is not None:
-        left = _with(left_now(thing, sensors), also)
+        left = _add_stock(left_now(thing, sensors), also)
         if not _is_below(rule.below, left, thing, has_fired=has_fired):
             return Verdict(holds=False)
-        relied = left.sensor
-        reasons.append(_left_words(left, thing, now_ms))
+        deciding_sensor = left.sensor
+        reasons.append(_describe_stock(left, thing, now_ms))
     if rule.under_least:
-        left = _with(left_now(thing, sensors), also)
-        if left.amount >= thing.notes.least + _tremble(left, has_fired=has_fired):
+        left = _add_stock(left_now(thing, sensors), also)
+        if left.amount >= thing.notes.least + _hysteresis(left, has_fired=has_fired):
             return Verdict(holds=False)
-        relied = left.sensor
+        deciding_sensor = left.sensor
         unit = thing.life.product.unit if thing.life.product else Unit.PIECE
-        least = show_amount(TypedAmount(thing.notes.least, unit))
-        reasons.append(_left_words(left, thing, now_ms))
-        reasons.append(_("You want to have {amount} at least.", amount=least))
+        minimum_text = show_amount(TypedAmount(thing.notes.least, unit))
+        reasons.append(_describe_stock(left, thing, now_ms))
+        reasons.append(_("You want to have {amount} at least.", amount=minimum_text))
     if rule.reaches is not None:
-        counter = next((one for one in sensors if one.said.quantity == "distance"), None)
-        if counter is None or counter.value is None or counter.value < kilometres_in(rule.reaches):
+        odometer = next((sensor for sensor in sensors if sensor.said.quantity == "distance"), None)
+        if (
+            odometer is None
+            or odometer.value is None
+            or odometer.value < kilometres_in(rule.reaches)
+        ):
             return Verdict(holds=False)
-        relied = counter
-        reasons.append(_("It has gone {number} km.", number=f"{counter.value:,.0f}"))
-    by_time = _by_time(rule, thing, used_ms, now_ms, lasts)
-    if by_time is None:
+        deciding_sensor = odometer
+        reasons.append(_("It has gone {number} km.", number=f"{odometer.value:,.0f}"))
+    time_reasons = _time_reasons(rule, thing, used_ms, now_ms, lasts)
+    if time_reasons is None:
         return Verdict(holds=False)
-    reasons += by_time
-    doubt = _doubt(relied)
-    if not doubt and relied is not None and relied.steady != relied.value:
-        latest = [one._replace(steady=one.value) for one in sensors]
-        if not judge_rule(rule, thing, latest, used_ms, now_ms, also, lasts, has_fired=True).holds:
+    reasons += time_reasons
+    doubt = _unreliable_reason(deciding_sensor)
+    if (
+        not doubt
+        and deciding_sensor is not None
+        and deciding_sensor.steady != deciding_sensor.value
+    ):
+        unsmoothed = [sensor._replace(steady=sensor.value) for sensor in sensors]
+        if not judge_rule(
+            rule, thing, unsmoothed, used_ms, now_ms, also, lasts, has_fired=True
+        ).holds:
             doubt = _("Its latest value says that there is enough again.")
     return Verdict(not doubt, " ".join(reasons), doubt)
 
 
-def _by_time(
+def _time_reasons(
     rule: WhenRule, thing: OwnThing, used_ms: int, now_ms: int, lasts: RunsOut | None
 ) -> list[str] | None:
     """Evaluate a rule's expiry, run-out, opened and idle conditions.
@@ -155,29 +165,29 @@ def _by_time(
     Returns a sentence for each condition that the rule has, or None if any of them is not met.
     """
     reasons: list[str] = []
-    until_ms = thing.life.best_before_ms
-    good_days = None if until_ms is None else (until_ms - now_ms) / _DAY_MS
-    good = _("It is good for {days} days more.", days=max(int(good_days or 0), 0))
+    best_before_ms = thing.life.best_before_ms
+    days_to_expiry = None if best_before_ms is None else (best_before_ms - now_ms) / _DAY_MS
+    expiry_text = _("It is good for {days} days more.", days=max(int(days_to_expiry or 0), 0))
     if rule.is_open:
         if thing.life.opened_ms is None:
             return None
         reasons.append(_("It is open."))
     if rule.best_before_days is not None:
-        if good_days is None or good_days > rule.best_before_days:
+        if days_to_expiry is None or days_to_expiry > rule.best_before_days:
             return None
-        reasons.append(good)
+        reasons.append(expiry_text)
     if rule.runs_out_days is not None:
         if lasts is not None and lasts.likely <= rule.runs_out_days:
             reasons.append(lasts_words(lasts))
-        elif good_days is not None and good_days <= rule.runs_out_days:
-            reasons.append(good)
+        elif days_to_expiry is not None and days_to_expiry <= rule.runs_out_days:
+            reasons.append(expiry_text)
         else:
             return None
     if rule.unused_days is not None:
-        idle = (now_ms - used_ms) // _DAY_MS
-        if idle < rule.unused_days:
+        idle_days = (now_ms - used_ms) // _DAY_MS
+        if idle_days < rule.unused_days:
             return None
-        reasons.append(_("Nothing has happened to it for {days} days.", days=idle))
+        reasons.append(_("Nothing has happened to it for {days} days.", days=idle_days))
     return reasons
 
 
@@ -191,11 +201,11 @@ def lasts_words(lasts: RunsOut) -> str:
     )
 
 
-def _with(left: LeftNow, also: tuple[int, int]) -> LeftNow:
-    return left._replace(amount=left.amount + also[0], whole=left.whole + also[1])
+def _add_stock(left: LeftNow, others: tuple[int, int]) -> LeftNow:
+    return left._replace(amount=left.amount + others[0], whole=left.whole + others[1])
 
 
-def _doubt(sensor: SensorNow | None) -> str:
+def _unreliable_reason(sensor: SensorNow | None) -> str:
     """Return why a sensor's value is unreliable (rejected or stale), or "" if it is fine."""
     if sensor is None:
         return ""
@@ -205,19 +215,19 @@ def _doubt(sensor: SensorNow | None) -> str:
 
 
 def _is_below(text: str, left: LeftNow, thing: OwnThing, *, has_fired: bool) -> bool:
-    below = below_in(text)
-    more = _tremble(left, has_fired=has_fired)
-    if below.part is not None:
-        return left.amount <= below.part * left.whole + more
+    threshold = below_in(text)
+    margin = _hysteresis(left, has_fired=has_fired)
+    if threshold.part is not None:
+        return left.amount <= threshold.part * left.whole + margin
     unit = thing.life.product.unit if thing.life.product else None
     return (
-        below.amount is not None
-        and below.amount.unit is unit
-        and left.amount <= below.amount.value + more
+        threshold.amount is not None
+        and threshold.amount.unit is unit
+        and left.amount <= threshold.amount.value + margin
     )
 
 
-def _tremble(left: LeftNow, *, has_fired: bool) -> float:
+def _hysteresis(left: LeftNow, *, has_fired: bool) -> float:
     """Return the margin by which stock must exceed the threshold for a fired rule to reset.
 
     The margin is 0 for amounts that the user has recorded, which have no sensor noise.
@@ -225,20 +235,23 @@ def _tremble(left: LeftNow, *, has_fired: bool) -> float:
     return REFILLED_PART * left.whole if has_fired and left.sensor is not None else 0
 
 
-def _left_words(left: LeftNow, thing: OwnThing, now_ms: int) -> str:
+def _describe_stock(left: LeftNow, thing: OwnThing, now_ms: int) -> str:
     unit = thing.life.product.unit if thing.life.product else Unit.PIECE
-    much = show_amount(TypedAmount(left.amount, unit)) if left.amount else _("nothing")
+    amount_text = show_amount(TypedAmount(left.amount, unit)) if left.amount else _("nothing")
     if left.sensor is None:
-        return _("There is {amount} left.", amount=much)
+        return _("There is {amount} left.", amount=amount_text)
     minutes = max((now_ms - (left.sensor.steady_ms or left.sensor.at_ms)) // 60_000, 0)
-    value, measured = left.sensor.steady, written_unit(QUANTITIES[left.sensor.said.quantity].unit)
+    value, sensor_unit = (
+        left.sensor.steady,
+        written_unit(QUANTITIES[left.sensor.said.quantity].unit),
+    )
     return _(
         "{sensor} said {value} {unit} {minutes} minutes ago: {amount} is left.",
         sensor=left.sensor.said.title,
         value=f"{value:g}",
-        unit=measured,
+        unit=sensor_unit,
         minutes=minutes,
-        amount=much,
+        amount=amount_text,
     )
 
 
@@ -270,24 +283,24 @@ class MakerWay(NamedTuple):
 def maker_way(thing: OwnThing, node: Lister) -> MakerWay:
     """Suggest where to get more of an item from its maker: an offer, a link or the brand."""
     product = thing.life.product
-    nobody = _("No neighbour has answered for three days.")
+    no_answer_text = _("No neighbour has answered for three days.")
     if product is None:
-        return MakerWay(nobody)
+        return MakerWay(no_answer_text)
     maker = product.brand or _("Its maker")
     for lot in node.market.offers.by(product.maker) if product.maker else ():
-        said = said_in(node.chains.reader.record(lot.id))
-        if not isinstance(said, Offer) or not lot.remaining:
+        payload = said_in(node.chains.reader.record(lot.id))
+        if not isinstance(payload, Offer) or not lot.remaining:
             continue
-        is_same = folded(said.name) == folded(product.name)
-        if is_same or (product.gtin and said.gtin == product.gtin):
-            words = _("{maker} offers it on this market.", maker=maker)
-            return MakerWay(f"{nobody} {words}", offer=lot.id.hex())
+        is_same = folded(payload.name) == folded(product.name)
+        if is_same or (product.gtin and payload.gtin == product.gtin):
+            suggestion = _("{maker} offers it on this market.", maker=maker)
+            return MakerWay(f"{no_answer_text} {suggestion}", offer=lot.id.hex())
     if product.link and product.link.startswith("https://"):
-        words = _("{maker} has a page about it.", maker=maker)
-        return MakerWay(f"{nobody} {words}", link=product.link)
+        suggestion = _("{maker} has a page about it.", maker=maker)
+        return MakerWay(f"{no_answer_text} {suggestion}", link=product.link)
     if product.brand:
-        return MakerWay(f"{nobody} {_('It is made by {maker}.', maker=product.brand)}")
-    return MakerWay(nobody)
+        return MakerWay(f"{no_answer_text} {_('It is made by {maker}.', maker=product.brand)}")
+    return MakerWay(no_answer_text)
 
 
 # Stock is summed over items of the same product, so a spare bottle prevents a request.
@@ -313,8 +326,8 @@ class SameThings:
 
     def besides(self, thing: OwnThing) -> tuple[int, int]:
         """Return the (remaining, full) amounts of the other items with the same name and unit."""
-        left, name = left_now(thing, self._sensors.get(thing.id, [])), alike(thing)
-        return self._amount[name] - left.amount, self._whole[name] - left.whole
+        left, key = left_now(thing, self._sensors.get(thing.id, [])), alike(thing)
+        return self._amount[key] - left.amount, self._whole[key] - left.whole
 
 
 def is_missed(thing: OwnThing, now_ms: int) -> bool:
@@ -347,16 +360,19 @@ def lot_of(
         return None
     left = left_now(thing, sensors)
     if rule.then == "ask":
-        wanted = max(left.whole, thing.notes.least if rule.under_least else 0)
-        most = max(wanted - left.amount, 0) or left.whole
+        target = max(left.whole, thing.notes.least if rule.under_least else 0)
+        default_amount = max(target - left.amount, 0) or left.whole
         if left.sensor is not None:
-            most = _round_up(most, wanted)
+            default_amount = _round_up(default_amount, target)
     else:
-        most = max(left.amount, 1)
-    unit, amount = product.unit, most
+        default_amount = max(left.amount, 1)
+    unit, amount = product.unit, default_amount
     if rule.amount is not None:
-        typed = parse_amount(rule.amount)
-        unit, amount = typed.unit, typed.value if rule.then == "ask" else min(typed.value, most)
+        parsed = parse_amount(rule.amount)
+        unit, amount = (
+            parsed.unit,
+            parsed.value if rule.then == "ask" else min(parsed.value, default_amount),
+        )
     if rule.wanted is not None:
         product = msgspec.structs.replace(product, name=rule.wanted, category=None, gtin=None)
     return {
@@ -365,7 +381,7 @@ def lot_of(
         "category": product.category or "",
         "unit": unit.value,
         "amount": amount,
-        "price": _price(rule, thing, amount, currency),
+        "price": _listing_price(rule, thing, amount, currency),
         **({"gtin": product.gtin} if product.gtin else {}),
         **(
             {"best_before_ms": thing.life.best_before_ms}
@@ -375,15 +391,15 @@ def lot_of(
     }
 
 
-def _price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) -> dict[str, Any]:
+def _listing_price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) -> dict[str, Any]:
     """Return the price for a rule's listing.
 
     This is the rule's own price if it has one. Otherwise an offer costs half of what the user paid
     for that amount, if known, and anything else is free.
     """
     if rule.price is not None:
-        typed = parse_price(rule.price, currency)
-        minor, currency = typed.minor, typed.currency
+        parsed = parse_price(rule.price, currency)
+        minor, currency = parsed.minor, parsed.currency
     elif rule.then == "offer" and thing.notes.paid_minor:
         minor = thing.notes.paid_minor * amount // (2 * thing.life.whole)
         currency = thing.notes.currency or currency
@@ -392,10 +408,10 @@ def _price(rule: WhenRule, thing: OwnThing, amount: int, currency: str) -> dict[
     return {"minor": minor, "per_amount": amount, "currency": currency}
 
 
-def _round_up(amount: int, most: int) -> int:
+def _round_up(amount: int, limit: int) -> int:
     """Round an amount up to one significant digit, capped at the second argument.
 
     An exact amount in a public request would reveal the sensor's reading.
     """
     step: int = 10 ** (len(str(amount)) - 1)
-    return min(-(-amount // step) * step, most)
+    return min(-(-amount // step) * step, limit)
