@@ -1,14 +1,18 @@
-"""What rules propose: a request or an offer, ready to be sent, with its reason.
+"""Runs the user's inventory rules and manages the drafts that they create.
 
-    open     the person is asked; one tap sends it
-    done     it is on the market
-    no       the person did not want it
-    undone   it was on the market, and was taken back
+A draft is a request or offer that is ready to publish, or a reminder, with the reason for it. It
+has one of these states:
 
-A rule fires once for a thing, and again only after its reason has passed: a shelf that stays empty
-brings one request. Where the rule may act alone, and its limits are not used up, nobody is asked;
-the person hears of it, and can take it back. What should never run out is asked for among
-neighbours first, and then its maker is named (`never_out.py`).
+    open     waiting for the user, who can approve it with one tap
+    done     published, or acknowledged in the case of a reminder
+    no       rejected by the user, or no longer needed
+    undone   published and then withdrawn
+
+A rule fires once for an item, and again only after its condition has cleared, so a shelf that stays
+empty causes one request. A rule that may act without approval publishes at once while it is within
+its limits. The user is then notified and can undo the action. An item below its minimum stock is
+requested from neighbours first. If nobody answers, the user is pointed to the maker
+(`rule_conditions.maker_way`).
 """
 
 from __future__ import annotations
@@ -53,43 +57,58 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.text_folding import folded
 
 DRAFTS_KEPT_MAX: Final = 500
-"""What rules have proposed; the oldest that nothing depends on is forgotten first."""
+"""Maximum number of stored rule drafts.
+
+The oldest draft that is neither open nor counted towards a rule's limit is evicted first.
+"""
 RULES_PAUSE_S: Final = 1
-"""Between two looks: whoever speaks a hundred times a second costs no more than once."""
+"""Minimum number of seconds between rule evaluations.
+
+A sensor that reports a hundred times a second thus costs no more than one that reports once.
+"""
 ASKED_AT_ONCE_MAX: Final = 20
-"""Drafts of one rule that wait for the person: more come once some are answered."""
+"""Maximum number of open drafts per rule. More are created once the user handles some."""
 MAKER_AFTER_MS: Final = 3 * 24 * 3_600_000
-"""How long neighbours have to answer before the maker is named: most look once a day."""
+"""Milliseconds to wait for answers to a request before suggesting the item's maker.
+
+Most neighbours check once a day.
+"""
 
 DraftState = Literal["open", "done", "no", "undone"]
 _KEY_BYTES: Final = 8
 _RULE_DIGITS: Final = 16
-"""Of a key, those that name its rule."""
+"""Length of the rule ID at the start of a draft's key, in hex digits."""
 _MONTH_MS: Final = 30 * 24 * 3_600_000
 _THINGS_AT_ONCE: Final = 5
-"""Things that are judged before others have their turn: what a name means takes milliseconds."""
+"""Number of items to evaluate before yielding to other tasks.
+
+Looking up the product type of a name takes milliseconds.
+"""
 _PART_MIN: Final = 4
-"""Letters of a word that may be the end of a longer one: shorter ones are there by chance."""
+"""Minimum length of a rule's item name for it to match the end of a compound word.
+
+Shorter names would match by accident.
+"""
 log = logging.getLogger(__name__)
 
 
 class RuleDraft(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
-    """What a rule proposes for a thing.
+    """A listing or reminder that an inventory rule has drafted for an item.
 
     Attributes:
-        id: for people and programs.
-        key: of the rule and the thing.
-        thing: the thing's id, hex.
-        name: what it is called.
-        then: what the rule wants.
-        reason: by what, in sentences.
-        lot: what would be listed, as the local API takes it; None where it only reminds.
-        made_ms: when.
-        alone: nobody was asked.
-        entry: the entry that has listed it, hex.
-        then_maker: if no neighbour answers, the maker is named.
-        link: the maker's page, where the draft names the maker; "" for none.
-        offer: what the maker offers, hex of its id; "" for nothing.
+        id: the short ID used in the UI and the API.
+        key: identifies the combination of rule and item.
+        thing: the item's ID, in hex.
+        name: the item's name.
+        then: the rule's action: "ask", "offer", "give" or "remind".
+        reason: sentences that explain why the rule fired.
+        lot: the listing to publish in the JSON form of the API, or None for a reminder.
+        made_ms: the time at which the draft was created.
+        alone: whether the draft was published without the user's approval.
+        entry: the hex ID of the published listing's entry.
+        then_maker: whether to suggest the maker if no neighbour answers the request.
+        link: the maker's web page in a reminder that suggests the maker, otherwise "".
+        offer: the hex ID of the maker's offer in such a reminder, otherwise "".
     """
 
     id: str
@@ -109,30 +128,34 @@ class RuleDraft(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
 
 
 class _Noted(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What is kept: the drafts, and for which rules and things the reason still holds."""
+    """The contents of the drafts file.
+
+    `fired` holds the keys of the rule and item pairs that have fired and whose condition has not
+    cleared yet.
+    """
 
     drafts: tuple[RuleDraft, ...] = ()
     fired: tuple[str, ...] = ()
 
 
 class _Sensed(NamedTuple):
-    """What sensors say, by the thing that they measure; and how much there is of things alike."""
+    """Inputs for evaluating rules: the sensors by item ID, and the total stock per product."""
 
     measured: Mapping[bytes | None, list[SensorNow]]
     same: SameThings
 
 
 class RuleDrafts:
-    """Watches things and sensors by the person's rules.
+    """Evaluates the user's inventory rules as items and sensors change, and creates drafts.
 
     Args:
-        path: the private file; None keeps it in memory.
-        node: lists what is agreed to.
-        things, sensors: what is watched.
-        rules: gives the rules of now.
-        currency: of prices that name none.
-        is_answered: tells whether a neighbour has answered an own request.
-        language: in which the person reads reasons; None is English.
+        path: the private file that stores the drafts, or None to store them in memory.
+        node: publishes approved drafts.
+        things, sensors: the inventory and the sensors to watch.
+        rules: returns the current rules.
+        currency: the default currency for prices.
+        is_answered: returns whether a neighbour has responded to one of the user's requests.
+        language: the catalogue for translating reasons, or None for English.
     """
 
     def __init__(
@@ -155,39 +178,40 @@ class RuleDrafts:
         self._is_answered = is_answered
         self._language = language
         self.lasts: Callable[[bytes], RunsOut | None] = lambda _thing: None
-        """Tells in how many days a thing is used up."""
+        """Returns the forecast of when the item with a given ID runs out, or None if unknown."""
         self._held_back: dict[str, str] = {}
-        """Thing -> why a rule that would fire does not."""
+        """The reason why a rule is being held back from firing, by hex item ID."""
         self.on_draft = Callbacks[Callable[[RuleDraft], None]]()
-        """Called with each draft that is new, or was carried out alone."""
+        """Callbacks for each new draft, including one that was published without approval."""
         self._news = trio.Event()
         self._due: set[bytes] | None = None
-        """Things that have changed since the last look; None for all of them."""
+        """IDs of the items that have changed since the last evaluation. None means all items."""
         self._busy: set[str] = set()
-        """Drafts that are being listed or taken back: a second yes must not list them twice."""
+        """IDs of drafts being published or withdrawn, so a second approval cannot publish twice."""
         things.on_changed(lambda thing: self._look_at(thing.id))
         sensors.on_value(lambda now: self._look_at(now.said.thing))
 
     def look(self) -> None:
-        """Look at everything again soon: rules have changed, or the person has answered."""
+        """Schedule an evaluation of all items, after a rule change or a decision by the user."""
         self._due = None
         self._news.set()
 
     def _look_at(self, thing: bytes | None) -> None:
-        """Look at one thing again soon; what measures none concerns no rule."""
+        """Schedule an evaluation of one item. None, from a sensor without an item, is ignored."""
         if thing is not None:
             if self._due is not None:
                 self._due.add(thing)
             self._news.set()
 
     def every(self) -> Iterator[RuleDraft]:
-        """Yield the drafts that are kept, the newest first."""
+        """Yield the stored drafts, newest first."""
         return reversed(self._file.read().drafts)
 
     def proposed(self) -> list[RuleDraft]:
-        """Return the drafts, the newest first, each open one as it is for what is there now.
+        """Return the drafts, newest first, after updating the open ones to the current stock.
 
-        One whose reason has passed is let be: the milk was drunk, or there is more.
+        An open draft whose condition has cleared is dismissed, for example because the milk was
+        drunk or restocked.
         """
         drafts = list(self.every())
         if not any(one.state == "open" for one in drafts):
@@ -213,13 +237,13 @@ class RuleDrafts:
         if lot != draft.lot:
             draft = self._keep(msgspec.structs.replace(draft, lot=lot))
         if draft.then != rule.then:
-            return draft  # it names the maker
-        # Not kept: how long ago a sensor said something changes each minute.
+            return draft  # a reminder that suggests the maker
+        # Do not store the reason, because the age of the reading in it changes every minute.
         reason = f"{verdict.reason} {verdict.held_back}".strip()
         return msgspec.structs.replace(draft, reason=reason)
 
     def held_back(self, thing: bytes) -> str:
-        """Return why a rule that would fire for a thing does not; "" if none would."""
+        """Return why a rule is being held back from firing for an item, or "" if none is."""
         return self._held_back.get(thing.hex(), "")
 
     async def run(self) -> None:
@@ -238,10 +262,11 @@ class RuleDrafts:
                 all_at_s, self._due = trio.current_time(), None
 
     async def check(self, changed: Collection[bytes] | None = None) -> None:
-        """Look once at what the rules say of things.
+        """Evaluate the rules once, and create drafts for those that newly fire.
 
         Args:
-            changed: the ids of those to look at, with what is called alike; None is all.
+            changed: the IDs of the items to evaluate, together with the items of the same name and
+                unit. None means all items.
         """
         fired = set(self._file.read().fired)
         waiting = Counter(one.key[:_RULE_DIGITS] for one in self.every() if one.state == "open")
@@ -249,7 +274,8 @@ class RuleDrafts:
         things = self._watched(changed, now_ms)
         held_back: dict[str, str] = {}
         seen = self._seen(things)
-        # What may be done alone comes first: nobody is asked for it by another rule.
+        # Rules that need no approval go first, so that no other rule asks the user about the same
+        # action.
         for rule in sorted(self._rules(), key=lambda rule: not rule.alone):
             for number, thing in enumerate(things):
                 if number % _THINGS_AT_ONCE == 0:
@@ -299,7 +325,10 @@ class RuleDrafts:
         )
 
     def _watched(self, changed: Collection[bytes] | None, now_ms: int) -> list[OwnThing]:
-        """Return the things to look at: those that are here, or are missed."""
+        """Return the items to evaluate: those that are in stock or were recently used up.
+
+        Unless `changed` is None, only items with the name and unit of a changed item are included.
+        """
         things = self._things.every()
         if changed is not None:
             names = {alike(one) for one in map(self._things.get, changed) if one is not None}
@@ -307,12 +336,12 @@ class RuleDrafts:
         return [one for one in things if one.is_here or is_missed(one, now_ms)]
 
     def _name_maker(self, draft: RuleDraft, now_ms: int) -> None:
-        """Tell of the maker, once, if no neighbour has answered a request for some days."""
+        """Create one reminder that suggests the maker if a request is unanswered for days."""
         request = bytes.fromhex(draft.entry)
         record = self._node.chains.reader.record(request)
         if record is None or now_ms - record.entry.at_ms < MAKER_AFTER_MS:
             return
-        # After a start the books are read for a while: what is not there may still come.
+        # The listing index loads for a while after startup, so a missing request may still appear.
         if request not in self._node.market.requests or self._is_answered(request):
             return
         self._keep(msgspec.structs.replace(draft, then_maker=False))
@@ -334,7 +363,7 @@ class RuleDrafts:
             tell(named)
 
     def is_about(self, rule: WhenRule, thing: OwnThing) -> bool:
-        """Tell whether a rule speaks of a thing: by its name, or by the kind that it is of."""
+        """Return whether a rule applies to an item, by the item's name or its product type."""
         product = thing.life.product
         if rule.thing is None or product is None:
             return product is not None
@@ -344,7 +373,7 @@ class RuleDrafts:
         return meanings.is_surely_in(product.name, product.category or "", rule.thing)
 
     def _is_asked(self, rule: WhenRule, thing: OwnThing) -> bool:
-        """Tell whether the person is asked that already, or the neighbours are."""
+        """Return whether an open draft or a live request already covers this name and action."""
         market, name = self._node.market, thing.life.product.name if thing.life.product else ""
         return any(
             one.state == "open"
@@ -380,10 +409,10 @@ class RuleDrafts:
         return draft
 
     def _may_act(self, rule: WhenRule, draft: RuleDraft) -> bool:
-        """Tell whether a rule may do this without asking: within its limits of thirty days.
+        """Return whether a rule may publish a draft without approval, within its 30-day limits.
 
-        What another rule has done for the same thing counts, too: this one may have been that one
-        until the person changed a word of it.
+        The same automatic action by other rules on the same item also counts towards the limits,
+        because editing a rule gives it a new ID.
         """
         if not rule.alone or draft.lot is None:
             return False
@@ -405,10 +434,14 @@ class RuleDrafts:
             sum(one["minor"] for one in spent) <= limit.minor
         )
 
-    # --- the person's answer -------------------------------------------------------------------
+    # --- the user's decisions ------------------------------------------------------------------
 
     async def agree(self, draft_id: str) -> RuleDraft:
-        """Put a draft on the market; return it as it is then."""
+        """Approve an open draft, publish its listing if it has one, and return the updated draft.
+
+        Raises:
+            RefusedError: there is no such open draft, or its condition has cleared.
+        """
         self._find(draft_id, "open")
         self.look()
         draft = next(one for one in self.proposed() if one.id == draft_id)
@@ -423,16 +456,16 @@ class RuleDrafts:
         return self._keep(msgspec.structs.replace(self._find(draft_id, "open"), state="no"))
 
     def drop(self, rule: WhenRule) -> None:
-        """Let be all that a rule has proposed, as it is followed no longer."""
+        """Reject all open drafts of a rule that has been removed."""
         for draft in list(self.every()):
             if draft.state == "open" and draft.key.startswith(rule.id):
                 self.refuse(draft.id)
 
     async def undo(self, draft_id: str) -> RuleDraft:
-        """Take back what a draft has listed.
+        """Close the listing that a draft has published, and return the updated draft.
 
         Raises:
-            RefusedError: there is none, or somebody has been promised it.
+            RefusedError: there is no such published draft, or its listing is reserved for a trade.
         """
         draft = self._find(draft_id, "done")
         record = self._node.chains.reader.record(bytes.fromhex(draft.entry))
@@ -462,9 +495,10 @@ class RuleDrafts:
         return self._keep(msgspec.structs.replace(draft, state="done", alone=alone, entry=entry))
 
     def _asked_since(self, draft: RuleDraft) -> str:
-        """Return the own request for the same that came after a draft, "" for none.
+        """Return the hex ID of the user's request with the draft's name, made after the draft.
 
-        The person has made it, or the node has, and stopped before it could note that.
+        Returns "" if there is none. Such a request exists if the user made it by hand, or if the
+        node published the draft and stopped before recording that.
         """
         reader = self._node.chains.reader
         for lot in self._node.market.own(Side.REQUEST):
@@ -491,12 +525,12 @@ class RuleDrafts:
         return found
 
     def _keep(self, draft: RuleDraft, fired: str | None = None) -> RuleDraft:
-        """Keep a draft, and that its rule has fired by the key `fired`."""
+        """Save and return a draft. If `fired` is given, also record that key as fired."""
         noted = self._file.read()
         drafts = [*(one for one in noted.drafts if one.id != draft.id), draft]
         if len(drafts) > DRAFTS_KEPT_MAX:
             since_ms = draft.made_ms - _MONTH_MS
-            # What was done alone counts to a limit, and what is open waits for the person.
+            # Spare open drafts, and recent automatic ones, which count towards a rule's limits.
             spare = (
                 at
                 for at, one in enumerate(drafts)
@@ -509,9 +543,10 @@ class RuleDrafts:
 
 
 def _is_named(wanted: str, name: str) -> bool:
-    """Tell whether a name has these words in it, or one that is made with them.
+    """Return whether a search term starts or ends a word in an item's name.
 
-    "Milk" is in "milks" and "buttermilk", but "oil" is not in "foil" or "toilet paper".
+    "milk" matches "milks" and "buttermilk". Short terms match only at the start of a word, so "oil"
+    matches neither "foil" nor "toilet paper".
     """
     begins = re.search(rf"(?<!\w){re.escape(wanted)}", name)
     ends = len(wanted) >= _PART_MIN and re.search(rf"{re.escape(wanted)}(?!\w)", name)
@@ -519,7 +554,7 @@ def _is_named(wanted: str, name: str) -> bool:
 
 
 def _key(rule: WhenRule, thing: OwnThing) -> str:
-    """Return what names a rule and a thing; the rule's half is the same for all things."""
+    """Return the key for a rule and item pair: the rule's ID plus a hash of the item's ID."""
     return rule.id + hashlib.blake2b(thing.id, digest_size=_KEY_BYTES).hexdigest()
 
 

@@ -1,8 +1,10 @@
-"""Rules in words of the street, and as the lines of rules.toml.
+"""Converts inventory rules between natural language and the tables in rules.toml.
 
-when the brake fluid is under 200 ml, ask for half a litre for at most 5 euro
-remind me when the oil gets low
-wenn Milch in 2 Tagen abläuft, verschenke sie
+Rules can be written in English or German, for example:
+
+    when the brake fluid is under 200 ml, ask for half a litre for at most 5 euro
+    remind me when the oil gets low
+    wenn Milch in 2 Tagen abläuft, verschenke sie
 """
 
 from __future__ import annotations
@@ -30,11 +32,11 @@ from passby.protocol.text_encoding import in_utf_8
 from passby.protocol.text_folding import folded
 
 TYPED_RULE_MAX: Final = 300
-"""Characters of a rule: the longest that anybody has said has half of that."""
+"""Maximum length of a rule sentence in characters, twice the longest seen so far."""
 _WHEN: Final = r"(?:when(?:ever)?|if|once|as soon as|wenn|sobald|falls)"
 _BEGIN: Final = re.compile(rf"\s*{_WHEN}\s+", re.IGNORECASE)
 _BEHIND: Final = re.compile(rf"(.+?),?\s+{_WHEN}\s+(.+)", re.IGNORECASE)
-"""What is to be done may come first: "remind me when ..."."""
+"""Matches a sentence in which the action precedes the condition: "remind me when ..."."""
 _ACTIONS: Final[tuple[tuple[str, re.Pattern[str]], ...]] = tuple(
     (name, re.compile(rf"(?:please\s+|bitte\s+)?(?:{verbs})\b\s*(.*)", re.IGNORECASE))
     for name, verbs in (
@@ -54,7 +56,7 @@ _THEN: Final = re.compile(
 )
 _FOR: Final = r"(?:for at most|for up to|at most|up to|for|für höchstens|höchstens|bis zu|für)"
 _PRICE: Final = re.compile(rf",?\s*\b{_FOR}\s+((?:(?!\b{_FOR}\b).)+)$", re.IGNORECASE)
-"""What stands behind the last "for"."""
+"""Matches the price of an action, which is the text after the last "for" or "at most"."""
 _ALONE: Final = re.compile(
     r",?\s*\b(?:by yourself|without asking(?: me)?|automatically|alone|allein|ohne zu fragen"
     r"|automatisch|von selbst)\b"
@@ -67,15 +69,18 @@ _FILLER: Final = words("""
     around for of again new back sie es ihn den die das mehr was übrig an um nach mir uns meine
     nachbarn neue neues neuen etwas
 """)
-"""Words around an amount or a thing that say nothing here."""
+"""Filler words that are stripped from around an amount or an item name."""
 
 
 def read_when(text: str, currency: str) -> WhenRule:
-    """Return the rule that a sentence says.
+    """Parse a sentence into a validated inventory rule.
 
     Args:
-        text: as in the head of this file.
-        currency: of a price that names none.
+        text: a sentence like the examples in the module docstring.
+        currency: the default currency for prices.
+
+    Raises:
+        UsageError: the sentence is too long or is not a valid rule.
     """
     if len(text) > TYPED_RULE_MAX:
         raise UsageError(_("That is too long for a rule."))
@@ -104,7 +109,7 @@ def read_when(text: str, currency: str) -> WhenRule:
 
 
 def _halves(text: str) -> Iterator[tuple[str, str]]:
-    """Yield each way to cut a sentence into a condition and an action."""
+    """Yield each possible split of a sentence into (condition, action)."""
     begun = _BEGIN.match(text)
     behind = None if begun else _BEHIND.fullmatch(text)
     if behind is not None and _is_action(behind[1]):
@@ -120,7 +125,7 @@ def _is_action(text: str) -> bool:
 
 
 class _Deed(NamedTuple):
-    """What a rule does, and to what, where that is said."""
+    """The parsed action of a rule: its `WhenRule` fields, and the item name if it has one."""
 
     fields: dict[str, Any]
     thing: str = ""
@@ -148,10 +153,10 @@ def _deed(text: str, currency: str) -> _Deed:
 
 
 def _much(said: str) -> tuple[str | None, str]:
-    """Return the amount that words name, None for none, and the thing, "" for none.
+    """Parse the object of an action into (amount or None, item name or "").
 
     Raises:
-        UsageError: quarts and the like, which are of two sizes.
+        UsageError: the unit is ambiguous, such as a quart, which has two sizes.
     """
     named = said.strip(" ,").split()
     while named and named[0].casefold() in _FILLER:
@@ -172,10 +177,13 @@ def _much(said: str) -> tuple[str | None, str]:
 
 
 def _about(watched: str | None, meant: str, then: str) -> dict[str, str]:
-    """Return the thing of a rule where only what is to be done names it, or what else it asks for.
+    """Reconcile the item in a rule's condition with the item in its action.
+
+    Returns extra rule fields: `thing` if only the action names an item, or `wanted` if the rule
+    requests something other than the item that it watches.
 
     Raises:
-        UsageError: one thing is watched, and another is to be offered.
+        UsageError: the rule watches one item and offers another.
     """
     if not meant:
         return {}
@@ -193,23 +201,23 @@ def _about(watched: str | None, meant: str, then: str) -> dict[str, str]:
 
 
 def as_toml(rule: WhenRule) -> str:
-    """Return the lines of rules.toml that say a rule."""
+    """Serialise a rule as a `[[when]]` table for rules.toml."""
     given = {**msgspec.to_builtins(rule), "then": rule.then}
-    # JSON's strings, numbers and booleans are TOML's, too.
+    # JSON strings, numbers and booleans are also valid TOML.
     lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in given.items()]
     return "\n".join(("", "[[when]]", *lines, ""))
 
 
-# A rule as a sentence for people: the ready ones in words of their own.
+# Describing a rule as a sentence for the user. Built-in rules have their own wording.
 
 
 def ready_name(rule: WhenRule) -> str:
-    """Return by which name a rule is switched on; "" for one of the person's own."""
+    """Return the name of the built-in rule that equals `rule`, or "" for a custom rule."""
     return next((name for name, ready in READY.items() if ready == rule), "")
 
 
 def rule_words(rule: WhenRule) -> str:
-    """Return what a rule does, as a sentence; what the person has typed stands in it as it is."""
+    """Describe a rule in a translated sentence, quoting the user's own values verbatim."""
     if name := ready_name(rule):
         return _ready_words(name)
     so, *more = _conditions(rule)
@@ -266,7 +274,7 @@ def _conditions(rule: WhenRule) -> Iterator[str]:
 
 
 def _deed_said(rule: WhenRule) -> str:
-    """Return what is done then."""
+    """Describe a rule's action as a translated phrase, such as "give it away"."""
     much, price = rule.amount, rule.price
     if rule.wanted is not None:
         much = f"{much} {rule.wanted}" if much else rule.wanted
@@ -289,18 +297,18 @@ def _deed_said(rule: WhenRule) -> str:
             return _("remind me")
 
 
-# rules.toml as programs change it: a [[when]] comes or goes, all else stays as it was written.
+# Editing rules.toml: add or remove one [[when]] table and preserve the rest of the text.
 
 _HEAD: Final = re.compile(r"\s*\[\[\s*when\s*\]\]")
 
 
 def add_when(path: Path, words: str, currency: str) -> WhenRule:
-    """Add the rule that a sentence says, or a ready one by its name; one that is there stays.
+    """Append an inventory rule to rules.toml, unless it is already there, and return it.
 
     Args:
-        path: rules.toml.
-        words: see `when_words`.
-        currency: of a price that names none.
+        path: the path of rules.toml.
+        words: the name of a built-in rule, or a sentence for `read_when`.
+        currency: the default currency for prices.
     """
     rule = READY.get(words.strip()) or read_when(words, currency)
     held = read_rules(path).when
@@ -313,10 +321,11 @@ def add_when(path: Path, words: str, currency: str) -> WhenRule:
 
 
 def remove_when(path: Path, rule_id: str) -> WhenRule:
-    """Remove a rule; return it.
+    """Remove the inventory rule with this ID from rules.toml, and return it.
 
     Raises:
-        ConfigError: the file has a mistake, or is written so that only a person can change it.
+        RefusedError: there is no such rule.
+        ConfigError: the file is invalid, or its layout can only be edited by hand.
     """
     held = read_rules(path).when
     place = next((at for at, rule in enumerate(held) if rule.id == rule_id), None)
@@ -328,7 +337,7 @@ def remove_when(path: Path, rule_id: str) -> WhenRule:
         begin, end = heads[place], heads[place] + 1
         while end < len(lines) and not lines[end].lstrip().startswith("["):
             end += 1
-        # What stands right above the next table is said of that.
+        # Comments directly above the next table belong to that table.
         while end > begin + 1 and (not lines[end - 1].strip() or lines[end - 1].startswith("#")):
             end -= 1
         if begin and not lines[begin - 1].strip():
@@ -345,7 +354,10 @@ def _text(path: Path) -> str:
 
 
 def _change(path: Path, text: str, wanted: tuple[WhenRule, ...]) -> None:
-    """Write the file, if it then says what is wanted: with a mistake in it no rule would count."""
+    """Write rules.toml, but only if the new text parses to exactly the expected rules.
+
+    An error in the file would disable all rules.
+    """
     try:
         says = parse_rules(text, str(path)).when
     except ConfigError:

@@ -1,4 +1,7 @@
-"""Numbers as devices write them, and which fields of their JSON measure what."""
+"""Sensor reading types, and parsers for the numbers and JSON that devices send.
+
+Also defines the format of signed readings, and the limits and retention periods for sensor data.
+"""
 
 from __future__ import annotations
 
@@ -20,33 +23,33 @@ from passby.protocol.limits import AT_MS_MAX
 
 _TABLES: Final = tables(__file__)
 
-# A reading: what was measured, by which sensor, when, and who says so.
+# Readings: a measured value with its sensor, its time and an optional signature.
 #
-#     source (mqtt, file, car ...) -> SensorReading | PositionFix -> checked -> kept -> rules
+#     source (mqtt, file, car ...) -> SensorReading | PositionFix -> validated -> stored -> rules
 #
-# A source gives what it was told, in the units that it was told; `quantities.py` converts.
+# A source passes on values in the units that it received. `quantities.py` converts them.
 
 SENSOR_NAME_MAX = 200
 UNIT_MAX = 32
-"""Characters of a unit, as a device writes it."""
+"""Maximum length in characters of a unit name that a device reports."""
 SensorName: TypeAlias = Annotated[str, Meta(min_length=1, max_length=SENSOR_NAME_MAX)]
 
 
 class SensorReading(msgspec.Struct, frozen=True, kw_only=True):
-    """One value that was measured.
+    """One measured value, as a source reports it.
 
     Attributes:
-        sensor: what the source calls it, the same each time: "zigbee2mqtt/shelf#level".
-        name: what people call it, where the source says so.
-        quantity: what is measured, a key of `quantities.QUANTITIES`; "" if only the unit tells.
-        value: in `unit`; never infinite, and no NaN.
-        unit: as the source writes it: UCUM, UN/CEFACT Recommendation 20 or what people write.
-        at_ms: when it was measured, Unix milliseconds; None if that cannot be known, as of a
-            message that a broker has kept for whoever comes later.
-        signed_by: the key of the device that has signed it, if it has one.
-        counter: of a signed reading, one more each time, so that none counts twice.
-        proof: what the device has signed, with its signature; kept to be quoted.
-        own_id: by which its device knows it, whatever it is called; "" if it has announced none.
+        sensor: the source's name for the sensor, such as "zigbee2mqtt/shelf#level".
+        name: the display name, if the source provides one.
+        quantity: a key of `quantities.QUANTITIES`, or "" if it must be inferred from the unit.
+        value: the value in `unit`. Never infinite or NaN.
+        unit: the unit as the source writes it: UCUM, UN/CEFACT Recommendation 20 or informal.
+        at_ms: the time of measurement in Unix milliseconds, or None if it is unknown, as for a
+            retained MQTT message.
+        signed_by: the public key of the device that signed the reading, if it is signed.
+        counter: the sequence number of a signed reading, which prevents replays.
+        proof: the signed bytes with their signature, stored so that they can be shown to others.
+        own_id: a stable ID that survives renaming, or "" if the device has not announced one.
     """
 
     sensor: SensorName
@@ -62,14 +65,14 @@ class SensorReading(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class PositionFix(msgspec.Struct, frozen=True, kw_only=True):
-    """Where something was. It never leaves the home.
+    """A GPS position reported by a sensor. Positions never leave this node.
 
     Attributes:
-        sensor: as of a reading.
-        latitude, longitude: in degrees, WGS 84.
-        at_ms: when, Unix milliseconds; None if that cannot be known.
-        accuracy_m: the radius within which it was, in metres; None if nobody says.
-        speed_km_h: None if nobody says.
+        sensor: the source's name for the sensor.
+        latitude, longitude: in degrees (WGS 84).
+        at_ms: the time of the fix in Unix milliseconds, or None if it is unknown.
+        accuracy_m: the radius of uncertainty in metres, or None if it is not reported.
+        speed_km_h: the speed, or None if it is not reported.
     """
 
     sensor: SensorName
@@ -84,10 +87,11 @@ Measured: TypeAlias = SensorReading | PositionFix
 
 
 class FoundSensor(msgspec.Struct, frozen=True, kw_only=True):
-    """A sensor that a source has told of, before anybody has said what it belongs to.
+    """A sensor that a source has discovered, but that the user has not registered yet.
 
-    `device` is what it is part of, as the source calls that: "workshop shelf"; `value` what it has
-    said last, in `unit`, None for nothing yet; `own_id` as of a reading.
+    `device` is the source's name for the device that has the sensor, such as "workshop shelf".
+    `value` is the last value in `unit`, or None if there is none yet. `own_id` is the stable ID, as
+    in `SensorReading`.
     """
 
     sensor: SensorName
@@ -100,17 +104,23 @@ class FoundSensor(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class NoReading(msgspec.Struct, frozen=True):
-    """A message of a sensor that says nothing that can be used, and why: for who looks."""
+    """A sensor message that contains no usable value, with the reason for debugging."""
 
     sensor: str
     why: str
 
 
 MESSAGE_MAX: Final = 256 * 1024
-"""Bytes of a message that is read; the description of a large device has some kilobytes."""
+"""Maximum size in bytes of a sensor message that is parsed.
+
+The description of a large device takes a few kilobytes.
+"""
 _NESTED_MAX: Final = 4
 _NUMBER_MAX: Final = 64
-"""Characters of a text that may be a number with its unit; a long one would take minutes to try."""
+"""Maximum length of a string that is parsed as a number with a unit.
+
+Matching a very long string would take minutes.
+"""
 _NUMBER: Final = re.compile(r"\s*([-+]?\d+(?:[.,]\d+)?(?:[eE][-+]?\d+)?)\s*(\S{0,8})\s*")
 _SWITCHED: Final = {
     "on": 1.0, "off": 0.0, "true": 1.0, "false": 0.0, "open": 1.0, "closed": 0.0,
@@ -123,7 +133,10 @@ FIELDS: Final = {
 
 
 def number_in(value: object) -> float | None:
-    """Return a number as devices write it: 21.5, "21,5", "on", true; None if it says none."""
+    """Convert a device's value, such as 21.5, "21,5", "on" or true, to a float.
+
+    Returns None for anything else, including a number followed by a unit.
+    """
     if isinstance(value, bool):
         return float(value)
     if isinstance(value, int | float):
@@ -137,28 +150,31 @@ def number_in(value: object) -> float | None:
 
 
 def _finite(value: float | str) -> float | None:
-    """Return a number, None if it is larger than any that is counted with."""
+    """Convert a value to a float, or return None if it is infinite, NaN or too large."""
     try:
         number = float(value)
-    except OverflowError:  # of a whole number with hundreds of digits
+    except OverflowError:  # an integer with hundreds of digits
         return None
     return number if math.isfinite(number) else None
 
 
 def with_unit(text: str) -> tuple[float, str] | None:
-    """Return a number and the unit behind it, as in "18.5 %"; None if it is none."""
+    """Parse text such as "18.5 %" into (number, unit), or return None. The unit may be ""."""
     found = _NUMBER.fullmatch(text) if len(text) <= _NUMBER_MAX else None
     number = None if found is None else _finite(found[1].replace(",", "."))
     return None if found is None or number is None else (number, found[2])
 
 
 def json_in(payload: bytes) -> Any:
-    """Return what a JSON message says, None if it is none: `nan` and the like are left out."""
+    """Parse a JSON payload, or return None if it is invalid or too large.
+
+    The constants `NaN` and `Infinity` are parsed as None.
+    """
     if len(payload) > MESSAGE_MAX:
         return None
     try:
         said = json.loads(payload.decode("utf-8-sig"), parse_constant=lambda _name: None)
-        if b"\\u" in payload:  # half a character may be written so, and no file or answer takes it
+        if b"\\u" in payload:  # reject lone surrogates, which files and responses cannot encode
             json.dumps(said, ensure_ascii=False).encode()
     except (ValueError, RecursionError):
         return None
@@ -168,13 +184,15 @@ def json_in(payload: bytes) -> Any:
 def fields_in(
     source: str, said: Mapping[str, Any], at_ms: int | None, *, depth: int = _NESTED_MAX
 ) -> Iterator[SensorReading | NoReading]:
-    """Yield a reading for each field that measures something, of a JSON object and those in it.
+    """Yield a reading for each known measurement field of a JSON object, recursively.
+
+    A known field whose value is not a number yields a `NoReading`.
 
     Args:
-        source: what the sensor is called: `source` # the path of the field.
-        said: the object.
-        at_ms: when that was.
-        depth: how far down to look.
+        source: the prefix of the sensor names, which are `source`, "#" and the field's path.
+        said: the parsed JSON object.
+        at_ms: the time of the readings in Unix milliseconds, or None if it is unknown.
+        depth: the maximum number of nested levels to search.
     """
     for name, value in said.items():
         if isinstance(value, Mapping):
@@ -191,7 +209,7 @@ def fields_in(
             yield NoReading(sensor, "no number" if value is not None else "nothing measured")
             continue
         quantity, unit = known
-        # A contact that touches is a door that is closed.
+        # `contact` is true when the door is closed, so invert it to get "open".
         number = 1 - number if name == "contact" else number
         yield SensorReading(sensor=sensor, quantity=quantity, value=number, unit=unit, at_ms=at_ms)
 
@@ -202,10 +220,10 @@ _PARTS_OF_TOPICS: Final = frozenset(
 
 
 def called(sensor: str) -> str:
-    """Return what people can call a sensor of which only the name at its source is known.
+    """Derive a display name from the name under which a source reports a sensor.
 
-    "zigbee2mqtt/workshop shelf#level" is "workshop shelf, level"; a field that says more than what
-    it measures is the name itself.
+    "zigbee2mqtt/workshop shelf#level" becomes "workshop shelf, level". If the part after "#" is not
+    a generic measurement field, that part alone is the name.
     """
     topic, _, field = sensor.partition("#")
     if field and field.rpartition(".")[2].casefold() not in FIELDS:
@@ -214,19 +232,22 @@ def called(sensor: str) -> str:
     return ", ".join(part for part in (" ".join(parts), field.replace(".", " ")) if part) or sensor
 
 
-# Readings that their device has signed: what it measured can be shown to others, and is believed.
+# Signed readings, which let the user prove to others what a device has measured.
 #
 #     signed  = signature b64 ‖ message                   signature = Ed25519(device, message)
 #     message = 01 'P' 'R' '1' ‖ msgpack [device b32, counter uint, at_ms, quantity, value int,
 #                                         decimals uint, unit]
 #
-# The value is `value` / 10 ** `decimals`. The counter is one more each time, so that an old reading
-# sent again is told from a new one. A device needs no clock: at_ms 0 means "now". It travels as
-# these bytes, or in base64 as a text or in the field `signed` of JSON.
+# The measured value is `value` / 10 ** `decimals`. The counter increases by one with each reading,
+# so that replays can be detected. A device needs no clock, because an at_ms of 0 means "now". A
+# signed reading is sent as raw bytes, or in base64 in the `signed` field of a JSON object.
 
 PREFIX: Final = b"\x01PR1"
 SIGNED_MAX: Final = 256
-"""Bytes of a signed reading: names of 64 characters and all numbers at their longest."""
+"""Maximum size of a signed reading in bytes.
+
+This fits 64 characters of quantity and unit names, and all numbers at their longest.
+"""
 _Name = Annotated[str, Meta(max_length=32)]
 
 
@@ -253,19 +274,19 @@ def sign_reading(
     unit: str,
     decimals: int = 0,
 ) -> bytes:
-    """Return a reading as its device signs it; see the head of this file."""
+    """Encode and sign a reading as a device would, in the format described above `PREFIX`."""
     said = _SignedValue(key.public, counter, at_ms, quantity, value, decimals, unit)
     message = PREFIX + _encode(said)
     return key.sign(message) + message
 
 
 def looks_signed(payload: bytes) -> bool:
-    """Tell whether bytes are meant as a signed reading."""
+    """Return whether a payload has the marker of a signed reading, without verifying it."""
     return payload[SIGNATURE_BYTES : SIGNATURE_BYTES + len(PREFIX)] == PREFIX
 
 
 def from_text(text: str) -> bytes:
-    """Return the bytes of a signed reading in base64."""
+    """Decode a base64-encoded signed reading, raising `RemoteError` if it is not base64."""
     try:
         return base64.b64decode(text, validate=True)
     except (binascii.Error, ValueError):
@@ -273,15 +294,16 @@ def from_text(text: str) -> bytes:
 
 
 def read_signed(sensor: str, payload: bytes, now_ms: int) -> SensorReading:
-    """Return what a device has signed.
+    """Decode a signed reading and verify its signature.
 
     Args:
-        sensor: where it came from.
-        payload: the bytes.
-        now_ms: the time of a device that has no clock.
+        sensor: the sensor name to give the reading, normally its topic.
+        payload: the signature followed by the message.
+        now_ms: the timestamp to use if the device has no clock.
 
     Raises:
-        RemoteError: no signed reading, or not signed by the device that it names.
+        RemoteError: the payload is malformed, is not canonically encoded, or was not signed by the
+            device that it names.
     """
     if len(payload) > SIGNED_MAX or not looks_signed(payload):
         raise RemoteError(Code.MALFORMED, "no signed reading")
@@ -306,23 +328,32 @@ def read_signed(sensor: str, payload: bytes, now_ms: int) -> SensorReading:
     )
 
 
-# How many sensors a home has, and how long it keeps what they say.
+# Limits on the number of sensors, and retention periods for their data.
 
 FOUND_SENSORS_MAX: Final = 2_000
-"""Sensors that were heard of and belong to nothing yet; the oldest is forgotten first."""
+"""Maximum number of discovered sensors that are remembered. The oldest is evicted first."""
 RAW_KEPT_S: Final = 7 * 24 * 3600
-"""How long each reading is kept. Fifty sensors that speak each minute take 15 MB."""
+"""Retention of raw readings, in seconds. Fifty sensors reporting each minute take 15 MB."""
 MINUTES_KEPT_S: Final = 2 * 24 * 3600
-"""How long the roll-ups of minutes are kept: for the picture of yesterday."""
+"""Retention of per-minute aggregates, in seconds. This is enough to chart yesterday."""
 HOURS_KEPT_S: Final = 2 * 366 * 24 * 3600
-"""The same of hours: last year beside this one. Those of days are kept for ever."""
+"""Retention of hourly aggregates, in seconds, enough to compare this year with the last.
+
+Daily aggregates are retained for ever.
+"""
 AHEAD_MAX_S: Final = 120
-"""How far ahead of this machine's clock a sensor may date a reading."""
+"""Maximum number of seconds by which a reading may be ahead of this machine's clock."""
 RULES_LOOK_S: Final = 3600
-"""How often rules are looked at though nothing has changed: days pass."""
+"""Seconds between evaluations of all rules, which can fire just because time has passed."""
 POSITIONS_EVERY_S: Final = 10
-"""Between two positions that are kept: 300 metres on a motorway, less than a cell of an offer."""
+"""Minimum number of seconds between two stored positions of a sensor.
+
+This is 300 metres on a motorway, which is less than the width of an offer's cell.
+"""
 POSITIONS_KEPT_S: Final = 28 * 24 * 3600
-"""How long positions are kept: four weeks show what somebody does each week, in 7 MB at most."""
+"""Retention of GPS positions, in seconds.
+
+Four weeks are enough to reveal a weekly routine, and take at most 7 MB.
+"""
 SHOWN_THINGS_MAX: Final = 200
-"""Things that appear in Home Assistant: more would not be found there."""
+"""Maximum number of items published to Home Assistant. More would be hard to find there."""
