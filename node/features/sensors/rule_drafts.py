@@ -79,12 +79,12 @@ _KEY_BYTES: Final = 8
 _RULE_DIGITS: Final = 16
 """Length of the rule ID at the start of a draft's key, in hex digits."""
 _MONTH_MS: Final = 30 * 24 * 3_600_000
-_THINGS_AT_ONCE: Final = 5
+_ITEMS_PER_CHECKPOINT: Final = 5
 """Number of items to evaluate before yielding to other tasks.
 
 Looking up the product type of a name takes milliseconds.
 """
-_PART_MIN: Final = 4
+_SUFFIX_CHARS_MIN: Final = 4
 """Minimum length of a rule's item name for it to match the end of a compound word.
 
 Shorter names would match by accident.
@@ -127,7 +127,7 @@ class RuleDraft(msgspec.Struct, frozen=True, omit_defaults=True, kw_only=True):
     offer: str = ""
 
 
-class _Noted(msgspec.Struct, frozen=True, omit_defaults=True):
+class _DraftsFile(msgspec.Struct, frozen=True, omit_defaults=True):
     """The contents of the drafts file.
 
     `fired` holds the keys of the rule and item pairs that have fired and whose condition has not
@@ -138,7 +138,7 @@ class _Noted(msgspec.Struct, frozen=True, omit_defaults=True):
     fired: tuple[str, ...] = ()
 
 
-class _Sensed(NamedTuple):
+class _RuleInputs(NamedTuple):
     """Inputs for evaluating rules: the sensors by item ID, and the total stock per product."""
 
     measured: Mapping[bytes | None, list[SensorNow]]
@@ -169,9 +169,9 @@ class RuleDrafts:
         is_answered: Callable[[bytes], bool] = lambda _request: False,
         language: Catalogue | None = None,
     ) -> None:
-        self._file = PrivateFile[_Noted](path, _Noted, _Noted())
+        self._file = PrivateFile[_DraftsFile](path, _DraftsFile, _DraftsFile())
         self._node = node
-        self._things = things
+        self._inventory = things
         self._sensors = sensors
         self._rules = rules
         self._currency = currency
@@ -183,25 +183,25 @@ class RuleDrafts:
         """The reason why a rule is being held back from firing, by hex item ID."""
         self.on_draft = Callbacks[Callable[[RuleDraft], None]]()
         """Callbacks for each new draft, including one that was published without approval."""
-        self._news = trio.Event()
+        self._wakeup = trio.Event()
         self._due: set[bytes] | None = None
         """IDs of the items that have changed since the last evaluation. None means all items."""
         self._busy: set[str] = set()
         """IDs of drafts being published or withdrawn, so a second approval cannot publish twice."""
-        things.on_changed(lambda thing: self._look_at(thing.id))
-        sensors.on_value(lambda now: self._look_at(now.said.thing))
+        things.on_changed(lambda thing: self._mark_dirty(thing.id))
+        sensors.on_value(lambda status: self._mark_dirty(status.said.thing))
 
     def look(self) -> None:
         """Schedule an evaluation of all items, after a rule change or a decision by the user."""
         self._due = None
-        self._news.set()
+        self._wakeup.set()
 
-    def _look_at(self, thing: bytes | None) -> None:
+    def _mark_dirty(self, thing: bytes | None) -> None:
         """Schedule an evaluation of one item. None, from a sensor without an item, is ignored."""
         if thing is not None:
             if self._due is not None:
                 self._due.add(thing)
-            self._news.set()
+            self._wakeup.set()
 
     def every(self) -> Iterator[RuleDraft]:
         """Yield the stored drafts, newest first."""
@@ -214,26 +214,26 @@ class RuleDrafts:
         drunk or restocked.
         """
         drafts = list(self.every())
-        if not any(one.state == "open" for one in drafts):
+        if not any(draft.state == "open" for draft in drafts):
             return drafts
-        seen = self._seen(self._watched(None, self._node.clock()))
+        inputs = self._gather_inputs(self._items_to_evaluate(None, self._node.clock()))
         rules = {rule.id: rule for rule in self._rules()}
         return [
-            self._again(one, rules.get(one.key[:_RULE_DIGITS]), seen)
-            if one.state == "open" and one.id not in self._busy
-            else one
-            for one in drafts
+            self._refresh(draft, rules.get(draft.key[:_RULE_DIGITS]), inputs)
+            if draft.state == "open" and draft.id not in self._busy
+            else draft
+            for draft in drafts
         ]
 
-    def _again(self, draft: RuleDraft, rule: WhenRule | None, seen: _Sensed) -> RuleDraft:
-        thing = self._things.get(bytes.fromhex(draft.thing))
+    def _refresh(self, draft: RuleDraft, rule: WhenRule | None, inputs: _RuleInputs) -> RuleDraft:
+        thing = self._inventory.get(bytes.fromhex(draft.thing))
         if rule is None or thing is None or not (thing.is_here or rule.then == "ask"):
             return self._keep(msgspec.structs.replace(draft, state="no"))
-        verdict = self._judge(rule, thing, seen, has_fired=True)
+        verdict = self._judge(rule, thing, inputs, has_fired=True)
         if not verdict.holds and not verdict.held_back:
             return self._keep(msgspec.structs.replace(draft, state="no"))
-        measured = seen.measured.get(thing.id, [])
-        lot = draft.lot and lot_of(rule, thing, measured, self._currency)
+        sensors = inputs.measured.get(thing.id, [])
+        lot = draft.lot and lot_of(rule, thing, sensors, self._currency)
         if lot != draft.lot:
             draft = self._keep(msgspec.structs.replace(draft, lot=lot))
         if draft.then != rule.then:
@@ -248,18 +248,18 @@ class RuleDrafts:
 
     async def run(self) -> None:
         self._due = None
-        all_at_s = trio.current_time()
+        last_full_scan_s = trio.current_time()
         while True:
-            self._news = trio.Event()
+            self._wakeup = trio.Event()
             due: set[bytes] | None = self._due
             self._due = set()
             with use_catalogue(self._language):
                 await self.check(due)
             await trio.sleep(RULES_PAUSE_S)
-            with trio.move_on_at(all_at_s + RULES_LOOK_S):
-                await self._news.wait()
-            if trio.current_time() >= all_at_s + RULES_LOOK_S:
-                all_at_s, self._due = trio.current_time(), None
+            with trio.move_on_at(last_full_scan_s + RULES_LOOK_S):
+                await self._wakeup.wait()
+            if trio.current_time() >= last_full_scan_s + RULES_LOOK_S:
+                last_full_scan_s, self._due = trio.current_time(), None
 
     async def check(self, changed: Collection[bytes] | None = None) -> None:
         """Evaluate the rules once, and create drafts for those that newly fire.
@@ -269,50 +269,56 @@ class RuleDrafts:
                 unit. None means all items.
         """
         fired = set(self._file.read().fired)
-        waiting = Counter(one.key[:_RULE_DIGITS] for one in self.every() if one.state == "open")
+        open_counts = Counter(
+            stored_draft.key[:_RULE_DIGITS]
+            for stored_draft in self.every()
+            if stored_draft.state == "open"
+        )
         now_ms = self._node.clock()
-        things = self._watched(changed, now_ms)
+        things = self._items_to_evaluate(changed, now_ms)
         held_back: dict[str, str] = {}
-        seen = self._seen(things)
+        inputs = self._gather_inputs(things)
         # Rules that need no approval go first, so that no other rule asks the user about the same
         # action.
         for rule in sorted(self._rules(), key=lambda rule: not rule.alone):
             for number, thing in enumerate(things):
-                if number % _THINGS_AT_ONCE == 0:
+                if number % _ITEMS_PER_CHECKPOINT == 0:
                     await trio.lowlevel.checkpoint()
                 if not (thing.is_here or rule.then == "ask") or not self.is_about(rule, thing):
                     continue
                 key = _key(rule, thing)
-                verdict = self._judge(rule, thing, seen, has_fired=key in fired)
+                verdict = self._judge(rule, thing, inputs, has_fired=key in fired)
                 if verdict.held_back:
                     held_back[thing.id.hex()] = verdict.held_back
                 elif not verdict.holds:
                     fired.discard(key)
-                elif key not in fired and waiting[rule.id] < ASKED_AT_ONCE_MAX:
+                elif key not in fired and open_counts[rule.id] < ASKED_AT_ONCE_MAX:
                     fired.add(key)
-                    if not self._is_asked(rule, thing):
+                    if not self._is_duplicate(rule, thing):
                         draft = await self._fire(rule, thing, key, verdict.reason)
-                        waiting[rule.id] += draft.state == "open"
-        looked_at = {one.id.hex() for one in things}
+                        open_counts[rule.id] += draft.state == "open"
+        evaluated = {item.id.hex() for item in things}
         self._held_back = held_back | {
-            thing: why
-            for thing, why in self._held_back.items()
-            if changed is not None and thing not in looked_at
+            thing: reason
+            for thing, reason in self._held_back.items()
+            if changed is not None and thing not in evaluated
         }
-        noted = self._file.read()
-        if set(noted.fired) != fired:
-            self._file.write(msgspec.structs.replace(noted, fired=tuple(sorted(fired))))
+        stored = self._file.read()
+        if set(stored.fired) != fired:
+            self._file.write(msgspec.structs.replace(stored, fired=tuple(sorted(fired))))
         for draft in list(self.every()):
             if draft.then_maker and draft.state == "done" and draft.key in fired:
-                self._name_maker(draft, now_ms)
+                self._suggest_maker(draft, now_ms)
 
-    def _seen(self, things: list[OwnThing]) -> _Sensed:
+    def _gather_inputs(self, things: list[OwnThing]) -> _RuleInputs:
         measured: dict[bytes | None, list[SensorNow]] = {}
         for sensor in self._sensors.every():
             measured.setdefault(sensor.said.thing, []).append(sensor)
-        return _Sensed(measured, SameThings(things, measured))
+        return _RuleInputs(measured, SameThings(things, measured))
 
-    def _judge(self, rule: WhenRule, thing: OwnThing, seen: _Sensed, *, has_fired: bool) -> Verdict:
+    def _judge(
+        self, rule: WhenRule, thing: OwnThing, seen: _RuleInputs, *, has_fired: bool
+    ) -> Verdict:
         return judge_rule(
             rule,
             thing,
@@ -324,18 +330,18 @@ class RuleDrafts:
             has_fired=has_fired,
         )
 
-    def _watched(self, changed: Collection[bytes] | None, now_ms: int) -> list[OwnThing]:
+    def _items_to_evaluate(self, changed: Collection[bytes] | None, now_ms: int) -> list[OwnThing]:
         """Return the items to evaluate: those that are in stock or were recently used up.
 
         Unless `changed` is None, only items with the name and unit of a changed item are included.
         """
-        things = self._things.every()
+        things = self._inventory.every()
         if changed is not None:
-            names = {alike(one) for one in map(self._things.get, changed) if one is not None}
-            things = (one for one in things if alike(one) in names)
-        return [one for one in things if one.is_here or is_missed(one, now_ms)]
+            names = {alike(item) for item in map(self._inventory.get, changed) if item is not None}
+            things = (item for item in things if alike(item) in names)
+        return [item for item in things if item.is_here or is_missed(item, now_ms)]
 
-    def _name_maker(self, draft: RuleDraft, now_ms: int) -> None:
+    def _suggest_maker(self, draft: RuleDraft, now_ms: int) -> None:
         """Create one reminder that suggests the maker if a request is unanswered for days."""
         request = bytes.fromhex(draft.entry)
         record = self._node.chains.reader.record(request)
@@ -345,48 +351,52 @@ class RuleDrafts:
         if request not in self._node.market.requests or self._is_answered(request):
             return
         self._keep(msgspec.structs.replace(draft, then_maker=False))
-        way = maker_way(self._things.find(draft.thing), self._node)
-        named = RuleDraft(
+        suggestion = maker_way(self._inventory.find(draft.thing), self._node)
+        reminder = RuleDraft(
             id=_draft_id(draft.key, now_ms),
             key=draft.key,
             thing=draft.thing,
             name=draft.name,
             then="remind",
-            reason=way.words,
+            reason=suggestion.words,
             lot=None,
             made_ms=now_ms,
-            link=way.link,
-            offer=way.offer,
+            link=suggestion.link,
+            offer=suggestion.offer,
         )
-        self._keep(named)
-        for tell in self.on_draft:
-            tell(named)
+        self._keep(reminder)
+        for callback in self.on_draft:
+            callback(reminder)
 
     def is_about(self, rule: WhenRule, thing: OwnThing) -> bool:
         """Return whether a rule applies to an item, by the item's name or its product type."""
         product = thing.life.product
         if rule.thing is None or product is None:
             return product is not None
-        if _is_named(folded(rule.thing), folded(product.name)):
+        if _name_matches(folded(rule.thing), folded(product.name)):
             return True
         meanings = self._node.market.meanings
         return meanings.is_surely_in(product.name, product.category or "", rule.thing)
 
-    def _is_asked(self, rule: WhenRule, thing: OwnThing) -> bool:
+    def _is_duplicate(self, rule: WhenRule, thing: OwnThing) -> bool:
         """Return whether an open draft or a live request already covers this name and action."""
         market, name = self._node.market, thing.life.product.name if thing.life.product else ""
         return any(
-            one.state == "open"
-            or (one.state == "done" and one.entry and bytes.fromhex(one.entry) in market.requests)
-            for one in self.every()
-            if (one.name, one.then) == (name, rule.then) and one.lot is not None
+            draft.state == "open"
+            or (
+                draft.state == "done"
+                and draft.entry
+                and bytes.fromhex(draft.entry) in market.requests
+            )
+            for draft in self.every()
+            if (draft.name, draft.then) == (name, rule.then) and draft.lot is not None
         )
 
     async def _fire(self, rule: WhenRule, thing: OwnThing, key: str, reason: str) -> RuleDraft:
         now_ms = self._node.clock()
         product = thing.life.product
         assert product is not None
-        sensors = [one for one in self._sensors.every() if one.said.thing == thing.id]
+        sensors = [sensor for sensor in self._sensors.every() if sensor.said.thing == thing.id]
         draft = RuleDraft(
             id=_draft_id(key, now_ms),
             key=key,
@@ -399,16 +409,16 @@ class RuleDrafts:
             then_maker=rule.under_least and rule.then == "ask",
         )
         self._keep(draft, fired=key)
-        if self._may_act(rule, draft):
+        if self._may_act_unattended(rule, draft):
             try:
-                draft = await self._list(draft, alone=True)
+                draft = await self._publish(draft, alone=True)
             except LocalError as error:
                 log.warning("what a rule wants cannot be done alone: %s", error)
-        for tell in self.on_draft:
-            tell(draft)
+        for callback in self.on_draft:
+            callback(draft)
         return draft
 
-    def _may_act(self, rule: WhenRule, draft: RuleDraft) -> bool:
+    def _may_act_unattended(self, rule: WhenRule, draft: RuleDraft) -> bool:
         """Return whether a rule may publish a draft without approval, within its 30-day limits.
 
         The same automatic action by other rules on the same item also counts towards the limits,
@@ -417,21 +427,24 @@ class RuleDrafts:
         if not rule.alone or draft.lot is None:
             return False
         since_ms = draft.made_ms - _MONTH_MS
-        before = [
-            one
-            for one in self.every()
-            if (one.key.startswith(rule.id) or (one.thing, one.then) == (draft.thing, draft.then))
-            and one.alone
-            and one.made_ms > since_ms
+        earlier = [
+            other
+            for other in self.every()
+            if (
+                other.key.startswith(rule.id)
+                or (other.thing, other.then) == (draft.thing, draft.then)
+            )
+            and other.alone
+            and other.made_ms > since_ms
         ]
-        if len(before) >= rule.times:
+        if len(earlier) >= rule.times:
             return False
         if rule.then != "ask" or rule.per_month is None:
             return True
         limit = parse_price(rule.per_month, self._currency)
-        spent = [one.lot["price"] for one in (draft, *before) if one.lot]
-        return all(one["currency"] == limit.currency for one in spent) and (
-            sum(one["minor"] for one in spent) <= limit.minor
+        prices = [counted.lot["price"] for counted in (draft, *earlier) if counted.lot]
+        return all(price["currency"] == limit.currency for price in prices) and (
+            sum(price["minor"] for price in prices) <= limit.minor
         )
 
     # --- the user's decisions ------------------------------------------------------------------
@@ -444,12 +457,12 @@ class RuleDrafts:
         """
         self._find(draft_id, "open")
         self.look()
-        draft = next(one for one in self.proposed() if one.id == draft_id)
+        draft = next(candidate for candidate in self.proposed() if candidate.id == draft_id)
         if draft.state != "open":
             raise RefusedError(_("That is no longer needed, so nothing was done."))
         if draft.lot is None:
             return self._keep(msgspec.structs.replace(draft, state="done"))
-        return await self._list(draft, alone=False)
+        return await self._publish(draft, alone=False)
 
     def refuse(self, draft_id: str) -> RuleDraft:
         self.look()
@@ -470,31 +483,31 @@ class RuleDrafts:
         draft = self._find(draft_id, "done")
         record = self._node.chains.reader.record(bytes.fromhex(draft.entry))
         if record is not None:
-            with self._alone_with(draft):
+            with self._marked_busy(draft):
                 await close(self._node.chains, record)
         return self._keep(msgspec.structs.replace(draft, state="undone"))
 
-    async def _list(self, draft: RuleDraft, *, alone: bool) -> RuleDraft:
+    async def _publish(self, draft: RuleDraft, *, alone: bool) -> RuleDraft:
         node, lot = self._node, dict(draft.lot or {})
-        if lot["side"] == "request" and (asked := self._asked_since(draft)):
+        if lot["side"] == "request" and (existing_request := self._existing_request(draft)):
             return self._keep(
-                msgspec.structs.replace(draft, state="done", alone=alone, entry=asked)
+                msgspec.structs.replace(draft, state="done", alone=alone, entry=existing_request)
             )
-        with self._alone_with(draft):
+        with self._marked_busy(draft):
             if lot["side"] == "offer":
-                thing = self._things.find(draft.thing)
-                lot["thing"] = (await self._things.publish(thing)).hex()
-            said = draft_of(
+                thing = self._inventory.find(draft.thing)
+                lot["thing"] = (await self._inventory.publish(thing)).hex()
+            entry_draft = draft_of(
                 read_listed(lot, node.market.meanings.category),
                 node.market.home,
                 node.clock(),
                 node.location_privacy.cell,
             )
-            (record,) = await node.say([said])
+            (record,) = await node.say([entry_draft])
         entry = record.entry.id.hex()
         return self._keep(msgspec.structs.replace(draft, state="done", alone=alone, entry=entry))
 
-    def _asked_since(self, draft: RuleDraft) -> str:
+    def _existing_request(self, draft: RuleDraft) -> str:
         """Return the hex ID of the user's request with the draft's name, made after the draft.
 
         Returns "" if there is none. Such a request exists if the user made it by hand, or if the
@@ -503,15 +516,15 @@ class RuleDrafts:
         reader = self._node.chains.reader
         for lot in self._node.market.own(Side.REQUEST):
             record = reader.record(lot.id)
-            said = said_in(record)
-            if record is None or record.entry.at_ms < draft.made_ms or said is None:
+            payload = said_in(record)
+            if record is None or record.entry.at_ms < draft.made_ms or payload is None:
                 continue
-            if said.name == draft.name:
+            if payload.name == draft.name:
                 return lot.id.hex()
         return ""
 
     @contextmanager
-    def _alone_with(self, draft: RuleDraft) -> Iterator[None]:
+    def _marked_busy(self, draft: RuleDraft) -> Iterator[None]:
         self._busy.add(draft.id)
         try:
             yield
@@ -519,38 +532,38 @@ class RuleDrafts:
             self._busy.discard(draft.id)
 
     def _find(self, draft_id: str, state: DraftState) -> RuleDraft:
-        found = next((one for one in self.every() if one.id == draft_id), None)
-        if found is None or found.state != state or found.id in self._busy:
+        match = next((draft for draft in self.every() if draft.id == draft_id), None)
+        if match is None or match.state != state or match.id in self._busy:
             raise RefusedError(_("No draft {id} waits for that.", id=draft_id))
-        return found
+        return match
 
     def _keep(self, draft: RuleDraft, fired: str | None = None) -> RuleDraft:
         """Save and return a draft. If `fired` is given, also record that key as fired."""
-        noted = self._file.read()
-        drafts = [*(one for one in noted.drafts if one.id != draft.id), draft]
+        stored = self._file.read()
+        drafts = [*(other for other in stored.drafts if other.id != draft.id), draft]
         if len(drafts) > DRAFTS_KEPT_MAX:
             since_ms = draft.made_ms - _MONTH_MS
             # Spare open drafts, and recent automatic ones, which count towards a rule's limits.
-            spare = (
-                at
-                for at, one in enumerate(drafts)
-                if one.state != "open" and not (one.alone and one.made_ms > since_ms)
+            evictable = (
+                index
+                for index, other in enumerate(drafts)
+                if other.state != "open" and not (other.alone and other.made_ms > since_ms)
             )
-            del drafts[next(spare, 0)]
-        keys = noted.fired if fired is None else tuple(sorted({*noted.fired, fired}))
-        self._file.write(_Noted(tuple(drafts), keys))
+            del drafts[next(evictable, 0)]
+        keys = stored.fired if fired is None else tuple(sorted({*stored.fired, fired}))
+        self._file.write(_DraftsFile(tuple(drafts), keys))
         return draft
 
 
-def _is_named(wanted: str, name: str) -> bool:
+def _name_matches(term: str, name: str) -> bool:
     """Return whether a search term starts or ends a word in an item's name.
 
     "milk" matches "milks" and "buttermilk". Short terms match only at the start of a word, so "oil"
     matches neither "foil" nor "toilet paper".
     """
-    begins = re.search(rf"(?<!\w){re.escape(wanted)}", name)
-    ends = len(wanted) >= _PART_MIN and re.search(rf"{re.escape(wanted)}(?!\w)", name)
-    return bool(begins or ends)
+    starts_word = re.search(rf"(?<!\w){re.escape(term)}", name)
+    ends_word = len(term) >= _SUFFIX_CHARS_MIN and re.search(rf"{re.escape(term)}(?!\w)", name)
+    return bool(starts_word or ends_word)
 
 
 def _key(rule: WhenRule, thing: OwnThing) -> str:

@@ -34,8 +34,8 @@ from passby.protocol.text_folding import folded
 TYPED_RULE_MAX: Final = 300
 """Maximum length of a rule sentence in characters, twice the longest seen so far."""
 _WHEN: Final = r"(?:when(?:ever)?|if|once|as soon as|wenn|sobald|falls)"
-_BEGIN: Final = re.compile(rf"\s*{_WHEN}\s+", re.IGNORECASE)
-_BEHIND: Final = re.compile(rf"(.+?),?\s+{_WHEN}\s+(.+)", re.IGNORECASE)
+_LEADING_WHEN: Final = re.compile(rf"\s*{_WHEN}\s+", re.IGNORECASE)
+_ACTION_FIRST: Final = re.compile(rf"(.+?),?\s+{_WHEN}\s+(.+)", re.IGNORECASE)
 """Matches a sentence in which the action precedes the condition: "remind me when ..."."""
 _ACTIONS: Final[tuple[tuple[str, re.Pattern[str]], ...]] = tuple(
     (name, re.compile(rf"(?:please\s+|bitte\s+)?(?:{verbs})\b\s*(.*)", re.IGNORECASE))
@@ -57,7 +57,7 @@ _THEN: Final = re.compile(
 _FOR: Final = r"(?:for at most|for up to|at most|up to|for|für höchstens|höchstens|bis zu|für)"
 _PRICE: Final = re.compile(rf",?\s*\b{_FOR}\s+((?:(?!\b{_FOR}\b).)+)$", re.IGNORECASE)
 """Matches the price of an action, which is the text after the last "for" or "at most"."""
-_ALONE: Final = re.compile(
+_WITHOUT_APPROVAL: Final = re.compile(
     r",?\s*\b(?:by yourself|without asking(?: me)?|automatically|alone|allein|ohne zu fragen"
     r"|automatisch|von selbst)\b"
     r"(?:,?\s*(?:up to|at most|for at most|bis zu|höchstens)\s+(.+?)\s+(?:a|per|im)"
@@ -84,86 +84,93 @@ def read_when(text: str, currency: str) -> WhenRule:
     """
     if len(text) > TYPED_RULE_MAX:
         raise UsageError(_("That is too long for a rule."))
-    plain = " ".join(text.split()).rstrip(".!")
-    alone = _ALONE.search(plain)
-    if alone is not None:
-        plain = plain[: alone.start()] + plain[alone.end() :]
-    wrong: UsageError | None = None
-    for when, then in _halves(plain):
+    sentence = " ".join(text.split()).rstrip(".!")
+    unattended = _WITHOUT_APPROVAL.search(sentence)
+    if unattended is not None:
+        sentence = sentence[: unattended.start()] + sentence[unattended.end() :]
+    first_error: UsageError | None = None
+    for condition_text, action_text in _splits(sentence):
         try:
-            fields = condition_in(when)
+            fields = condition_in(condition_text)
         except UsageError as error:
-            wrong = wrong or error
+            first_error = first_error or error
             continue
-        deed = _deed(then, currency)
-        fields |= _about(fields.get("thing"), deed.thing, deed.fields["then"]) | deed.fields
-        if alone is not None:
-            fields |= {"alone": True, **({"per_month": alone[1]} if alone[1] else {})}
+        action = _parse_action(action_text, currency)
+        fields |= (
+            _item_fields(fields.get("thing"), action.thing, action.fields["then"]) | action.fields
+        )
+        if unattended is not None:
+            fields |= {"alone": True, **({"per_month": unattended[1]} if unattended[1] else {})}
         rule = WhenRule(**fields)
         check_when(rule, currency)
         return rule
-    raise wrong or UsageError(
+    raise first_error or UsageError(
         "This does not say what to do then.",
         'For example: "when the oil is under a litre, ask for more for at most 10 euro"',
     )
 
 
-def _halves(text: str) -> Iterator[tuple[str, str]]:
+def _splits(text: str) -> Iterator[tuple[str, str]]:
     """Yield each possible split of a sentence into (condition, action)."""
-    begun = _BEGIN.match(text)
-    behind = None if begun else _BEHIND.fullmatch(text)
-    if behind is not None and _is_action(behind[1]):
-        yield behind[2], behind[1]
-    plain = text[begun.end() :] if begun else text
-    for part in _THEN.finditer(plain):
-        if _is_action(plain[part.end() :]):
-            yield plain[: part.start()], plain[part.end() :]
+    leading_when = _LEADING_WHEN.match(text)
+    action_first = None if leading_when else _ACTION_FIRST.fullmatch(text)
+    if action_first is not None and _is_action(action_first[1]):
+        yield action_first[2], action_first[1]
+    rest = text[leading_when.end() :] if leading_when else text
+    for separator in _THEN.finditer(rest):
+        if _is_action(rest[separator.end() :]):
+            yield rest[: separator.start()], rest[separator.end() :]
 
 
 def _is_action(text: str) -> bool:
-    return any(found.fullmatch(text) for _, found in _ACTIONS)
+    return any(pattern.fullmatch(text) for _, pattern in _ACTIONS)
 
 
-class _Deed(NamedTuple):
+class _Action(NamedTuple):
     """The parsed action of a rule: its `WhenRule` fields, and the item name if it has one."""
 
     fields: dict[str, Any]
     thing: str = ""
 
 
-def _deed(text: str, currency: str) -> _Deed:
-    name, found = next(
-        (name, found) for name, action in _ACTIONS if (found := action.fullmatch(text))
+def _parse_action(text: str, currency: str) -> _Action:
+    name, match = next(
+        (name, match) for name, action in _ACTIONS if (match := action.fullmatch(text))
     )
     if name == "remind":
-        return _Deed({"then": name})
-    said, price = found[1], None
-    priced = _PRICE.search(said)
-    if priced is not None and _much(priced[1]) == (None, priced[1].strip()):
+        return _Action({"then": name})
+    argument, price = match[1], None
+    price_match = _PRICE.search(argument)
+    if price_match is not None and _parse_amount_and_item(price_match[1]) == (
+        None,
+        price_match[1].strip(),
+    ):
         try:
-            parse_price(priced[1], currency)
+            parse_price(price_match[1], currency)
         except UsageError:
-            if any(letter.isdigit() for letter in priced[1]):
+            if any(letter.isdigit() for letter in price_match[1]):
                 raise
         else:
-            price, said = priced[1], said[: priced.start()]
-    amount, thing = _much(said)
-    given = {"amount": amount, "price": price}
-    return _Deed({"then": name, **{key: value for key, value in given.items() if value}}, thing)
+            price, argument = price_match[1], argument[: price_match.start()]
+    amount, thing = _parse_amount_and_item(argument)
+    optional = {"amount": amount, "price": price}
+    return _Action(
+        {"then": name, **{key: value for key, value in optional.items() if value}}, thing
+    )
 
 
-def _much(said: str) -> tuple[str | None, str]:
+def _parse_amount_and_item(phrase: str) -> tuple[str | None, str]:
     """Parse the object of an action into (amount or None, item name or "").
 
     Raises:
         UsageError: the unit is ambiguous, such as a quart, which has two sizes.
     """
-    named = said.strip(" ,").split()
-    while named and named[0].casefold() in _FILLER:
-        del named[0]
-    while named and named[-1].casefold() in _FILLER:
-        del named[-1]
-    text = " ".join(named)
+    tokens = phrase.strip(" ,").split()
+    while tokens and tokens[0].casefold() in _FILLER:
+        del tokens[0]
+    while tokens and tokens[-1].casefold() in _FILLER:
+        del tokens[-1]
+    text = " ".join(tokens)
     if not text:
         return None, ""
     try:
@@ -176,7 +183,7 @@ def _much(said: str) -> tuple[str | None, str]:
     return text, ""
 
 
-def _about(watched: str | None, meant: str, then: str) -> dict[str, str]:
+def _item_fields(watched: str | None, action_item: str, action: str) -> dict[str, str]:
     """Reconcile the item in a rule's condition with the item in its action.
 
     Returns extra rule fields: `thing` if only the action names an item, or `wanted` if the rule
@@ -185,26 +192,26 @@ def _about(watched: str | None, meant: str, then: str) -> dict[str, str]:
     Raises:
         UsageError: the rule watches one item and offers another.
     """
-    if not meant:
+    if not action_item:
         return {}
     if watched is None:
-        return {"thing": meant}
-    one, other = folded(watched), folded(meant)
-    if one in other or other in one:
+        return {"thing": action_item}
+    folded_watched, folded_action_item = folded(watched), folded(action_item)
+    if folded_watched in folded_action_item or folded_action_item in folded_watched:
         return {}
-    if then == "ask":
-        return {"wanted": meant}
+    if action == "ask":
+        return {"wanted": action_item}
     raise UsageError(
-        _("This watches {thing}, and offers {other}.", thing=watched, other=meant),
+        _("This watches {thing}, and offers {other}.", thing=watched, other=action_item),
         _("A rule offers what it watches."),
     )
 
 
 def as_toml(rule: WhenRule) -> str:
     """Serialise a rule as a `[[when]]` table for rules.toml."""
-    given = {**msgspec.to_builtins(rule), "then": rule.then}
+    fields = {**msgspec.to_builtins(rule), "then": rule.then}
     # JSON strings, numbers and booleans are also valid TOML.
-    lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in given.items()]
+    lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in fields.items()]
     return "\n".join(("", "[[when]]", *lines, ""))
 
 
@@ -219,21 +226,26 @@ def ready_name(rule: WhenRule) -> str:
 def rule_words(rule: WhenRule) -> str:
     """Describe a rule in a translated sentence, quoting the user's own values verbatim."""
     if name := ready_name(rule):
-        return _ready_words(name)
-    so, *more = _conditions(rule)
-    for other in more:
-        so = _("{one} and {other}", one=so, other=other)
+        return _builtin_description(name)
+    condition, *other_conditions = _describe_conditions(rule)
+    for other in other_conditions:
+        condition = _("{one} and {other}", one=condition, other=other)
     thing = rule.thing or _("something")
-    said = _("When {thing} {is_so}, {do_that}.", thing=thing, is_so=so, do_that=_deed_said(rule))
+    sentence = _(
+        "When {thing} {is_so}, {do_that}.",
+        thing=thing,
+        is_so=condition,
+        do_that=_describe_action(rule),
+    )
     if not rule.alone:
-        return said
+        return sentence
     if rule.per_month is None:
-        return f"{said} {_('Your node does it without asking.')}"
+        return f"{sentence} {_('Your node does it without asking.')}"
     limit = _("Your node does it without asking, for {money} a month.", money=rule.per_month)
-    return f"{said} {limit}"
+    return f"{sentence} {limit}"
 
 
-def _ready_words(name: str) -> str:
+def _builtin_description(name: str) -> str:
     return {
         "low": _("Ask for more when only a fifth is left"),
         "least": _("Never below what you said: neighbours first, then the maker"),
@@ -248,7 +260,7 @@ def _ready_words(name: str) -> str:
     }[name]
 
 
-def _conditions(rule: WhenRule) -> Iterator[str]:
+def _describe_conditions(rule: WhenRule) -> Iterator[str]:
     if rule.below is not None:
         yield _("is under {amount}", amount=rule.below)
     if rule.under_least:
@@ -273,33 +285,33 @@ def _conditions(rule: WhenRule) -> Iterator[str]:
         )
 
 
-def _deed_said(rule: WhenRule) -> str:
+def _describe_action(rule: WhenRule) -> str:
     """Describe a rule's action as a translated phrase, such as "give it away"."""
-    much, price = rule.amount, rule.price
+    amount, price = rule.amount, rule.price
     if rule.wanted is not None:
-        much = f"{much} {rule.wanted}" if much else rule.wanted
+        amount = f"{amount} {rule.wanted}" if amount else rule.wanted
     match rule.then:
-        case "ask" if much and price:
-            return _("ask for {amount} for at most {price}", amount=much, price=price)
+        case "ask" if amount and price:
+            return _("ask for {amount} for at most {price}", amount=amount, price=price)
         case "ask" if price:
             return _("ask for more for at most {price}", price=price)
         case "ask":
-            return _("ask for {amount}", amount=much) if much else _("ask for more")
-        case "offer" if much and price:
-            return _("offer {amount} for {price}", amount=much, price=price)
+            return _("ask for {amount}", amount=amount) if amount else _("ask for more")
+        case "offer" if amount and price:
+            return _("offer {amount} for {price}", amount=amount, price=price)
         case "offer" if price:
             return _("offer it for {price}", price=price)
         case "offer":
-            return _("offer {amount}", amount=much) if much else _("offer it")
+            return _("offer {amount}", amount=amount) if amount else _("offer it")
         case "give":
-            return _("give {amount} away", amount=much) if much else _("give it away")
+            return _("give {amount} away", amount=amount) if amount else _("give it away")
         case "remind":
             return _("remind me")
 
 
 # Editing rules.toml: add or remove one [[when]] table and preserve the rest of the text.
 
-_HEAD: Final = re.compile(r"\s*\[\[\s*when\s*\]\]")
+_WHEN_HEADER: Final = re.compile(r"\s*\[\[\s*when\s*\]\]")
 
 
 def add_when(path: Path, words: str, currency: str) -> WhenRule:
@@ -311,12 +323,12 @@ def add_when(path: Path, words: str, currency: str) -> WhenRule:
         currency: the default currency for prices.
     """
     rule = READY.get(words.strip()) or read_when(words, currency)
-    held = read_rules(path).when
-    if rule in held:
+    existing = read_rules(path).when
+    if rule in existing:
         return rule
-    if len(held) >= RULES_MAX:
+    if len(existing) >= RULES_MAX:
         raise RefusedError(_("There are {most} rules already.", most=RULES_MAX))
-    _change(path, _text(path) + as_toml(rule), (*held, rule))
+    _write_checked(path, _read_text(path) + as_toml(rule), (*existing, rule))
     return rule
 
 
@@ -327,14 +339,14 @@ def remove_when(path: Path, rule_id: str) -> WhenRule:
         RefusedError: there is no such rule.
         ConfigError: the file is invalid, or its layout can only be edited by hand.
     """
-    held = read_rules(path).when
-    place = next((at for at, rule in enumerate(held) if rule.id == rule_id), None)
-    if place is None:
+    existing = read_rules(path).when
+    position = next((index for index, rule in enumerate(existing) if rule.id == rule_id), None)
+    if position is None:
         raise RefusedError(_("There is no such rule."), "`passby rule list` shows them.")
-    lines = _text(path).splitlines(keepends=True)
-    heads = [at for at, line in enumerate(lines) if _HEAD.match(line)]
-    if place < len(heads):
-        begin, end = heads[place], heads[place] + 1
+    lines = _read_text(path).splitlines(keepends=True)
+    header_lines = [index for index, line in enumerate(lines) if _WHEN_HEADER.match(line)]
+    if position < len(header_lines):
+        begin, end = header_lines[position], header_lines[position] + 1
         while end < len(lines) and not lines[end].lstrip().startswith("["):
             end += 1
         # Comments directly above the next table belong to that table.
@@ -343,26 +355,26 @@ def remove_when(path: Path, rule_id: str) -> WhenRule:
         if begin and not lines[begin - 1].strip():
             begin -= 1
         del lines[begin:end]
-    _change(path, "".join(lines), (*held[:place], *held[place + 1 :]))
-    return held[place]
+    _write_checked(path, "".join(lines), (*existing[:position], *existing[position + 1 :]))
+    return existing[position]
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     if not path.exists():
         return ""
     return in_utf_8(path.read_bytes()).decode().replace("\r\n", "\n")
 
 
-def _change(path: Path, text: str, wanted: tuple[WhenRule, ...]) -> None:
+def _write_checked(path: Path, text: str, expected: tuple[WhenRule, ...]) -> None:
     """Write rules.toml, but only if the new text parses to exactly the expected rules.
 
     An error in the file would disable all rules.
     """
     try:
-        says = parse_rules(text, str(path)).when
+        parsed = parse_rules(text, str(path)).when
     except ConfigError:
-        says = None
-    if says != wanted:
+        parsed = None
+    if parsed != expected:
         raise ConfigError(
             _("{path} is written so that only you can change it.", path=path),
             _("Open it in an editor, and write or delete the rule there."),

@@ -115,14 +115,14 @@ MESSAGE_MAX: Final = 256 * 1024
 
 The description of a large device takes a few kilobytes.
 """
-_NESTED_MAX: Final = 4
-_NUMBER_MAX: Final = 64
+_DEPTH_MAX: Final = 4
+_NUMBER_CHARS_MAX: Final = 64
 """Maximum length of a string that is parsed as a number with a unit.
 
 Matching a very long string would take minutes.
 """
 _NUMBER: Final = re.compile(r"\s*([-+]?\d+(?:[.,]\d+)?(?:[eE][-+]?\d+)?)\s*(\S{0,8})\s*")
-_SWITCHED: Final = {
+_BINARY_STATES: Final = {
     "on": 1.0, "off": 0.0, "true": 1.0, "false": 0.0, "open": 1.0, "closed": 0.0,
 }  # fmt: skip
 
@@ -141,12 +141,12 @@ def number_in(value: object) -> float | None:
         return float(value)
     if isinstance(value, int | float):
         return _finite(value)
-    if not isinstance(value, str) or len(value) > _NUMBER_MAX:
+    if not isinstance(value, str) or len(value) > _NUMBER_CHARS_MAX:
         return None
-    if (switched := _SWITCHED.get(value.strip().casefold())) is not None:
-        return switched
-    found = with_unit(value)
-    return None if found is None or found[1] else found[0]
+    if (state := _BINARY_STATES.get(value.strip().casefold())) is not None:
+        return state
+    number_and_unit = with_unit(value)
+    return None if number_and_unit is None or number_and_unit[1] else number_and_unit[0]
 
 
 def _finite(value: float | str) -> float | None:
@@ -160,9 +160,9 @@ def _finite(value: float | str) -> float | None:
 
 def with_unit(text: str) -> tuple[float, str] | None:
     """Parse text such as "18.5 %" into (number, unit), or return None. The unit may be ""."""
-    found = _NUMBER.fullmatch(text) if len(text) <= _NUMBER_MAX else None
-    number = None if found is None else _finite(found[1].replace(",", "."))
-    return None if found is None or number is None else (number, found[2])
+    match = _NUMBER.fullmatch(text) if len(text) <= _NUMBER_CHARS_MAX else None
+    number = None if match is None else _finite(match[1].replace(",", "."))
+    return None if match is None or number is None else (number, match[2])
 
 
 def json_in(payload: bytes) -> Any:
@@ -173,16 +173,16 @@ def json_in(payload: bytes) -> Any:
     if len(payload) > MESSAGE_MAX:
         return None
     try:
-        said = json.loads(payload.decode("utf-8-sig"), parse_constant=lambda _name: None)
+        document = json.loads(payload.decode("utf-8-sig"), parse_constant=lambda _name: None)
         if b"\\u" in payload:  # reject lone surrogates, which files and responses cannot encode
-            json.dumps(said, ensure_ascii=False).encode()
+            json.dumps(document, ensure_ascii=False).encode()
     except (ValueError, RecursionError):
         return None
-    return said
+    return document
 
 
 def fields_in(
-    source: str, said: Mapping[str, Any], at_ms: int | None, *, depth: int = _NESTED_MAX
+    source: str, said: Mapping[str, Any], at_ms: int | None, *, depth: int = _DEPTH_MAX
 ) -> Iterator[SensorReading | NoReading]:
     """Yield a reading for each known measurement field of a JSON object, recursively.
 
@@ -200,21 +200,21 @@ def fields_in(
                 path = f"{source}{'.' if '#' in source else '#'}{name}"
                 yield from fields_in(path, value, at_ms, depth=depth - 1)
             continue
-        known = FIELDS.get(name.casefold())
-        if known is None:
+        field_spec = FIELDS.get(name.casefold())
+        if field_spec is None:
             continue
         sensor = f"{source}{'.' if '#' in source else '#'}{name}"
         number = number_in(value)
         if number is None:
             yield NoReading(sensor, "no number" if value is not None else "nothing measured")
             continue
-        quantity, unit = known
+        quantity, unit = field_spec
         # `contact` is true when the door is closed, so invert it to get "open".
         number = 1 - number if name == "contact" else number
         yield SensorReading(sensor=sensor, quantity=quantity, value=number, unit=unit, at_ms=at_ms)
 
 
-_PARTS_OF_TOPICS: Final = frozenset(
+_GENERIC_TOPIC_LEVELS: Final = frozenset(
     ("zigbee2mqtt", "tele", "stat", "homie", "5", "sensor", "status8", "status10", "state")
 )
 
@@ -228,7 +228,9 @@ def called(sensor: str) -> str:
     topic, _, field = sensor.partition("#")
     if field and field.rpartition(".")[2].casefold() not in FIELDS:
         return field
-    parts = [part for part in topic.split("/") if part and part.casefold() not in _PARTS_OF_TOPICS]
+    parts = [
+        part for part in topic.split("/") if part and part.casefold() not in _GENERIC_TOPIC_LEVELS
+    ]
     return ", ".join(part for part in (" ".join(parts), field.replace(".", " ")) if part) or sensor
 
 
@@ -275,8 +277,8 @@ def sign_reading(
     decimals: int = 0,
 ) -> bytes:
     """Encode and sign a reading as a device would, in the format described above `PREFIX`."""
-    said = _SignedValue(key.public, counter, at_ms, quantity, value, decimals, unit)
-    message = PREFIX + _encode(said)
+    signed_value = _SignedValue(key.public, counter, at_ms, quantity, value, decimals, unit)
+    message = PREFIX + _encode(signed_value)
     return key.sign(message) + message
 
 
@@ -307,23 +309,23 @@ def read_signed(sensor: str, payload: bytes, now_ms: int) -> SensorReading:
     """
     if len(payload) > SIGNED_MAX or not looks_signed(payload):
         raise RemoteError(Code.MALFORMED, "no signed reading")
-    packed = payload[SIGNATURE_BYTES + len(PREFIX) :]
+    encoded = payload[SIGNATURE_BYTES + len(PREFIX) :]
     try:
-        said = _decode(packed)
+        signed_value = _decode(encoded)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise RemoteError(Code.MALFORMED, f"no signed reading: {error}") from None
-    if _encode(said) != packed:
+    if _encode(signed_value) != encoded:
         raise RemoteError(Code.NOT_CANONICAL, "a reading with a second encoding")
-    if not is_point(said.device) or not verify(said.device, payload):
+    if not is_point(signed_value.device) or not verify(signed_value.device, payload):
         raise RemoteError(Code.BAD_SIGNATURE, "a reading that its device has not signed")
     return SensorReading(
         sensor=sensor,
-        quantity=said.quantity,
-        value=said.value / 10**said.decimals,
-        unit=said.unit,
-        at_ms=said.at_ms or now_ms,
-        signed_by=said.device,
-        counter=said.counter,
+        quantity=signed_value.quantity,
+        value=signed_value.value / 10**signed_value.decimals,
+        unit=signed_value.unit,
+        at_ms=signed_value.at_ms or now_ms,
+        signed_by=signed_value.device,
+        counter=signed_value.counter,
         proof=payload,
     )
 
