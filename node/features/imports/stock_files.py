@@ -513,7 +513,7 @@ class StockFiles:
         return 0 if stock is None else stock.remaining
 
     def _reserved_total(self, lot: bytes) -> int:
-        """Return the total reserved quantity of an offer and the earlier versions that it replaced."""
+        """Return the total reserved quantity of an offer and of its earlier versions."""
         reader, promised, unit = self._node.chains.reader, 0, None
         for __ in range(REPLACED_LOOKED_MAX):
             stock, payload = reader.lot(lot), said_in(reader.record(lot))
@@ -526,7 +526,7 @@ class StockFiles:
         return promised
 
     def _zero_stock_drafts(self, lot: bytes) -> list[Draft]:
-        """Return the entry drafts that set an offer's available quantity to 0 without closing it."""
+        """Return the drafts that set an offer's available quantity to 0 without closing it."""
         stock = self._node.chains.reader.lot(lot)
         if stock is None or stock.closed or not stock.remaining:
             return []

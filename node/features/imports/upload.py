@@ -299,7 +299,7 @@ class Upload:
 
     @property
     def taken(self) -> int:
-        """The number of rows that were published, updated or unchanged (or would be in a dry run)."""
+        """The number of rows published, updated or unchanged so far (or planned, in a dry run)."""
         return sum(self._counts[action] for action in ("listed", "same", "amount", "replaced"))
 
     def _skip(self, line: int, reason: str, hint: str) -> None:

@@ -24,7 +24,7 @@ from passby.protocol.i18n import gettext as _
 _WORKBOOK_PART: Final = "xl/workbook.xml"
 _DATE_FORMATS: Final = frozenset({*range(14, 23), *range(27, 37), *range(45, 48), *range(50, 59)})
 """IDs of Excel's built-in number formats for dates and times."""
-# wall clock
+# Epochs of serial dates, by `date1904` flag. Naive, because spreadsheets store wall-clock time.
 _DAY_ZERO: Final = {"0": datetime(1899, 12, 30), "1": datetime(1904, 1, 1)}  # noqa: DTZ001
 
 

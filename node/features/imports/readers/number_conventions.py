@@ -27,7 +27,6 @@ from passby.node.parsing.table_loader import folded, meanings_of
 from passby.node.parsing.table_loader import folded_words as words
 from passby.protocol.units import TO_BASE, Unit
 
-
 # Normalisation of free-form price cells to a single price that the parser accepts.
 
 _BARE_PRICE: Final = re.compile(
@@ -325,9 +324,9 @@ def plain_date(text: str, *, is_day: bool) -> str:
         month = MONTHS.get((zoned["month"] or zoned["later"]).casefold(), 0)
         iso_date = f"20{zoned['year']}-{month:02}-{zoned['day'] or zoned['first']:0>2}"
         return f"{iso_date}T{zoned['at']}{_ZONES[zoned['zone']]}:00" if month else text
-    named_month = _NAMED_MONTH.fullmatch(text)
-    if named_month is not None:
-        return f"{named_month[1]} {named_month[2]} {named_month[3] if len(named_month[3]) > 2 else f'20{named_month[3]}'}"
+    parts = _NAMED_MONTH.fullmatch(text)
+    if parts is not None:
+        return f"{parts[1]} {parts[2]} {parts[3] if len(parts[3]) > 2 else f'20{parts[3]}'}"
     iso_text = _YEAR_FIRST.sub(lambda match: f"{match[1]}-{match[3]:0>2}-{match[4]:0>2}", text)
     return _MIDNIGHT.sub("", iso_text) if is_day else iso_text
 

@@ -188,7 +188,7 @@ class RowReader:
             )
 
     def _own(self, row: GridRow) -> dict[str, str]:
-        """Return a row's normalised cells by field, without the apostrophes that escape formulas."""
+        """Return a row's normalised cells by field, without formula-escaping apostrophes."""
         values = {}
         for field, column in self._layout.columns.items():
             text = unquoted(row.cell(column.place))

@@ -187,7 +187,7 @@ _EXPECTED_TYPES_HINT: Final = "give schema.org's Offer or Demand, or a Product w
 def _offers_in(value: Any, graph: JsonGraph) -> Iterator[Offered]:
     """Yield the offers in a top-level JSON entry.
 
-    An entry that is not an object is yielded under the key "", for `_parse_offer` to report as an error.
+    An entry that is not an object is yielded under the key "", for `_parse_offer` to reject.
     """
     if isinstance(value, Mapping):
         yield from graph.offered(value)
@@ -327,7 +327,7 @@ def _bundle_part_name(part: Mapping[str, Any]) -> str:
 
 
 def _listing_name(offered: Offered, item: Mapping[str, Any]) -> str:
-    """Return a listing's name: that of the product, plus the offer's if there are several offers."""
+    """Return the product's name, combined with the offer's if the product has several offers."""
     name, offer_name = text_in(item.get("name")), text_in(offered.terms.get("name"))
     if offered.among > 1 and offer_name and name.casefold() != offer_name.casefold():
         return offer_name if name.casefold() in offer_name.casefold() else f"{name}, {offer_name}"

@@ -139,8 +139,8 @@ def _display_text(cell: Mapping[str, str], text: str) -> str:
                 f"{plain_number(_attribute(cell, 'value'))} {_attribute(cell, 'currency')}".strip()
             )
         case "float":
-            with_unit = _NUMBER_WITH_UNIT.fullmatch(text)
-            return f"{plain_number(_attribute(cell, 'value'))} {with_unit[1] if with_unit else ''}".strip()
+            unit = _NUMBER_WITH_UNIT.fullmatch(text)
+            return f"{plain_number(_attribute(cell, 'value'))} {unit[1] if unit else ''}".strip()
         case "date":
             return _attribute(cell, "date-value").removesuffix("T00:00:00")
         case "boolean":

@@ -127,7 +127,7 @@ class OpenRow:
         return self.words(NAME_MAX, *titles) or name_of("")
 
     def gtin(self, *titles: str) -> str | None:
-        """Consume and return the GTIN in a cell. Any other value gives None and stays in the notes."""
+        """Consume and return a cell's GTIN. Any other value gives None and stays in the notes."""
         column, text = self._first_filled(titles)
         if not text.strip("0123456789 -"):
             try:
@@ -153,7 +153,7 @@ class OpenRow:
         return tuple(part for part in cleaned if part)
 
     def pictures(self, *titles: str) -> tuple[str, ...]:
-        """Consume a cell of photo paths or URLs, and return their file names without directories."""
+        """Consume a cell of photo paths or URLs, and return their base file names."""
         paths = self.parts("[;|]", *titles)
         return tuple(re.split(r"[/\\]", path.split("?")[0])[-1] for path in paths)
 
@@ -206,7 +206,7 @@ class OpenRow:
         return ONE if quantity is None else quantity
 
     def typed_amount(self, *titles: str) -> TypedAmount | None:
-        """Parse a cell with an amount such as "3 jars" or "500 ml". Returns None if it is invalid."""
+        """Parse an amount cell such as "3 jars" or "500 ml". Returns None if it is invalid."""
         column, text = self._first_filled(titles)
         try:
             amount = parse_amount(text, self._reading.measure, self._table.mark(column))

@@ -140,7 +140,7 @@ class _Entities:
         return [*self._conversions.get((product, unit), ()), *self._conversions.get(("", unit), ())]
 
     def with_products(self, stock: ExportTable) -> ExportTable:
-        """Join the stock table with the products, adding `product.*` columns like `GET /api/stock`."""
+        """Add `product.*` columns to the stock table, like those of `GET /api/stock`."""
         products, products_by_id = self.tables.get("products"), self._by_id.get("products", {})
         columns = [f"product.{column}" for column in products.columns] if products else []
         rows = (

@@ -86,9 +86,10 @@ _IGNORED_COLUMNS: Final = (
 )
 _TITLES: Final = frozenset(
     {
-        *_ID, *_PART, *_NAME, *_PART_NUMBER, *_DESCRIPTION, *_COUNT, *_PARTS_COUNT, *_UNIT, *_SERIAL, *_BATCH,
-        *_LOCATION, *_EXPIRES, *_PRICE, *_CURRENCY, *_SUPPLIER, *_LINK, *_STATUS, *_MINIMUM_STOCK, *_CATEGORY, *_TAGS,
-        *_UNIQUE_COLUMNS, *_IGNORED_COLUMNS, "notes", "packaging", "sku", "mpn", "installed_in", "review_needed",
+        *_ID, *_PART, *_NAME, *_PART_NUMBER, *_DESCRIPTION, *_COUNT, *_PARTS_COUNT, *_UNIT,
+        *_SERIAL, *_BATCH, *_LOCATION, *_EXPIRES, *_PRICE, *_CURRENCY, *_SUPPLIER, *_LINK,
+        *_STATUS, *_MINIMUM_STOCK, *_CATEGORY, *_TAGS, *_UNIQUE_COLUMNS, *_IGNORED_COLUMNS,
+        "notes", "packaging", "sku", "mpn", "installed_in", "review_needed",
     }
 )  # fmt: skip
 

@@ -56,9 +56,10 @@ _COUNT: Final = ("qty", "quantity", "total", "menge")
 _DELETED: Final = ("deleted_at.datetime", "deleted", "gelöscht")
 _TITLES: Final = frozenset(
     {
-        _TAG, *_ASSET, *_MODEL, *_MODEL_NUMBER, *_SERIAL, *_MAKER, *_CATEGORY, *_LOCATION, *_DEFAULT_LOCATION,
-        *_SUPPLIER, *_BOUGHT, *_COST, *_WARRANTY, *_NOTES, *_PICTURE, *_STATUS, "company", "checked_out",
-        "checked_out_to", "order_number", "eol", "eol_date", "current_value", "book_value", "diff",
+        _TAG, *_ASSET, *_MODEL, *_MODEL_NUMBER, *_SERIAL, *_MAKER, *_CATEGORY, *_LOCATION,
+        *_DEFAULT_LOCATION, *_SUPPLIER, *_BOUGHT, *_COST, *_WARRANTY, *_NOTES, *_PICTURE, *_STATUS,
+        "company", "checked_out", "checked_out_to", "order_number", "eol", "eol_date",
+        "current_value", "book_value", "diff",
     }
 )  # fmt: skip
 _IGNORED_COLUMNS: Final = re.compile(

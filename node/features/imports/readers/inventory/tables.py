@@ -128,7 +128,7 @@ class ExportTable(msgspec.Struct, frozen=True, dict=True):
         return {}
 
     def mark(self, column: str) -> Mark | None:
-        """Return the decimal separator of a column, or None if the table's numbers do not show it."""
+        """Return a column's decimal separator, or None if the table's numbers do not show it."""
         if self.is_plain:
             return "."
         if column not in self._marks:
