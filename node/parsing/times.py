@@ -1,8 +1,8 @@
-"""Moments and spans of time as people write them, and back.
+"""Parse and format points in time and time ranges, and find the machine's time zone.
 
-The time and the zone are passed in; `local_zone` gives the machine's. Days, weeks and longer follow
-the wall clock: "in a week" is the same hour of the day, even if summer time ends in between. Hours
-and minutes are exact.
+Callers pass in the current time and the time zone, and `local_zone` returns the machine's zone.
+Durations of days, weeks or longer follow the wall clock: "in a week" is the same time of day even
+if daylight saving time ends in between. Hours and minutes are exact.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from passby.protocol.payloads import Window
 
 ZONE_FILE_MAX: Final = 1 << 16
-"""Bytes of a file with a time zone: the longest of the zone database have under 4 KiB."""
+"""Maximum size in bytes of a time zone file. The largest in the tz database are under 4 KiB."""
 
 _TABLES: Final = tables(__file__)
 
@@ -47,45 +47,48 @@ __all__ = [
 ]
 
 _LAST: Final = time(23, 59, 59)
-"""From this second on, the whole day counts: 24:00 is its last millisecond."""
+"""An end time at or after this time of day means the end of the day.
+
+"24:00" is represented as the day's last millisecond.
+"""
 _SOON: Final = 'write it like "5 weeks", "2026-12-24", "2026-12-24T18:00" or "tomorrow 18:00"'
 _SPAN: Final = 'write it like "18:00-20:00", "tomorrow 18:00-20:00" or "2026-11-23T18:00/PT2H"'
 
 
 def local_zone() -> tzinfo:
-    """Return the machine's time zone, or its present offset if the zone has no known name."""
-    # Imported here, since most commands show no time.
+    """Return the machine's time zone, or its current UTC offset if the zone cannot be loaded."""
 
-    # A link into the zone database, or a copy of one of its files: localtime(5).
+    # /etc/localtime is a link into the tz database or a copy of one of its files: see localtime(5).
     name = os.environ.get("TZ") or "/etc/localtime"
     return zone_named(name) or datetime.now(UTC).astimezone().tzinfo or UTC
 
 
 def zone_name(zone: tzinfo) -> str:
-    """Return a zone's name in the zone database, as "Europe/Amsterdam"; "" if it has none."""
+    """Return a zone's tz database name, such as "Europe/Amsterdam", or "" if it has none."""
     return getattr(zone, "key", None) or ""
 
 
-# --- reading -----------------------------------------------------------------------------
+# --- parsing -----------------------------------------------------------------------------
 
 
 def parse_moment(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None = None) -> int:
-    """Return the Unix milliseconds of the moment in `text`, past or to come.
+    """Parse a past or future point in time and return it in Unix milliseconds.
 
-    Understands "5 weeks", "P5W", "2026-12-24" (its last millisecond), "2026-12-24T18:00", "24
-    December", "24/12/2026", "tomorrow at noon", "friday at seven", "next week", "18:00" (the next
-    one), and the same in German, Dutch, French and Spanish. Wall clocks are in `tz` unless the text
-    names an offset.
+    Accepts forms such as "5 weeks", "P5W", "2026-12-24" (the day's last millisecond),
+    "2026-12-24T18:00", "24 December", "24/12/2026", "tomorrow at noon", "friday at seven", "next
+    week" and "18:00" (the next occurrence), also in German, Dutch, French and Spanish. Times are in
+    the zone `tz` unless the text includes a UTC offset.
 
     Raises:
-        TwoReadings: 12/11/2026 without `month_first`, where nothing else decides.
+        TwoReadings: the date is ambiguous, such as "12/11/2026" when `month_first` is None.
+        UsageError: the text is not a time.
     """
-    # Imported here, since every command needs the zone, and few read a time.
+    # Imported lazily: every command needs the time zone, but few parse a time.
     from passby.node.parsing.datetime_grammar import Now, read_moment
 
     try:
         found = read_moment(_plain(text), Now(now_ms, tz, month_first))
-    except (OverflowError, ValueError):  # beyond the calendar
+    except (OverflowError, ValueError):  # outside the range of `datetime`
         found = None
     if found is None or found < 0:
         raise UsageError(_('"{text}" is not a time', text=shown(text)), _SOON)
@@ -93,7 +96,7 @@ def parse_moment(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
 
 
 def parse_until(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None = None) -> int:
-    """Return the Unix milliseconds of a moment to come; as `parse_moment`."""
+    """Parse a time like `parse_moment`, but raise `UsageError` unless it is in the future."""
     until_ms = parse_moment(text, now_ms, tz, month_first=month_first)
     if until_ms <= now_ms:
         raise UsageError(
@@ -104,14 +107,14 @@ def parse_until(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None 
 
 
 def parse_window(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None = None) -> Window:
-    """Return the span in `text`: "18:00-20:00" (the next), "fri 7pm-11pm", "this weekend", "A/B".
+    """Parse a time range such as "18:00-20:00", "fri 7pm-11pm", "this weekend" or "start/end".
 
-    An end that is earlier on the clock than the start is on the day after. A weekday is today where
-    its hours are still to come.
+    A range without a day means its next occurrence, and an end time before the start time falls on
+    the following day. Today's weekday means today if the range has not ended yet.
 
     Raises:
-        TwoReadings: as `parse_moment`.
-        UsageError: no such span, one that ends before it starts, or one that is over.
+        TwoReadings: a date is ambiguous, as in `parse_moment`.
+        UsageError: the text is not a range, or the range ends before it starts or is already over.
     """
     from passby.node.parsing.datetime_grammar import Now, read_span
 
@@ -130,9 +133,10 @@ def parse_window(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
 
 
 def _plain(text: str) -> str:
-    """Return `text` in lower case with single blanks, without the "(in 5 weeks)" of `show_until`.
+    """Normalise `text` for the time grammar: lower case and single spaces.
 
-    Nothing is left of what is too long for a time.
+    Also removes a suffix such as "(in 5 weeks)", which `show_until` appends. Returns "" if the text
+    is longer than `TYPED_MAX`.
     """
     if len(text) > TYPED_MAX:
         return ""
@@ -142,25 +146,26 @@ def _plain(text: str) -> str:
     return plain[: plain.index(" (")] if plain.endswith(")") and " (" in plain else plain
 
 
-# --- showing -----------------------------------------------------------------------------
+# --- formatting --------------------------------------------------------------------------
 
 
 def show_moment(at_ms: int, tz: tzinfo) -> str:
-    """Return `at_ms` on the wall clock of `tz`: "2026-12-24 18:00"."""
+    """Format Unix milliseconds as local time in `tz`, such as "2026-12-24 18:00"."""
     try:
         return from_ms(at_ms, tz).strftime("%Y-%m-%d %H:%M")
-    except UsageError:  # beyond the year 9999: a neighbour may write any number
+    except UsageError:  # beyond the year 9999: a peer can send any number
         return f"{at_ms} ms"
 
 
 def show_until(until_ms: int, tz: tzinfo, now_ms: int | None = None) -> str:
-    """Return the end of a span: "2026-12-24", where the whole day counts, or with the hour.
+    """Format a deadline as "2026-12-24 18:00", or as "2026-12-24" if it is the end of a day.
 
-    With `now_ms` it says how far that is: "2026-12-24 (in 5 weeks)", "... (over)".
+    If `now_ms` is given, the remaining time is appended: "2026-12-24 (in 5 weeks)" or "2026-12-24
+    (over)".
     """
     try:
         moment = from_ms(until_ms, tz)
-    except UsageError:  # as above
+    except UsageError:  # beyond the year 9999
         return f"{until_ms} ms"
     last = moment.time() >= _LAST
     shown_until = moment.strftime("%Y-%m-%d" if last else "%Y-%m-%d %H:%M")
@@ -171,7 +176,7 @@ def show_until(until_ms: int, tz: tzinfo, now_ms: int | None = None) -> str:
 
 
 def show_span(span_ms: int) -> str:
-    """Return a length of time as people say it, rounded down: "5 weeks", "under a minute"."""
+    """Format a duration approximately, rounding down: "5 weeks", "3 hours", "under a minute"."""
     minutes = span_ms // 60_000
     if minutes >= 2 * 10_080:
         return gettext_plural(minutes // 10_080, "{number} week", "{number} weeks")
@@ -185,15 +190,16 @@ def show_span(span_ms: int) -> str:
 
 
 def show_window(window: Window, tz: tzinfo) -> str:
-    """Return "2026-11-23 18:00-20:00", both days where they differ, or only days that count whole.
+    """Format a time range in `tz`, such as "2026-11-23 18:00-20:00".
 
-    `parse_window` reads it back.
+    The end date is included if it differs from the start date, and a range of whole days has no
+    times. `parse_window` can parse the result.
     """
     return show_hours(from_ms(window.from_ms, tz), from_ms(window.until_ms, tz))
 
 
 def show_hours(start: datetime, end: datetime) -> str:
-    """Return a span as `show_window` does, from two moments on one wall clock."""
+    """Format the range between two datetimes of the same time zone, like `show_window`."""
     is_last = end.time() >= _LAST
     until = "24:00" if is_last else f"{end:%H:%M}"
     if is_last and start.time() == time():
@@ -204,13 +210,13 @@ def show_hours(start: datetime, end: datetime) -> str:
 
 
 def _window(from_ms: int, until_ms: int) -> Window:
-    # Imported here, since it loads msgpack and ciphers, and few commands read a span.
+    # Imported lazily: it loads msgpack and the ciphers, and few commands parse a time range.
     from passby.protocol.payloads import Window
 
     return Window(from_ms, until_ms)
 
 
-# Time zones that a machine names in other ways than by a place.
+# Loading a time zone from a TZ value, which can be a file or a POSIX rule as well as a name.
 
 
 _FOLDER: Final = "zoneinfo/"
@@ -218,10 +224,10 @@ _PLACES: Final = lines_of(_TABLES["places"])
 
 
 def zone_named(name: str) -> tzinfo | None:
-    """Return the zone of a TZ variable: a place, a rule, or a file, as POSIX and tzset(3) have it.
+    """Load the time zone for a value of the TZ variable, or return None if it is invalid.
 
-    Quotes are dropped, which a container's settings leave around a name. None for a name that is
-    not there.
+    As in POSIX and tzset(3), the value can be a zone name, a rule or a file path. Surrounding
+    quotes, which container settings often leave in place, are removed.
     """
     name = name.strip().strip("\"'").lstrip(":")
     if not name:
@@ -235,13 +241,16 @@ def zone_named(name: str) -> tzinfo | None:
 
 
 def _in_file(path: Path) -> tzinfo | None:
-    """Return the zone that a file holds; one of the zone database keeps its name."""
+    """Load a time zone from a TZif file, or return None if that fails.
+
+    A file inside the tz database is loaded by name, so that the zone keeps its name.
+    """
     _, _, name = str(path.resolve()).partition(_FOLDER)
     try:
         if name:
             return ZoneInfo(name)
     except (OSError, ValueError, LookupError):
-        pass  # another database than ours: the file itself says it
+        pass  # not in our tz database, so read the file itself
     try:
         if not path.is_file() or path.stat().st_size > ZONE_FILE_MAX:
             return None
@@ -251,13 +260,14 @@ def _in_file(path: Path) -> tzinfo | None:
 
 
 def _by_rule(rule: str) -> tzinfo | None:
-    """Return the zone of "CET-1CEST,M3.5.0,M10.5.0/3", as POSIX writes them.
+    """Build a time zone from a POSIX rule such as "CET-1CEST,M3.5.0,M10.5.0/3", or return None.
 
-    A file of the zone database (RFC 8536) ends with such a rule, so one is made that has no more.
+    `zoneinfo` accepts such a rule as the footer of a TZif file (RFC 8536), so the rule is wrapped
+    in a minimal file.
     """
     if not re.fullmatch(r"[\w<>+,./:-]{3,100}", rule, re.ASCII):
         return None
-    # Six counts: only one type of local time is there, with a name of four bytes.
+    # The header's six counts declare only one local time type and four bytes for its name.
     header = struct.pack(">4sc15x6l", b"TZif", b"2", 0, 0, 0, 0, 1, 4)
     body = header + struct.pack(">lbb4s", 0, 0, 0, b"UTC\0")
     try:

@@ -1,13 +1,23 @@
-"""Trades of this device, step by step, and what it does in them by itself.
+"""This device's side of trades: the steps that the user takes and those that the node automates.
 
-desk, open_trades, yes                  take the steps of a trade; begin reading here
-proposal, swaps                         what one proposal asks for
-acceptance                              what this node agrees to
-handover                                goods and money change hands
-quotes                                  agree on a price before anything is proposed
-rules                                   accept without asking the person
-fulfilled_requests                      close a request once all of it has come
-kept_ratings                            publish a rating once its trade is finished
-threads                                 what two people say about one thing
-contact_details, bad_news               tell the parties what they need to know
+Start reading at `trade_service`. The code follows the protocol in calling the seller the "lister",
+the buyer the "taker", and each offer in a trade a "lot" or "leg".
+
+- `trade_service`: the entry point for all trade steps, and the loop that takes automatic steps.
+- `open_trades`: tracks unfinished trades and their deadlines.
+- `proposal`, `swaps`: build a proposal.
+- `accept`, `proposal_checks`: validate and accept a proposal, and manage the waiting list.
+- `accept_lowered_price`: accept a proposal after the offer's price was lowered.
+- `terms_check`: verify that the terms to be signed are those that the user saw.
+- `handover`: handover codes, handovers, returns and receipts.
+- `quotes`: negotiate a price with bids and quotes before a proposal.
+- `auto_accept`: the user's automation rules in `rules.toml`.
+- `reschedule`: agree on a new deadline for a handover or a loan.
+- `device_takeover`: continue the trades of a lost device.
+- `balances`: outstanding payments and refunds.
+- `fulfilled_requests`: close a request once its full amount has been received.
+- `pending_ratings`: publish a rating once its trade is finished.
+- `conversations`: group messages into chat threads.
+- `contact_details`: send the pickup address and payment details.
+- `failure_notices`: report trades that fell through.
 """

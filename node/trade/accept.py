@@ -1,7 +1,7 @@
-"""A yes to a proposal for own lots: whether it would be refused now, and the entries that say it.
+"""Accept proposals for the user's offers, draft trade entries and manage the waiting list.
 
-Who shows a proposal asks `refusal` before it asks the person for a yes, and the yes is held against
-the very same checks.
+A UI calls `ProposalAcceptor.refusal` before it prompts the user to accept. Accepting runs exactly
+the same checks.
 """
 
 from __future__ import annotations
@@ -33,19 +33,19 @@ from passby.protocol.trade_turns import Step, cancel_names, release_causes
 
 
 class Free(Protocol):
-    """Tells how much of a lot can be set aside."""
+    """Callback that returns the quantity of an offer that is available to reserve."""
 
     def __call__(self, lot: bytes, *, is_freed: bool = False) -> int:
-        """Return it; with `is_freed`, what is set aside for others counts, too."""
+        """Return the available quantity of `lot`. With `is_freed`, include reserved stock."""
 
 
 class ProposalAcceptor:
-    """Sets own lots aside for proposals.
+    """Validates proposals for the user's offers and accepts them by writing reserve entries.
 
     Args:
-        codes: of this device, by which it is handed goods in a swap or gets its own back.
-        goods: whose turn it is.
-        is_vouched: whether somebody vouches for an author.
+        codes: this device's handover codes, for receiving goods in a swap or a return.
+        goods: supplies the trade steps that this device may currently take.
+        is_vouched: returns whether an author is in the user's web of trust.
         open_with: returns the open trades that an author has proposed to this device.
     """
 
@@ -65,11 +65,11 @@ class ProposalAcceptor:
         self._is_vouched = is_vouched
         self._open_with = open_with
         self.quoted: Callable[[Trade], Mapping[bytes, int]] = lambda _trade: {}
-        """Which own lots of a trade were promised at another total than offered."""
+        """Callback that returns the quoted total price for each of our lots in a trade, if any."""
         self.prepare: Callable[[Trade], Awaitable[None]] | None = None
-        """Runs before a person's yes is written, while no other step is taken."""
+        """Hook that runs just before a proposal is accepted, while the trade write lock is held."""
         self.free: Free = self._remaining
-        """Tells how much can be set aside after `prepare`."""
+        """Callback that returns how much of a lot can be reserved once `prepare` has run."""
 
     def _remaining(self, lot: bytes, *, is_freed: bool = False) -> int:
         stock = self._chains.reader.lot(lot)
@@ -78,11 +78,11 @@ class ProposalAcceptor:
     def refusal(
         self, trade: Trade, *, if_freed: bool = False, if_vouched: bool = False
     ) -> RefusedError | None:
-        """Return why a yes would be refused now; None where it would not.
+        """Return the error that accepting `trade` would raise now, or None if it would succeed.
 
-        With `if_freed`, as if all that is set aside for others came free again; with `if_vouched`,
-        as if this person knew who asks. Of a trade of another device of theirs only the amounts are
-        looked at.
+        `if_freed` assumes that all stock reserved for other buyers has been released, and
+        `if_vouched` assumes that the buyer is trusted. For a trade of another of the user's
+        devices, only the amounts are checked.
         """
         free = partial(self.free, is_freed=if_freed)
         try:
@@ -109,7 +109,10 @@ class ProposalAcceptor:
             check_stranger(trade, () if if_freed else self._open_with(trade.taker), me)
 
     async def say(self, trade: Trade) -> None:
-        """Set aside what the person agrees to give, also if its offer was changed since."""
+        """Accept a proposal and reserve its stock, even if the offer has been edited since.
+
+        Runs the `prepare` hook first. Raises `RefusedError` if the proposal fails the checks.
+        """
         if self._goods.mine(trade, EntryType.RESERVE):
             if (refusal := self.refusal(trade)) is not None:
                 raise refusal
@@ -118,10 +121,13 @@ class ProposalAcceptor:
         await self.reserve(trade)
 
     async def reserve(self, trade: Trade) -> None:
-        """Set aside what a proposal asks for, of the very offers that it names.
+        """Write a reserve entry for each of our offers in a proposal, without running `prepare`.
+
+        The stock comes from the exact offer versions that the proposal references.
 
         Raises:
-            RefusedError: out of turn, terms that are not the offers', or too little left.
+            RefusedError: it is not this device's turn, the terms do not match the offers, or too
+                little stock is left.
         """
         numbers = [step.number for step in self._goods.mine(trade, EntryType.RESERVE)]
         if not numbers:
@@ -137,25 +143,28 @@ class ProposalAcceptor:
         await self._chains.say(draft)
 
 
-# The entries by which this device takes its steps in a trade, drafted from the trade as it stands.
+# Drafts of the entries with which this device advances a trade:
 #
-#     reserve    a lister sets its lot aside, and shows hashes of its hand-over codes
-#     confirm    the taker agrees to all reserves, and shows hashes of its codes
-#     commit     a lister promises what it has reserved
-#     release    a lister frees what it has set aside
-#     cancel     the taker calls the trade off; or a lister declines it, before it has reserved
+#     reserve    a seller sets stock aside and publishes the hashes of its handover codes
+#     confirm    the buyer accepts all reserves and publishes the hashes of its codes
+#     commit     a seller promises to deliver the reserved stock
+#     release    a seller frees the reserved stock
+#     cancel     the buyer leaves the trade, or a seller declines it before reserving
 #
-# Nothing is decided or written here: that is for the desk. A proposal is drafted in `proposal`,
-# what concerns goods and money in `handover`.
+# These functions neither decide nor write anything: `TradeService` does that. Proposals are drafted
+# in `proposal`, and handovers and receipts in `handover`.
 
 CONFIRM_WITHIN_S: Final = 24 * 3600
-"""How long a lot stays set aside for a taker that does not confirm: its machine may sleep."""
+"""Seconds for which reserved stock waits for the buyer's confirm. The buyer may be offline."""
 
 
 def reserve_entries(
     trade: Trade, legs: Sequence[Leg], hashes: Mapping[int, Sequence[bytes]], at_ms: int
 ) -> list[Draft]:
-    """Return a reserve for each of `legs`, which are own lots; `hashes` are by leg number."""
+    """Draft a reserve entry for each of `legs`, which must be this device's own offers.
+
+    `hashes` maps each leg number to the hashes of its handover codes.
+    """
     return [
         Draft(
             EntryType.RESERVE,
@@ -168,13 +177,13 @@ def reserve_entries(
 
 
 def confirm_entry(trade: Trade, hashes: Sequence[bytes]) -> Draft:
-    """Return the taker's confirm of all reserves."""
+    """Draft the buyer's confirm entry, which references all the reserves of the trade."""
     reserves = (leg.reserve.id for leg in trade.legs if leg.reserve)
     return Draft(EntryType.CONFIRM, (trade.id, *reserves), (trade.commit_by_ms or 0, *hashes))
 
 
 def commit_entry(trade: Trade, leg: Leg) -> Draft:
-    """Return the lister's commit to a leg that was reserved and confirmed."""
+    """Draft the seller's commit entry for a leg that has been reserved and confirmed."""
     assert trade.confirm is not None
     assert leg.reserve is not None
     return Draft(EntryType.COMMIT, (trade.id, trade.confirm.id, leg.reserve.id))
@@ -187,15 +196,16 @@ def ending_entries(
     payload: bytes | None,
     because: tuple[bytes, ...] | None = None,
 ) -> list[Draft]:
-    """Return what ends the trade for this device: one cancel, or a release for each own lot.
+    """Draft the entries with which this device leaves a trade: a cancel, or one release per lot.
 
-    The entries name what makes them lawful; a release names `because` instead, if that is given,
-    and a cancel names it as well.
+    The entries reference the causes that justify them, so that they are not breaches. If `because`
+    is given, it replaces the causes of a release and is added to those of a cancel.
     """
     for step in steps:
         if step.type == EntryType.CANCEL:
             seen = cancel_names(trade) if step.number == TAKER else ()
-            # Without the commits, one after the time for them would look like a vain wait.
+            # Reference the commits. Otherwise a cancel dated after the commit deadline would claim
+            # that they never arrived.
             refs = (trade.id, *seen, *(because or ()))
             return [Draft(EntryType.CANCEL, refs, (reason,), payload)]
     return [
@@ -206,7 +216,7 @@ def ending_entries(
 def _release(
     trade: Trade, leg: Leg, reason: int, payload: bytes | None, because: tuple[bytes, ...] | None
 ) -> Draft:
-    # A reserve that came too late to count has set the goods aside all the same.
+    # A reserve that was too late to count has still set stock aside, so it must be released too.
     reserve = leg.reserve or leg.reserves[0]
     causes = release_causes(trade, leg) if because is None else because
     refs = (trade.id, reserve.id, *causes)
@@ -214,25 +224,27 @@ def _release(
     return Draft(EntryType.RELEASE, refs, (reason,), payload, move)
 
 
-# The waiting list: proposals that are accepted by themselves once the goods are free again.
+# The waiting list: proposals that the node accepts automatically once the stock is available again.
 #
-# A lister accepts one taker and has others wait. If the first does not answer in time, cancels or
-# does not come, the node sets the goods aside for the next. How long a taker waits, its proposal
-# says.
+# A seller accepts one buyer and queues the others. If that buyer does not confirm in time, cancels
+# or fails to show up, the node reserves the goods for the next buyer. Each proposal's response
+# deadline limits how long it stays in the queue.
 
 BACKUPS_MAX: Final = 256
-"""Proposals on a lister's waiting list: more than a street that wants the same eggs."""
+"""Maximum number of proposals on the waiting list, more than a neighbourhood is likely to make."""
 
 log = logging.getLogger(__name__)
 
 
 class WaitingList:
-    """Those who wait for own lots; the first that can be served comes first.
+    """Persistent queue of proposals for the user's offers, to accept when stock becomes free.
+
+    The earliest proposal that can be served is accepted first.
 
     Args:
-        path: the private file that keeps them; None keeps them in memory.
-        refusal: tells why a yes to a proposal would be refused now; None where it would not.
-        newest: returns the entry that stands today in the place of an offer.
+        path: the private file that stores the queue, or None to keep it in memory.
+        refusal: returns the error that accepting a proposal would raise now, or None.
+        newest: maps an offer's id to the id of its latest version.
     """
 
     def __init__(
@@ -250,10 +262,11 @@ class WaitingList:
         self._newest = newest
 
     def add(self, trade: Trade) -> None:
-        """Have a proposal for own lots wait.
+        """Append a proposal for the user's offers to the queue, unless it is already queued.
 
         Raises:
-            RefusedError: it is answered or over, not this device's to answer, or too many wait.
+            RefusedError: the proposal is no longer pending or is not addressed to this device, or
+                the queue is full.
         """
         me = self._chains.author
         if trade.state is not TradeState.PROPOSED or not any(
@@ -273,7 +286,11 @@ class WaitingList:
         return trade_id in self._file.read()
 
     def accepts(self, trade: Trade) -> bool:
-        """Tell whether a trade's turn has come: enough is free, and nobody before it wants it."""
+        """Return whether a queued proposal should be accepted now.
+
+        The proposal must be acceptable, and no earlier acceptable proposal in the queue may want
+        the same offer.
+        """
         if not self.has(trade.id) or not self._fits(trade):
             return False
         lots = {leg.lot for leg in trade.legs}
@@ -293,11 +310,14 @@ class WaitingList:
         if trade.state is not TradeState.PROPOSED:
             return False
         is_late = any(leg.handover_until_ms <= now_ms for leg in trade.legs)
-        # Whoever cannot have the lot anyway does not keep others waiting.
+        # A proposal that cannot be accepted anyway must not block later ones.
         return not is_late and self._refusal(trade) is None and not self._is_other(trade)
 
     def _is_other(self, trade: Trade) -> bool:
-        """Tell whether an own offer is for something else by now: its lister decides that anew."""
+        """Return whether the terms of one of our offers have changed since the proposal.
+
+        The seller must then decide again.
+        """
         read = self._chains.reader.record
         for leg in trade.legs:
             if leg.lister == self._chains.author:
@@ -307,7 +327,7 @@ class WaitingList:
         return False
 
     def see_trade(self, trade: Trade) -> None:
-        """Remove a trade that is answered or over from the waiting list."""
+        """Remove a trade from the queue once it is no longer a pending proposal."""
         queued = self._file.read()
         if trade.state is TradeState.PROPOSED or trade.id not in queued:
             return

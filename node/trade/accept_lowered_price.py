@@ -1,16 +1,18 @@
-"""A yes to somebody who has asked at a price that has been lowered since: they pay the lower one.
+"""Accept a proposal at the new price when the offer has become cheaper since it was proposed.
 
-What somebody has asked for is signed, with its price, and cannot be changed. They have been told of
-the new price, though, and are to pay no more than that. So a yes goes this way:
+A proposal is signed together with its price and cannot be changed. However, the buyer has been
+notified of the lower price and should not pay more than that. Accepting therefore takes three
+steps:
 
-    the lister's node    promises the same at the price of now, by a quote about the old proposal;
-                         it has no words, which tells it from the one that told of the change
-    the taker's node     proposes at that, and takes the old proposal back, by itself: its person
-                         has said yes to the same at more
-    the lister's node    accepts what it has promised
+1. The seller's node sends a quote for the same amount at the current price, referring to the old
+   proposal. This quote has no text, which distinguishes it from the quote that announced the
+   change.
+2. The buyer's node automatically proposes at the quoted price and cancels the old proposal. The
+   buyer has already agreed to the same goods at a higher price.
+3. The seller's node accepts the new proposal, because it matches the quote.
 
-If anything but the price has changed, the taker is asked, as about any quote. A node of before asks
-its person, too.
+If anything other than the price has changed, the buyer must approve the quote like any other. Older
+nodes also leave the quote for the user to approve.
 """
 
 from __future__ import annotations
@@ -44,16 +46,19 @@ log = logging.getLogger(__name__)
 
 
 class LoweredPriceError(RefusedError):
-    """The yes was said at a lower price than was asked for; the taker's node takes that."""
+    """Signals that a quote at a lower price was sent instead of accepting the original proposal.
+
+    The buyer's node responds with a new proposal at that price.
+    """
 
 
 class LoweredPriceAcceptor:
-    """Both sides of a yes at a lower price.
+    """Implements both the seller's and the buyer's side of accepting at a lowered price.
 
     Args:
-        quoting: promises the price of now.
-        offers: which offers stand in the place of changed ones.
-        fulfilling: which own requests the trades are for.
+        quoting: sends the quote at the current price.
+        offers: resolves an edited offer to its latest version.
+        fulfilling: links trades to the user's requests.
     """
 
     def __init__(
@@ -75,24 +80,30 @@ class LoweredPriceAcceptor:
         self._clock = clock
         self._heard = trio.Event()
         self._is_awaited = False
-        """Whether an offer has yet to come that was promised for less."""
+        """Whether a lower quote refers to an offer that has not been synced yet."""
         talk.on_heard(self._hear)
         chains.on_records(self._see)
 
-    # --- the lister ------------------------------------------------------------------------
+    # --- seller's side ---------------------------------------------------------------------
 
     async def prepare(self, trade: Trade) -> None:
-        """Make a person's yes possible at the terms of a proposal, as `OwnOffers.give_back` does.
+        """Prepare to accept a proposal, or send a quote instead if the price has been lowered.
+
+        If the price is not lower, `OwnOffers.give_back` moves stock back to the offer version that
+        the proposal references.
 
         Raises:
-            LoweredPriceError: it costs less by now, and the yes was said to that.
+            LoweredPriceError: the offer is cheaper now, and the lower price has been quoted.
         """
         if self._promise(trade):
             raise LoweredPriceError("You have made it cheaper since they asked, and they pay that.")
         await self._offers.give_back(trade)
 
     def _promise(self, trade: Trade) -> bool:
-        """Promise what was asked for at the price of now; return whether that is less."""
+        """Quote the current price if it is lower than the proposed one, and return whether it is.
+
+        Returns False if too little stock is left. A valid quote for that price is not repeated.
+        """
         asked, now_ms = self._asked(trade), self._clock()
         total = None if asked is None else self.now_minor(asked)
         if asked is None or total is None or total >= asked.total_minor:
@@ -108,9 +119,10 @@ class LoweredPriceAcceptor:
         return True
 
     def now_minor(self, asked: LotTerms) -> int | None:
-        """Return what as much of an own offer costs now, if it was changed since it was asked for.
+        """Return the current total price, in minor units, for the amount in the terms `asked`.
 
-        None where it was not, or cannot be compared.
+        Returns None if the offer is not ours, has not been edited since the proposal, or is no
+        longer comparable because it has another unit or currency or is now swap-only.
         """
         before = self._chains.reader.record(asked.lot)
         if before is None or before.entry.author != self._desk.me:
@@ -125,9 +137,10 @@ class LoweredPriceAcceptor:
         return offer.price.total_minor(asked.amount, self._clock())
 
     def instead_of(self, trade: Trade) -> Trade | None:
-        """Return what its taker has proposed in the place of a trade, once it is accepted.
+        """Return the accepted trade that replaced `trade` at a lower price, or None if none has.
 
-        Only what a yes to that very trade has promised counts: they may have asked anew since.
+        Only proposals for an offer that was quoted in response to `trade` count, because the buyer
+        may have made other proposals since.
         """
         for quote in self._promised(trade):
             found = self._proposed(trade, quote.lot)
@@ -135,10 +148,10 @@ class LoweredPriceAcceptor:
                 return found
         return None
 
-    # --- the taker -------------------------------------------------------------------------
+    # --- buyer's side ----------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Take what was promised for less than this person had asked at, until cancelled."""
+        """Replace the user's proposals with cheaper ones as quotes arrive, until cancelled."""
         while True:
             self._heard = trio.Event()
             for message in list(self._talk.heard(MessageKind.QUOTE)):
@@ -147,8 +160,8 @@ class LoweredPriceAcceptor:
                         await self._take(message, message.body)
                 except LocalError as error:
                     log.info("a lower price waits for a person: %s", error)
-                except Exception:  # logged whole
-                    # Others wrote it: a bad one must not stop the node.
+                except Exception:  # logged with its traceback
+                    # Quotes come from peers, and a bad one must not stop the node.
                     log.exception("a bug in a yes at a lower price")
             await self._heard.wait()
 
@@ -168,8 +181,8 @@ class LoweredPriceAcceptor:
             self._is_awaited = True
             return
         if not _is_same_thing(offer_of(lot), offer_of(now)):
-            return  # a person looks at it first
-        if self._proposed(before, quote.lot) is None:  # else the node has stopped in between
+            return  # the user must review the other changes
+        if self._proposed(before, quote.lot) is None:  # may exist already after a restart
             shown = seen_of(leg.lot, offer_of(lot), asked.amount, asked.total_minor)
             after = await self._desk.propose(
                 quote.lot,
@@ -180,11 +193,11 @@ class LoweredPriceAcceptor:
             )
             if (request := self._fulfilling.request_of(before.id)) is not None:
                 self._fulfilling.note(request, after.id, 1)
-        with suppress(RefusedError):  # answered meanwhile
+        with suppress(RefusedError):  # the seller has answered in the meantime
             await self._desk.cancel(before.id)
 
     def _see(self, _records: Sequence[Record]) -> None:
-        """Look again if an offer was promised that had not come yet."""
+        """Re-check the quotes when new entries arrive, if one was waiting for its offer."""
         if self._is_awaited:
             self._is_awaited = False
             self._heard.set()
@@ -193,10 +206,10 @@ class LoweredPriceAcceptor:
         if message.kind is MessageKind.QUOTE:
             self._heard.set()
 
-    # --- parts -----------------------------------------------------------------------------
+    # --- helpers ---------------------------------------------------------------------------
 
     def _promised(self, trade: Trade) -> list[Quote]:
-        """Return what was promised for less by a yes to a trade."""
+        """Return the lower-price quotes that this node has sent in response to `trade`."""
         return [
             said.body
             for said in self._talk.said(MessageKind.QUOTE)
@@ -209,11 +222,11 @@ class LoweredPriceAcceptor:
         return terms.lots[0] if terms is not None and is_single else None
 
     def _now(self, trade: Trade) -> bytes:
-        """Return the offer that stands today in the place of the one that was asked for."""
+        """Return the id of the latest version of the offer that `trade` references."""
         return self._offers.newest(trade.legs[0].lot)
 
     def _proposed(self, before: Trade, lot: bytes) -> Trade | None:
-        """Return what the same taker has proposed for `lot` since."""
+        """Return the newest proposal for `lot` by the same buyer since `old_trade`, or None."""
         for held in self._chains.reader.trades(before.propose.at_ms):
             record = self._chains.reader.record(held)
             if record is None or record.entry.author != before.taker or held == before.id:
@@ -224,6 +237,6 @@ class LoweredPriceAcceptor:
 
 
 def _is_same_thing(before: Offer, now: Offer) -> bool:
-    """Tell whether an offer says the same as before, but for its price."""
+    """Return whether two versions of an offer differ in nothing but their price."""
     of_old = {name: getattr(before, name) for name in ("price", "replaces", "first")}
     return msgspec.structs.replace(now, **of_old) == before

@@ -1,32 +1,34 @@
-"""rules.toml: what the person agrees to in advance, so that the node need not ask.
+"""Load and evaluate `rules.toml`, in which the user authorises the node to act automatically.
 
-    [[accept]]                      # accept a proposal that fits one of these rules
-    to = "followed"                 # or "vouched"; nobody else is accepted by a rule
-    expires_within_days = 2         # only what is best before then
-    category = "food"               # only what lies there, by its category or its name
+The file has four kinds of rule:
+
+    [[accept]]                      # accept a proposal that matches one of these rules
+    to = "followed"                 # or "vouched": rules accept no other buyers
+    expires_within_days = 2         # only goods whose best-before date is this close
+    category = "food"               # only offers in this category, by category or by name
     free = true                     # only gifts
 
-    [[collect]]                     # auction these offers: those who bid most get them
+    [[collect]]                     # auction these offers to the highest bidders
     to = "vouched"
     minutes = 40                    # how long bids are collected
     category = "food"
 
-    [[take]]                        # let saved wishes buy by themselves
+    [[take]]                        # let saved searches buy automatically
     category = "food"
-    per_day = 1000                  # at most so much a day, in cents or the like
+    per_day = 1000                  # daily spending limit, in minor units such as cents
     currency = "EUR"
     trades_a_day = 3
 
-    [[when]]                        # watch own things: see `market.when_rules`
+    [[when]]                        # watch the inventory: see `market.inventory_rules`
     thing = "brake fluid"
     below = "200 ml"
     then = "ask"
 
-No rule accepts strangers: with made-up keys somebody could take everything.
+Rules never accept strangers, because an attacker could create many keys and take everything.
 
-If one line is wrong, no rule counts: what is left might allow what the wrong line was to forbid.
-The node goes on without rules, and says where the mistake is. A changed file is read again by
-itself.
+If the file has any error, all rules are disabled, since the remaining rules might allow something
+that the faulty line was meant to forbid. The node keeps running and reports the location of the
+error. The file is reloaded automatically when it changes.
 """
 
 from __future__ import annotations
@@ -58,13 +60,16 @@ from passby.protocol.trade import Trade
 
 log = logging.getLogger(__name__)
 _ANY_CURRENCY = "EUR"
-"""For prices that name none; which one it is does not matter to whether they can be read."""
+"""Placeholder currency for validating prices in rules that name none. Any currency would do."""
 _DAY_MS = 24 * 3_600_000
 Category: TypeAlias = Annotated[str, Meta(min_length=1, max_length=120)] | None
 
 
 class AcceptRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Which proposals are accepted, and from whom; a field that is not given does not matter."""
+    """An `[[accept]]` rule: the conditions under which a proposal is accepted automatically.
+
+    An omitted field places no restriction.
+    """
 
     to: Literal["followed", "vouched"]
     expires_within_days: Annotated[int, Meta(ge=0, le=3650)] | None = None
@@ -73,7 +78,7 @@ class AcceptRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
 
 class CollectRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Which offers are auctioned, to whom, and for how long bids are collected."""
+    """A `[[collect]]` rule: which offers are auctioned, who may bid, and for how many minutes."""
 
     to: Literal["followed", "vouched"]
     minutes: Annotated[int, Meta(ge=1, le=1440)]
@@ -81,7 +86,7 @@ class CollectRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
 
 
 class TakeRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """Which wishes buy by themselves, and how much a day at most."""
+    """A `[[take]]` rule: which saved searches may buy automatically, and their daily limits."""
 
     per_day: Annotated[int, Meta(ge=0, le=AMOUNT_MAX)]
     currency: Annotated[str, Meta(pattern=r"^[A-Z]{3}\Z")]
@@ -90,7 +95,7 @@ class TakeRule(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
 
 class RulesText(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """All that the file says."""
+    """The parsed content of `rules.toml`, with the rules grouped by kind."""
 
     accept: Annotated[tuple[AcceptRule, ...], Meta(max_length=RULES_MAX)] = ()
     collect: Annotated[tuple[CollectRule, ...], Meta(max_length=RULES_MAX)] = ()
@@ -102,7 +107,12 @@ _R = TypeVar("_R", AcceptRule, CollectRule, TakeRule)
 
 
 def parse_rules(text: str, where: str) -> RulesText:
-    """Return the rules in TOML `text`; errors name `where`, and the line."""
+    """Parse and validate the TOML `text` of a rules file.
+
+    Raises:
+        ConfigError: the text is invalid. The message includes `where`, which names the file, and
+            the line number if it is known.
+    """
     try:
         said = msgspec.convert(tomllib.loads(text), RulesText, strict=True)
         return RulesText(
@@ -119,7 +129,11 @@ def parse_rules(text: str, where: str) -> RulesText:
 
 
 def read_rules(path: Path) -> RulesText:
-    """Return the rules in a file, none if there is no file."""
+    """Read and parse the rules file at `path`. A missing file means no rules.
+
+    Raises:
+        ConfigError: the file is too large, unreadable or invalid, or is a broken symlink.
+    """
     try:
         with path.open("rb") as file:
             raw = file.read(RULES_FILE_MAX + 1)
@@ -134,7 +148,7 @@ def read_rules(path: Path) -> RulesText:
             )
         return parse_rules(in_utf_8(raw).decode(), str(path))
     except FileNotFoundError as error:
-        if path.is_symlink():  # to a disk that is not there now
+        if path.is_symlink():  # e.g. to a disk that is not mounted
             raise ConfigError(_("{path} leads nowhere.", path=path), "Repair it.") from error
         return RulesText()
     except (OSError, UnicodeDecodeError) as error:
@@ -150,7 +164,7 @@ def _parsed(table: str, rules: tuple[_R, ...]) -> tuple[_R, ...]:
         try:
             category = category and parse_category(category)
         except UsageError:
-            # In the words of msgspec's own errors, so that `_line_of` finds the line.
+            # Imitate the format of msgspec's errors, so that `_line_of` can locate the line.
             wrong = f"{category!r} is no category - at `$.{table}[{number}].category`"
             raise ValueError(wrong) from None
         found.append(msgspec.structs.replace(rule, category=category))
@@ -171,9 +185,10 @@ _UNKNOWN = re.compile(r"unknown field `(.+?)`")
 
 
 def _line_of(text: str, wrong: str) -> int | None:
-    """Return the line that msgspec's error `wrong` is about; None if the file is not TOML.
+    """Return the line number that a msgspec error message refers to, or None if it is unknown.
 
-    If the value has no line of its own, that is the line where its table begins.
+    If the offending key has no line of its own, this is the line of its table header. TOML syntax
+    errors give None.
     """
     place, unknown = _PLACE.search(wrong), _UNKNOWN.search(wrong)
     table, number, key = place.groups("") if place else ("", "", "")
@@ -194,13 +209,13 @@ def _line_of(text: str, wrong: str) -> int | None:
 
 
 class Rules:
-    """The person's standing rules.
+    """Evaluates the user's automation rules, reloading `rules.toml` whenever it changes.
 
     Args:
-        path: rules.toml; None for no rules.
-        is_followed: whether the person follows an author.
-        is_vouched: whether somebody known here vouches for an author.
-        meanings: what names mean; by default as the shipped list says.
+        path: the path of `rules.toml`, or None for no rules.
+        is_followed: returns whether the user follows an author.
+        is_vouched: returns whether an author is in the user's web of trust.
+        meanings: classifies product names. By default, the built-in name list is used.
     """
 
     def __init__(
@@ -223,14 +238,14 @@ class Rules:
         self._wrong: ConfigError | None = None
 
     def all(self) -> RulesText:
-        """Return the rules in the file as it is now; none while a line is wrong."""
+        """Return the current rules, reloading the file if it changed. Empty if it has an error."""
         if self._path is None:
             return self._rules
         try:
             found = self._path.stat()
             seen = (found.st_mtime_ns, found.st_size, found.st_ino)
         except OSError:
-            seen = None  # reading it below says why
+            seen = None  # `read_rules` below handles the cause
         if seen is None or seen != self._seen:
             try:
                 self._keep(read_rules(self._path), None)
@@ -240,18 +255,21 @@ class Rules:
         return self._rules
 
     def wrong(self) -> ConfigError | None:
-        """Return what is wrong in the file as it is now, None if nothing is."""
+        """Return the error in the current rules file, or None if the file is valid or absent."""
         self.all()
         return self._wrong
 
     def _keep(self, rules: RulesText, wrong: ConfigError | None) -> None:
-        # Each mistake is logged once, not for every trade that asks for the rules.
+        # Log each error once, not on every evaluation of the rules.
         if wrong is not None and str(wrong) != str(self._wrong):
             log.warning("none of your rules counts now: %s %s", wrong.message, wrong.hint)
         self._rules, self._wrong = rules, wrong
 
     def accepts(self, trade: Trade) -> bool:
-        """Tell whether the rules accept a trade: for each own lot one of them must fit."""
+        """Return whether each of our lots in a proposal matches some `[[accept]]` rule.
+
+        Swaps and buyers outside the web of trust are never accepted.
+        """
         rules = self.all().accept
         own = [leg.lot for leg in trade.legs if leg.lister == self._chains.author]
         swapped = any(leg.lister == trade.taker for leg in trade.legs)
@@ -278,7 +296,7 @@ class Rules:
         return offer.best_before_ms is not None and offer.best_before_ms <= until_ms
 
     def collects(self, offer: Offer, author: bytes) -> CollectRule | None:
-        """Return the rule by which an author may bid for an own offer, None if there is none."""
+        """Return the first `[[collect]]` rule that lets `author` bid for `offer`, or None."""
         for rule in self.all().collect:
             if (
                 self._is_vouched(author)
@@ -289,7 +307,10 @@ class Rules:
         return None
 
     def takes(self, category: str, currency: str, name: str = "") -> TakeRule | None:
-        """Return the rule by which a wish, called `name`, may buy by itself; None if none does."""
+        """Return the first `[[take]]` rule that lets a saved search buy automatically, or None.
+
+        `category`, `currency` and `name` describe the saved search.
+        """
         for rule in self.all().take:
             if rule.currency == currency and self._meanings.is_surely_in(
                 name, category, rule.category

@@ -1,4 +1,4 @@
-"""The money of a trade: what is owed, kept and given back. Each currency stays apart."""
+"""Compute outstanding payments and refunds for a trade. Currencies are never converted."""
 
 from __future__ import annotations
 
@@ -20,22 +20,22 @@ GetRecord = Callable[[bytes], Record | None]
 COUNTED: Final = frozenset(
     {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED, TradeState.RETURNED}
 )
-"""States in which something may have been brought to an end."""
+"""Trade states in which goods have changed hands without a dispute, so the trade is counted."""
 _AGREED: Final = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})
-"""States in which goods may still come, to be paid then."""
+"""Trade states in which committed goods may still be handed over, making their payment due."""
 
 
 class Debt(NamedTuple):
-    """Money that is agreed on and not confirmed yet.
+    """A payment or refund that is owed for one lot of a trade and has not been confirmed yet.
 
     Attributes:
-        trade: its id.
-        lot: what it is for.
-        debtor: the device that pays.
-        creditor: the device that says that it came.
-        minor: how much, in minor units of `currency`.
-        is_due: whether the goods have come; else it is paid when they do.
-        is_refund: whether it was paid once, and is to be given back as the goods were.
+        trade: the id of the trade.
+        lot: the id of the offer that the money is for.
+        debtor: the key of the device that owes the money.
+        creditor: the key of the device that is owed the money.
+        minor: the amount in minor units of `currency`.
+        is_due: whether payment is due now. If False, it becomes due at the handover.
+        is_refund: whether this is a refund of a payment for goods that were returned.
     """
 
     trade: bytes
@@ -49,7 +49,10 @@ class Debt(NamedTuple):
 
 
 def kept_money(trade: Trade, refunds: Mapping[bytes, int]) -> dict[int, int]:
-    """Return how much of the money for each leg its lister has, and has not given back."""
+    """Return, by leg number, the money that the seller has received and not refunded.
+
+    `refunds` maps each seller to their total refunds in this trade. All amounts are in minor units.
+    """
     left, found = dict(refunds), {}
     for leg in trade.legs:
         paid = uint_fact(leg.money_receipt, 1) if leg.money_receipt else 0
@@ -68,14 +71,14 @@ def debts_in(
     is_put_off: bool = False,
     refunds: Mapping[bytes, int] = MappingProxyType({}),
 ) -> Iterator[Debt]:
-    """Yield what is agreed to be paid in a trade and is not confirmed; nothing of a dispute.
+    """Yield the unconfirmed payments and the refunds owed in a trade, unless it is disputed.
 
     Args:
-        trade: as it stands.
-        terms: what was agreed.
-        record: returns what is held under an id.
-        is_put_off: whether its hand-over waits for a later day than was agreed first.
-        refunds: how much each lister has given back.
+        trade: the current state of the trade.
+        terms: the agreed terms. If None, nothing is yielded.
+        record: looks up a ledger record by its id.
+        is_put_off: whether the handover has been rescheduled and is still expected.
+        refunds: the total that each seller has already refunded, in minor units.
     """
     kept = kept_money(trade, refunds)
     is_open = trade.state in _AGREED or is_put_off
@@ -98,18 +101,24 @@ def debts_in(
 
 
 def payer_of(trade: Trade, leg: Leg) -> bytes | None:
-    """Return who pays for a leg, and ends up with its goods: the taker, but for its own things."""
+    """Return the key of the party who pays for a leg and finally receives its goods.
+
+    This is the buyer, except for goods that the buyer gives in a swap, where it is their receiver.
+    """
     return trade.party(leg.to) if leg.lister == trade.taker else trade.taker
 
 
 def is_lent(leg: Leg, record: GetRecord) -> bool:
-    """Tell whether the offer of a leg is a loan."""
+    """Return whether the leg's offer is a loan rather than a sale or gift."""
     said = said_in(record(leg.lot))
     return isinstance(said, Offer) and said.lent_s is not None
 
 
 def said_paid_ms(talk: Messenger, chains: Chains, debt: Debt) -> int | None:
-    """Return when whoever owes this has last said that all of it is paid; else None."""
+    """Return when the debtor last claimed by message to have paid `debt` in full (Unix ms).
+
+    Returns None if there is no such message, and always for a refund.
+    """
     said = [
         message.at_ms
         for message in (held.message for held in talk.about(debt.trade))
@@ -121,7 +130,10 @@ def said_paid_ms(talk: Messenger, chains: Chains, debt: Debt) -> int | None:
 
 
 def refunds_of(talk: Messenger, trade: Trade) -> dict[bytes, int]:
-    """Return how much each party of a trade has given back in all, in minor units."""
+    """Return the total that each party says it has refunded in a trade, in minor units.
+
+    Refund messages carry a running total, so the largest value is used.
+    """
     found = dict.fromkeys(trade.parties(), 0)
     for held in talk.about(trade.id):
         author, body = held.message.author, held.message.body

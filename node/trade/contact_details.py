@@ -1,8 +1,9 @@
-"""Where to come and how to pay: sent to the other side once a trade is agreed, and not before.
+"""Send the pickup address and payment details to the other party once a trade is confirmed.
 
-An offer shows only a cell. When a trade is CONFIRMED, whoever comes to fetch the goods is sent the
-exact place, sealed; with the own commit the taker is sent how to pay. If the trade ends before the
-place was delivered, the message is taken back.
+An offer reveals only an H3 cell. When a trade becomes CONFIRMED, the exact address is sent in an
+encrypted message to each party who needs to come there. The buyer is sent the payment details once
+this device has committed. If the trade ends before the address was delivered, that message is
+withdrawn.
 """
 
 from __future__ import annotations
@@ -21,12 +22,12 @@ log = logging.getLogger(__name__)
 
 
 class ContactDetails:
-    """Sends the own place and account to the parties that need them.
+    """Sends the user's address and payment details to the trade partners who need them.
 
     Args:
-        chains: who this device is, and what a trade costs.
-        place: the exact place; None sends none.
-        payment: how to pay; None sends nothing.
+        chains: provides this device's key and the prices of a trade.
+        place: the exact address, or None to send no address.
+        payment: the payment details, or None to send none.
     """
 
     def __init__(
@@ -38,19 +39,22 @@ class ContactDetails:
         self.come_to(place)
 
     def pay_to(self, payment: Payment | None) -> None:
-        """Send another way to pay from now on; None sends none."""
+        """Set the payment details that are sent from now on. None disables sending them."""
         self._payment = payment
 
     def come_to(self, place: str | None) -> None:
-        """Send another place from now on; None sends none."""
+        """Set the pickup address that is sent from now on. None disables sending it."""
         self._place = MessageText(place) if place else None
 
     def see_trade(self, trade: Trade) -> None:
-        """Send what a trade needs in its present state, once."""
+        """Send the address and payment details that the trade now needs, if not already sent.
+
+        Withdraws an undelivered address once the trade no longer awaits a handover.
+        """
         me = self._chains.author
         if trade.state not in _AGREED:
             self._talk.take_back(MessageKind.PLACE, trade.id)
-            if trade.state is not TradeState.DELIVERED:  # only then is money still to come
+            if trade.state is not TradeState.DELIVERED:  # payment may still be outstanding
                 return
         elif self._place is not None:
             for party in _visitors(trade, me):
@@ -72,7 +76,7 @@ class ContactDetails:
 
 
 def _visitors(trade: Trade, me: bytes) -> set[bytes]:
-    """Return who comes to this party's place: to fetch goods, or to bring some."""
+    """Return the keys of the parties who need our address to collect or deliver goods."""
     found: set[bytes] = set()
     for leg in trade.legs:
         receiver = trade.party(leg.to)

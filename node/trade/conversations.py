@@ -1,8 +1,8 @@
-"""Threads: what this person and another have said about one thing, from question to trade.
+"""Group messages into chat threads, one for each person and listing.
 
-A thread is not stored. It is found among the messages: each is about a trade, or about an offer or
-request, and people know an offer by its first id, however often it was changed. So a question, the
-trade that comes of it and what is said at the door stand in one thread.
+Threads are not stored but computed from the messages. Each message refers to a trade or a listing,
+and a listing keeps its original id across edits. An enquiry, the resulting trade and the messages
+about the handover therefore all appear in one thread.
 """
 
 from __future__ import annotations
@@ -29,14 +29,16 @@ _HEARD: Final = frozenset({"in", "done"})
 
 @dataclass(slots=True)
 class Thread:
-    """What was said with one person about one thing.
+    """The conversation with one person about one listing.
 
     Attributes:
-        id: names it, 16 hex digits; the same after every start.
-        lot: the first id of the offer or request.
-        other: the device of the other person that was last heard, or written to.
-        messages: both ways, the oldest first.
-        trade: the newest trade about it that is spoken of, or open.
+        id: 16 hex digits, derived from the person and the listing, and so stable across restarts.
+        lot: the original id of the offer or request.
+        other: the other person's device that wrote most recently, or else the device that was
+            written to.
+        messages: the sent and received messages, oldest first.
+        trade: the id of an open trade for this listing, or else of the trade that was last
+            mentioned, or None.
     """
 
     id: str
@@ -47,17 +49,17 @@ class Thread:
 
     @property
     def unread(self) -> int:
-        """How many of the messages the person has not seen."""
+        """The number of unread messages in the thread."""
         return sum(held.unread for held in self.messages)
 
     @property
     def at_ms(self) -> int:
-        """When the last message was written, Unix milliseconds; 0 if there is none."""
+        """The time of the last message in Unix milliseconds, or 0 if the thread is empty."""
         return self.messages[-1].message.at_ms if self.messages else 0
 
 
 class Threads:
-    """Finds the threads of this device."""
+    """Builds this device's chat threads from its stored messages."""
 
     def __init__(self, chains: Chains, talk: Messenger, market: Market) -> None:
         self._chains = chains
@@ -65,10 +67,10 @@ class Threads:
         self._market = market
 
     def all(self, trades: Iterable[bytes] = ()) -> list[Thread]:
-        """Return every thread, unread ones first, then the latest.
+        """Return all threads, those with unread messages first and then the most recent first.
 
         Args:
-            trades: open trades, which have a thread even if nothing was said.
+            trades: ids of open trades, which get a thread even if they have no messages.
         """
         found: dict[str, Thread] = {}
         about: dict[tuple[bytes, bytes], tuple[Thread, bool]] = {}
@@ -96,16 +98,19 @@ class Threads:
         return sorted(found.values(), key=lambda one: (one.unread > 0, one.at_ms), reverse=True)
 
     def about(self, lot: bytes, other: bytes) -> str:
-        """Return the id of the thread with `other` about a lot or trade."""
+        """Return the id of the thread with the device `other` about a listing or trade id."""
         return self._thread({}, lot, other).id
 
     def thing_of(self, message: Message) -> bytes:
-        """Return the first id of what a message that was heard speaks of."""
+        """Return the original id of the listing that a received message is about."""
         subject = message.body.lot if isinstance(message.body, Quote) else message.about
         return first_id(self._chains, self._lot_of(subject, message.author))
 
     def said_of(self, lot: bytes) -> Offer | Request | None:
-        """Return what an offer or request says today; None if that is not known here."""
+        """Return the content of a listing's latest version, or None if it is not available.
+
+        Falls back to the version `lot` itself if the latest one cannot be read.
+        """
         reader = self._chains.reader
         newest = said_in(reader.record(newest_id(self._chains, self._market, lot)))
         return newest or said_in(reader.record(lot))
@@ -117,9 +122,10 @@ class Threads:
         return found.setdefault(named, Thread(named, lot, other))
 
     def _lot_of(self, subject: bytes, other: bytes) -> bytes:
-        """Return what is spoken of with `other`: in a trade, the first lot that one of both gives.
+        """Return the id of the listing that a conversation with `other` about `subject` concerns.
 
-        Both sides so find the same one.
+        If `subject` is a trade, this is its first lot that either of the two people offers, so that
+        both sides choose the same listing. Otherwise it is `subject` itself.
         """
         propose = self._propose(subject)
         if propose is None:
@@ -140,7 +146,7 @@ class Threads:
         return {party for party in parties if not speaks_for(self._chains, party, me)}
 
     def is_trade(self, subject: bytes) -> bool:
-        """Tell whether this is the id of a trade, as far as it is held."""
+        """Return whether `subject` is the id of a trade whose proposal is in the local ledger."""
         return self._propose(subject) is not None
 
     def _propose(self, subject: bytes) -> Entry | None:
@@ -151,7 +157,7 @@ class Threads:
 
 
 def _is_copy(held: StoredMessage, before: StoredMessage) -> bool:
-    """Tell whether a message says the same as the one before, to another device of its reader."""
+    """Return whether a message duplicates the previous one, sent to another recipient device."""
     one, other = held.message, before.message
     return (one.author, one.kind, one.about, one.body) == (
         other.author,
