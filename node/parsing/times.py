@@ -46,13 +46,15 @@ __all__ = [
     "to_ms",
 ]
 
-_LAST: Final = time(23, 59, 59)
+_END_OF_DAY: Final = time(23, 59, 59)
 """An end time at or after this time of day means the end of the day.
 
 "24:00" is represented as the day's last millisecond.
 """
-_SOON: Final = 'write it like "5 weeks", "2026-12-24", "2026-12-24T18:00" or "tomorrow 18:00"'
-_SPAN: Final = 'write it like "18:00-20:00", "tomorrow 18:00-20:00" or "2026-11-23T18:00/PT2H"'
+_TIME_HINT: Final = 'write it like "5 weeks", "2026-12-24", "2026-12-24T18:00" or "tomorrow 18:00"'
+_RANGE_HINT: Final = (
+    'write it like "18:00-20:00", "tomorrow 18:00-20:00" or "2026-11-23T18:00/PT2H"'
+)
 
 
 def local_zone() -> tzinfo:
@@ -87,12 +89,12 @@ def parse_moment(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
     from passby.node.parsing.datetime_grammar import Now, read_moment
 
     try:
-        found = read_moment(_plain(text), Now(now_ms, tz, month_first))
+        at_ms = read_moment(_normalise(text), Now(now_ms, tz, month_first))
     except (OverflowError, ValueError):  # outside the range of `datetime`
-        found = None
-    if found is None or found < 0:
-        raise UsageError(_('"{text}" is not a time', text=shown(text)), _SOON)
-    return found
+        at_ms = None
+    if at_ms is None or at_ms < 0:
+        raise UsageError(_('"{text}" is not a time', text=shown(text)), _TIME_HINT)
+    return at_ms
 
 
 def parse_until(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None = None) -> int:
@@ -101,7 +103,7 @@ def parse_until(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None 
     if until_ms <= now_ms:
         raise UsageError(
             _('"{text}" is over: it is {now} now', text=shown(text), now=show_moment(now_ms, tz)),
-            _("give a time to come; {soon}", soon=_SOON),
+            _("give a time to come; {soon}", soon=_TIME_HINT),
         )
     return until_ms
 
@@ -119,20 +121,20 @@ def parse_window(text: str, now_ms: int, tz: tzinfo, *, month_first: bool | None
     from passby.node.parsing.datetime_grammar import Now, read_span
 
     try:
-        found = read_span(_plain(text), Now(now_ms, tz, month_first))
+        span = read_span(_normalise(text), Now(now_ms, tz, month_first))
     except (OverflowError, ValueError):
-        found = None
-    if found is None or found.from_ms < 0 or found.until_ms < found.from_ms:
-        raise UsageError(_('"{text}" is not a span of time', text=shown(text)), _SPAN)
-    if found.until_ms <= now_ms:
+        span = None
+    if span is None or span.from_ms < 0 or span.until_ms < span.from_ms:
+        raise UsageError(_('"{text}" is not a span of time', text=shown(text)), _RANGE_HINT)
+    if span.until_ms <= now_ms:
         raise UsageError(
             _('"{text}" is over: it is {now} now', text=shown(text), now=show_moment(now_ms, tz)),
-            _("give a span to come; {span}", span=_SPAN),
+            _("give a span to come; {span}", span=_RANGE_HINT),
         )
-    return _window(found.from_ms, found.until_ms)
+    return _window(span.from_ms, span.until_ms)
 
 
-def _plain(text: str) -> str:
+def _normalise(text: str) -> str:
     """Normalise `text` for the time grammar: lower case and single spaces.
 
     Also removes a suffix such as "(in 5 weeks)", which `show_until` appends. Returns "" if the text
@@ -142,8 +144,12 @@ def _plain(text: str) -> str:
         return ""
     from passby.node.parsing.day_phrases import apart
 
-    plain = apart(" ".join(text.casefold().split())).replace("fin de semana", "finde")
-    return plain[: plain.index(" (")] if plain.endswith(")") and " (" in plain else plain
+    normalised = apart(" ".join(text.casefold().split())).replace("fin de semana", "finde")
+    return (
+        normalised[: normalised.index(" (")]
+        if normalised.endswith(")") and " (" in normalised
+        else normalised
+    )
 
 
 # --- formatting --------------------------------------------------------------------------
@@ -167,12 +173,12 @@ def show_until(until_ms: int, tz: tzinfo, now_ms: int | None = None) -> str:
         moment = from_ms(until_ms, tz)
     except UsageError:  # beyond the year 9999
         return f"{until_ms} ms"
-    last = moment.time() >= _LAST
-    shown_until = moment.strftime("%Y-%m-%d" if last else "%Y-%m-%d %H:%M")
+    is_end_of_day = moment.time() >= _END_OF_DAY
+    formatted = moment.strftime("%Y-%m-%d" if is_end_of_day else "%Y-%m-%d %H:%M")
     if now_ms is None:
-        return shown_until
-    left = _("over" if until_ms <= now_ms else "in {time}", time=show_span(until_ms - now_ms))
-    return f"{shown_until} ({left})"
+        return formatted
+    remaining = _("over" if until_ms <= now_ms else "in {time}", time=show_span(until_ms - now_ms))
+    return f"{formatted} ({remaining})"
 
 
 def show_span(span_ms: int) -> str:
@@ -200,9 +206,9 @@ def show_window(window: Window, tz: tzinfo) -> str:
 
 def show_hours(start: datetime, end: datetime) -> str:
     """Format the range between two datetimes of the same time zone, like `show_window`."""
-    is_last = end.time() >= _LAST
-    until = "24:00" if is_last else f"{end:%H:%M}"
-    if is_last and start.time() == time():
+    is_end_of_day = end.time() >= _END_OF_DAY
+    until = "24:00" if is_end_of_day else f"{end:%H:%M}"
+    if is_end_of_day and start.time() == time():
         return f"{start:%Y-%m-%d}" + (f" - {end:%Y-%m-%d}" if start.date() != end.date() else "")
     if start.date() == end.date():
         return f"{start:%Y-%m-%d %H:%M}-{until}"
@@ -219,8 +225,8 @@ def _window(from_ms: int, until_ms: int) -> Window:
 # Loading a time zone from a TZ value, which can be a file or a POSIX rule as well as a name.
 
 
-_FOLDER: Final = "zoneinfo/"
-_PLACES: Final = lines_of(_TABLES["places"])
+_ZONEINFO_DIR: Final = "zoneinfo/"
+_ZONE_ALIASES: Final = lines_of(_TABLES["places"])
 
 
 def zone_named(name: str) -> tzinfo | None:
@@ -233,19 +239,19 @@ def zone_named(name: str) -> tzinfo | None:
     if not name:
         return None
     if Path(name).is_absolute():
-        return _in_file(Path(name))
+        return _zone_from_file(Path(name))
     try:
-        return ZoneInfo(_PLACES.get(name, name))
+        return ZoneInfo(_ZONE_ALIASES.get(name, name))
     except (OSError, ValueError, LookupError):
-        return _by_rule(name)
+        return _zone_from_posix_rule(name)
 
 
-def _in_file(path: Path) -> tzinfo | None:
+def _zone_from_file(path: Path) -> tzinfo | None:
     """Load a time zone from a TZif file, or return None if that fails.
 
     A file inside the tz database is loaded by name, so that the zone keeps its name.
     """
-    _, _, name = str(path.resolve()).partition(_FOLDER)
+    _, _, name = str(path.resolve()).partition(_ZONEINFO_DIR)
     try:
         if name:
             return ZoneInfo(name)
@@ -259,7 +265,7 @@ def _in_file(path: Path) -> tzinfo | None:
         return None
 
 
-def _by_rule(rule: str) -> tzinfo | None:
+def _zone_from_posix_rule(rule: str) -> tzinfo | None:
     """Build a time zone from a POSIX rule such as "CET-1CEST,M3.5.0,M10.5.0/3", or return None.
 
     `zoneinfo` accepts such a rule as the footer of a TZif file (RFC 8536), so the rule is wrapped

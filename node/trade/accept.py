@@ -61,7 +61,7 @@ class ProposalAcceptor:
         self._chains = chains
         self._clock = clock
         self._codes = codes
-        self._goods = goods
+        self._handovers = goods
         self._is_vouched = is_vouched
         self._open_with = open_with
         self.quoted: Callable[[Trade], Mapping[bytes, int]] = lambda _trade: {}
@@ -113,7 +113,7 @@ class ProposalAcceptor:
 
         Runs the `prepare` hook first. Raises `RefusedError` if the proposal fails the checks.
         """
-        if self._goods.mine(trade, EntryType.RESERVE):
+        if self._handovers.mine(trade, EntryType.RESERVE):
             if (refusal := self.refusal(trade)) is not None:
                 raise refusal
             if self.prepare is not None:
@@ -129,11 +129,11 @@ class ProposalAcceptor:
             RefusedError: it is not this device's turn, the terms do not match the offers, or too
                 little stock is left.
         """
-        numbers = [step.number for step in self._goods.mine(trade, EntryType.RESERVE)]
-        if not numbers:
-            raise self._goods.out_of_turn(trade, EntryType.RESERVE)
+        leg_numbers = [step.number for step in self._handovers.mine(trade, EntryType.RESERVE)]
+        if not leg_numbers:
+            raise self._handovers.out_of_turn(trade, EntryType.RESERVE)
         self._check(trade)
-        legs = [trade.legs[number - 1] for number in numbers]
+        legs = [trade.legs[number - 1] for number in leg_numbers]
         hashes = {leg.number: await self._codes.hashes(trade, leg.number) for leg in legs}
 
         def draft(at_ms: int) -> list[Draft]:
@@ -203,10 +203,10 @@ def ending_entries(
     """
     for step in steps:
         if step.type == EntryType.CANCEL:
-            seen = cancel_names(trade) if step.number == TAKER else ()
+            causes = cancel_names(trade) if step.number == TAKER else ()
             # Reference the commits. Otherwise a cancel dated after the commit deadline would claim
             # that they never arrived.
-            refs = (trade.id, *seen, *(because or ()))
+            refs = (trade.id, *causes, *(because or ()))
             return [Draft(EntryType.CANCEL, refs, (reason,), payload)]
     return [
         _release(trade, trade.legs[step.number - 1], reason, payload, because) for step in steps
@@ -291,38 +291,40 @@ class WaitingList:
         The proposal must be acceptable, and no earlier acceptable proposal in the queue may want
         the same offer.
         """
-        if not self.has(trade.id) or not self._fits(trade):
+        if not self.has(trade.id) or not self._is_acceptable(trade):
             return False
         lots = {leg.lot for leg in trade.legs}
-        for earlier in self._file.read():
-            if earlier == trade.id:
+        for queued_id in self._file.read():
+            if queued_id == trade.id:
                 return True
             try:
-                other = fold_of(self._chains, earlier, self._clock())
+                earlier_trade = fold_of(self._chains, queued_id, self._clock())
             except RefusedError:
                 continue
-            if lots & {leg.lot for leg in other.legs} and self._fits(other):
+            if lots & {leg.lot for leg in earlier_trade.legs} and self._is_acceptable(
+                earlier_trade
+            ):
                 return False
         return False
 
-    def _fits(self, trade: Trade) -> bool:
+    def _is_acceptable(self, trade: Trade) -> bool:
         now_ms = self._clock()
         if trade.state is not TradeState.PROPOSED:
             return False
         is_late = any(leg.handover_until_ms <= now_ms for leg in trade.legs)
         # A proposal that cannot be accepted anyway must not block later ones.
-        return not is_late and self._refusal(trade) is None and not self._is_other(trade)
+        return not is_late and self._refusal(trade) is None and not self._has_offer_changed(trade)
 
-    def _is_other(self, trade: Trade) -> bool:
+    def _has_offer_changed(self, trade: Trade) -> bool:
         """Return whether the terms of one of our offers have changed since the proposal.
 
         The seller must then decide again.
         """
-        read = self._chains.reader.record
+        get_record = self._chains.reader.record
         for leg in trade.legs:
             if leg.lister == self._chains.author:
-                asked, now = read(leg.lot), read(self._newest(leg.lot))
-                if asked and now and _terms(offer_of(asked)) != _terms(offer_of(now)):
+                proposed, latest = get_record(leg.lot), get_record(self._newest(leg.lot))
+                if proposed and latest and _terms(offer_of(proposed)) != _terms(offer_of(latest)):
                     return True
         return False
 
@@ -332,7 +334,7 @@ class WaitingList:
         if trade.state is TradeState.PROPOSED or trade.id not in queued:
             return
         try:
-            self._file.write(tuple(found for found in queued if found != trade.id))
+            self._file.write(tuple(trade_id for trade_id in queued if trade_id != trade.id))
         except LocalError as error:
             log.warning("the waiting list cannot be saved: %s", error)
 

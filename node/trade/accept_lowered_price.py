@@ -71,18 +71,18 @@ class LoweredPriceAcceptor:
         chains: Chains,
         clock: Clock,
     ) -> None:
-        self._desk = desk
-        self._talk = talk
-        self._quoting = quoting
+        self._trade_service = desk
+        self._messenger = talk
+        self._quotes = quoting
         self._offers = offers
-        self._fulfilling = fulfilling
+        self._fulfilled_requests = fulfilling
         self._chains = chains
         self._clock = clock
-        self._heard = trio.Event()
-        self._is_awaited = False
+        self._wakeup = trio.Event()
+        self._is_awaiting_offer = False
         """Whether a lower quote refers to an offer that has not been synced yet."""
-        talk.on_heard(self._hear)
-        chains.on_records(self._see)
+        talk.on_heard(self._on_message)
+        chains.on_records(self._on_records)
 
     # --- seller's side ---------------------------------------------------------------------
 
@@ -95,27 +95,33 @@ class LoweredPriceAcceptor:
         Raises:
             LoweredPriceError: the offer is cheaper now, and the lower price has been quoted.
         """
-        if self._promise(trade):
+        if self._quote_lower_price(trade):
             raise LoweredPriceError("You have made it cheaper since they asked, and they pay that.")
         await self._offers.give_back(trade)
 
-    def _promise(self, trade: Trade) -> bool:
+    def _quote_lower_price(self, trade: Trade) -> bool:
         """Quote the current price if it is lower than the proposed one, and return whether it is.
 
         Returns False if too little stock is left. A valid quote for that price is not repeated.
         """
-        asked, now_ms = self._asked(trade), self._clock()
-        total = None if asked is None else self.now_minor(asked)
-        if asked is None or total is None or total >= asked.total_minor:
+        proposed, now_ms = self._asked(trade), self._clock()
+        total = None if proposed is None else self.now_minor(proposed)
+        if proposed is None or total is None or total >= proposed.total_minor:
             return False
-        lot, proposal = (self._chains.reader.record(one) for one in (self._now(trade), trade.id))
+        lot, proposal = (
+            self._chains.reader.record(entry_id) for entry_id in (self._now(trade), trade.id)
+        )
         stock = self._chains.reader.lot(self._now(trade))
-        if lot is None or proposal is None or stock is None or stock.remaining < asked.amount:
+        if lot is None or proposal is None or stock is None or stock.remaining < proposed.amount:
             return False
-        promised = self._promised(trade)
-        if all(one.total_minor != total or one.valid_until_ms <= now_ms for one in promised):
+        sent_quotes = self._lower_quotes(trade)
+        if all(
+            quote.total_minor != total or quote.valid_until_ms <= now_ms for quote in sent_quotes
+        ):
             until_ms = now_ms + QUOTE_FOR_S * 1000
-            self._quoting.quote(proposal, lot, asked.amount, total, until_ms, None, to=trade.taker)
+            self._quotes.quote(
+                proposal, lot, proposed.amount, total, until_ms, None, to=trade.taker
+            )
         return True
 
     def now_minor(self, asked: LotTerms) -> int | None:
@@ -124,15 +130,15 @@ class LoweredPriceAcceptor:
         Returns None if the offer is not ours, has not been edited since the proposal, or is no
         longer comparable because it has another unit or currency or is now swap-only.
         """
-        before = self._chains.reader.record(asked.lot)
-        if before is None or before.entry.author != self._desk.me:
+        original = self._chains.reader.record(asked.lot)
+        if original is None or original.entry.author != self._trade_service.me:
             return None
-        lot = self._chains.reader.record(self._offers.newest(asked.lot))
-        if lot is None or lot.entry.id == asked.lot:
+        latest = self._chains.reader.record(self._offers.newest(asked.lot))
+        if latest is None or latest.entry.id == asked.lot:
             return None
-        offer = offer_of(lot)
-        is_same = (offer.unit, offer.price.currency) == (asked.unit, asked.currency)
-        if not is_same or is_swapped_only(offer.price, offer.swap):
+        offer = offer_of(latest)
+        is_comparable = (offer.unit, offer.price.currency) == (asked.unit, asked.currency)
+        if not is_comparable or is_swapped_only(offer.price, offer.swap):
             return None
         return offer.price.total_minor(asked.amount, self._clock())
 
@@ -142,10 +148,10 @@ class LoweredPriceAcceptor:
         Only proposals for an offer that was quoted in response to `trade` count, because the buyer
         may have made other proposals since.
         """
-        for quote in self._promised(trade):
-            found = self._proposed(trade, quote.lot)
-            if found is not None and found.legs[0].reserve:
-                return found
+        for quote in self._lower_quotes(trade):
+            replacement = self._find_new_proposal(trade, quote.lot)
+            if replacement is not None and replacement.legs[0].reserve:
+                return replacement
         return None
 
     # --- buyer's side ----------------------------------------------------------------------
@@ -153,8 +159,8 @@ class LoweredPriceAcceptor:
     async def run(self) -> None:
         """Replace the user's proposals with cheaper ones as quotes arrive, until cancelled."""
         while True:
-            self._heard = trio.Event()
-            for message in list(self._talk.heard(MessageKind.QUOTE)):
+            self._wakeup = trio.Event()
+            for message in list(self._messenger.heard(MessageKind.QUOTE)):
                 try:
                     if isinstance(message.body, Quote) and message.body.text is None:
                         await self._take(message, message.body)
@@ -163,57 +169,68 @@ class LoweredPriceAcceptor:
                 except Exception:  # logged with its traceback
                     # Quotes come from peers, and a bad one must not stop the node.
                     log.exception("a bug in a yes at a lower price")
-            await self._heard.wait()
+            await self._wakeup.wait()
 
     async def _take(self, message: Message, quote: Quote) -> None:
         proposal = self._chains.reader.record(message.about)
         if proposal is None or proposal.entry.body.type != EntryType.PROPOSE:
             return
-        before = self._desk.trade(message.about)
-        asked, leg = self._asked(before), before.legs[0]
-        lot, now = (self._chains.reader.record(one) for one in (leg.lot, quote.lot))
-        is_own = before.taker == self._desk.me and leg.lister == message.author
-        if asked is None or lot is None or not is_own or quote.valid_until_ms < self._clock():
+        old_trade = self._trade_service.trade(message.about)
+        old_terms, leg = self._asked(old_trade), old_trade.legs[0]
+        old_offer, new_offer = (
+            self._chains.reader.record(lot_id) for lot_id in (leg.lot, quote.lot)
+        )
+        is_our_proposal = old_trade.taker == self._trade_service.me and leg.lister == message.author
+        if (
+            old_terms is None
+            or old_offer is None
+            or not is_our_proposal
+            or quote.valid_until_ms < self._clock()
+        ):
             return
-        if before.state is not TradeState.PROPOSED or quote.amount != asked.amount:
+        if old_trade.state is not TradeState.PROPOSED or quote.amount != old_terms.amount:
             return
-        if now is None:
-            self._is_awaited = True
+        if new_offer is None:
+            self._is_awaiting_offer = True
             return
-        if not _is_same_thing(offer_of(lot), offer_of(now)):
+        if not _differs_only_in_price(offer_of(old_offer), offer_of(new_offer)):
             return  # the user must review the other changes
-        if self._proposed(before, quote.lot) is None:  # may exist already after a restart
-            shown = seen_of(leg.lot, offer_of(lot), asked.amount, asked.total_minor)
-            after = await self._desk.propose(
+        if (
+            self._find_new_proposal(old_trade, quote.lot) is None
+        ):  # may exist already after a restart
+            agreed = seen_of(leg.lot, offer_of(old_offer), old_terms.amount, old_terms.total_minor)
+            new_trade = await self._trade_service.propose(
                 quote.lot,
                 quote.amount,
                 handover_until_ms=leg.handover_until_ms,
                 quoted_minor=quote.total_minor,
-                check=as_seen([shown]),
+                check=as_seen([agreed]),
             )
-            if (request := self._fulfilling.request_of(before.id)) is not None:
-                self._fulfilling.note(request, after.id, 1)
+            if (request := self._fulfilled_requests.request_of(old_trade.id)) is not None:
+                self._fulfilled_requests.note(request, new_trade.id, 1)
         with suppress(RefusedError):  # the seller has answered in the meantime
-            await self._desk.cancel(before.id)
+            await self._trade_service.cancel(old_trade.id)
 
-    def _see(self, _records: Sequence[Record]) -> None:
+    def _on_records(self, _records: Sequence[Record]) -> None:
         """Re-check the quotes when new entries arrive, if one was waiting for its offer."""
-        if self._is_awaited:
-            self._is_awaited = False
-            self._heard.set()
+        if self._is_awaiting_offer:
+            self._is_awaiting_offer = False
+            self._wakeup.set()
 
-    def _hear(self, message: Message) -> None:
+    def _on_message(self, message: Message) -> None:
         if message.kind is MessageKind.QUOTE:
-            self._heard.set()
+            self._wakeup.set()
 
     # --- helpers ---------------------------------------------------------------------------
 
-    def _promised(self, trade: Trade) -> list[Quote]:
+    def _lower_quotes(self, trade: Trade) -> list[Quote]:
         """Return the lower-price quotes that this node has sent in response to `trade`."""
         return [
-            said.body
-            for said in self._talk.said(MessageKind.QUOTE)
-            if said.about == trade.id and isinstance(said.body, Quote) and said.body.text is None
+            message.body
+            for message in self._messenger.said(MessageKind.QUOTE)
+            if message.about == trade.id
+            and isinstance(message.body, Quote)
+            and message.body.text is None
         ]
 
     def _asked(self, trade: Trade) -> LotTerms | None:
@@ -225,18 +242,18 @@ class LoweredPriceAcceptor:
         """Return the id of the latest version of the offer that `trade` references."""
         return self._offers.newest(trade.legs[0].lot)
 
-    def _proposed(self, before: Trade, lot: bytes) -> Trade | None:
+    def _find_new_proposal(self, old_trade: Trade, lot: bytes) -> Trade | None:
         """Return the newest proposal for `lot` by the same buyer since `old_trade`, or None."""
-        for held in self._chains.reader.trades(before.propose.at_ms):
-            record = self._chains.reader.record(held)
-            if record is None or record.entry.author != before.taker or held == before.id:
+        for trade_id in self._chains.reader.trades(old_trade.propose.at_ms):
+            record = self._chains.reader.record(trade_id)
+            if record is None or record.entry.author != old_trade.taker or trade_id == old_trade.id:
                 continue
             if lot in record.entry.body.refs:
-                return self._desk.trade(held)
+                return self._trade_service.trade(trade_id)
         return None
 
 
-def _is_same_thing(before: Offer, now: Offer) -> bool:
+def _differs_only_in_price(old: Offer, new: Offer) -> bool:
     """Return whether two versions of an offer differ in nothing but their price."""
-    of_old = {name: getattr(before, name) for name in ("price", "replaces", "first")}
-    return msgspec.structs.replace(now, **of_old) == before
+    ignored_fields = {name: getattr(old, name) for name in ("price", "replaces", "first")}
+    return msgspec.structs.replace(new, **ignored_fields) == old

@@ -114,18 +114,18 @@ def parse_rules(text: str, where: str) -> RulesText:
             the line number if it is known.
     """
     try:
-        said = msgspec.convert(tomllib.loads(text), RulesText, strict=True)
+        parsed = msgspec.convert(tomllib.loads(text), RulesText, strict=True)
         return RulesText(
-            _parsed("accept", said.accept),
-            _parsed("collect", said.collect),
-            _parsed("take", said.take),
-            _checked(said.when),
+            _normalise_categories("accept", parsed.accept),
+            _normalise_categories("collect", parsed.collect),
+            _normalise_categories("take", parsed.take),
+            _validate_when_rules(parsed.when),
         )
     except (ValueError, RecursionError) as error:
-        line = _line_of(text, str(error))
-        at = where if line is None else f"{where}, line {line}"
-        wrong = _PLACE.sub("", str(error))
-        raise ConfigError(f"{at}: {wrong}.", "Correct that line, or remove it.") from None
+        line = _error_line(text, str(error))
+        location = where if line is None else f"{where}, line {line}"
+        problem = _ERROR_PATH.sub("", str(error))
+        raise ConfigError(f"{location}: {problem}.", "Correct that line, or remove it.") from None
 
 
 def read_rules(path: Path) -> RulesText:
@@ -157,21 +157,21 @@ def read_rules(path: Path) -> RulesText:
         ) from None
 
 
-def _parsed(table: str, rules: tuple[_R, ...]) -> tuple[_R, ...]:
-    found: list[_R] = []
+def _normalise_categories(table: str, rules: tuple[_R, ...]) -> tuple[_R, ...]:
+    normalised: list[_R] = []
     for number, rule in enumerate(rules):
         category = rule.category
         try:
             category = category and parse_category(category)
         except UsageError:
-            # Imitate the format of msgspec's errors, so that `_line_of` can locate the line.
-            wrong = f"{category!r} is no category - at `$.{table}[{number}].category`"
-            raise ValueError(wrong) from None
-        found.append(msgspec.structs.replace(rule, category=category))
-    return tuple(found)
+            # Imitate the format of msgspec's errors, so that `_error_line` can locate the line.
+            message = f"{category!r} is no category - at `$.{table}[{number}].category`"
+            raise ValueError(message) from None
+        normalised.append(msgspec.structs.replace(rule, category=category))
+    return tuple(normalised)
 
 
-def _checked(rules: tuple[WhenRule, ...]) -> tuple[WhenRule, ...]:
+def _validate_when_rules(rules: tuple[WhenRule, ...]) -> tuple[WhenRule, ...]:
     for number, rule in enumerate(rules):
         try:
             check_when(rule, _ANY_CURRENCY)
@@ -180,32 +180,34 @@ def _checked(rules: tuple[WhenRule, ...]) -> tuple[WhenRule, ...]:
     return rules
 
 
-_PLACE = re.compile(r" - at `\$\.(\w+)(?:\[(\d+)\])?(?:\.(\w+))?`$")
-_UNKNOWN = re.compile(r"unknown field `(.+?)`")
+_ERROR_PATH = re.compile(r" - at `\$\.(\w+)(?:\[(\d+)\])?(?:\.(\w+))?`$")
+_UNKNOWN_FIELD = re.compile(r"unknown field `(.+?)`")
 
 
-def _line_of(text: str, wrong: str) -> int | None:
+def _error_line(text: str, message: str) -> int | None:
     """Return the line number that a msgspec error message refers to, or None if it is unknown.
 
     If the offending key has no line of its own, this is the line of its table header. TOML syntax
     errors give None.
     """
-    place, unknown = _PLACE.search(wrong), _UNKNOWN.search(wrong)
-    table, number, key = place.groups("") if place else ("", "", "")
+    path_match, unknown = _ERROR_PATH.search(message), _UNKNOWN_FIELD.search(message)
+    table, number, key = path_match.groups("") if path_match else ("", "", "")
     if unknown:
         table, key = (table, unknown[1]) if table else (unknown[1], "")
-    begins = re.compile(rf"\s*(\[+\s*)?{re.escape(table)}\s*[\]=]")
+    header = re.compile(rf"\s*(\[+\s*)?{re.escape(table)}\s*[\]=]")
     lines = text.splitlines()
-    heads = [at for at, line in enumerate(lines, 1) if table and begins.match(line)]
-    if not heads:
+    header_lines = [
+        line_number for line_number, line in enumerate(lines, 1) if table and header.match(line)
+    ]
+    if not header_lines:
         return None
-    head = heads[min(int(number or 0), len(heads) - 1)]
-    for at, line in enumerate(lines[head:], head + 1):
+    header_line = header_lines[min(int(number or 0), len(header_lines) - 1)]
+    for line_number, line in enumerate(lines[header_line:], header_line + 1):
         if line.lstrip().startswith("["):
             break
         if key and line.partition("=")[0].strip() == key:
-            return at
-    return head
+            return line_number
+    return header_line
 
 
 class Rules:
@@ -232,38 +234,38 @@ class Rules:
         self._clock = clock
         self._is_followed = is_followed
         self._is_vouched = is_vouched
-        self._meanings = NameClassifier() if meanings is None else meanings
-        self._seen: tuple[int, int, int] | None = None
+        self._classifier = NameClassifier() if meanings is None else meanings
+        self._file_signature: tuple[int, int, int] | None = None
         self._rules = RulesText()
-        self._wrong: ConfigError | None = None
+        self._error: ConfigError | None = None
 
     def all(self) -> RulesText:
         """Return the current rules, reloading the file if it changed. Empty if it has an error."""
         if self._path is None:
             return self._rules
         try:
-            found = self._path.stat()
-            seen = (found.st_mtime_ns, found.st_size, found.st_ino)
+            stat = self._path.stat()
+            signature = (stat.st_mtime_ns, stat.st_size, stat.st_ino)
         except OSError:
-            seen = None  # `read_rules` below handles the cause
-        if seen is None or seen != self._seen:
+            signature = None  # `read_rules` below handles the cause
+        if signature is None or signature != self._file_signature:
             try:
                 self._keep(read_rules(self._path), None)
             except ConfigError as error:
                 self._keep(RulesText(), error)
-        self._seen = seen
+        self._file_signature = signature
         return self._rules
 
     def wrong(self) -> ConfigError | None:
         """Return the error in the current rules file, or None if the file is valid or absent."""
         self.all()
-        return self._wrong
+        return self._error
 
     def _keep(self, rules: RulesText, wrong: ConfigError | None) -> None:
         # Log each error once, not on every evaluation of the rules.
-        if wrong is not None and str(wrong) != str(self._wrong):
+        if wrong is not None and str(wrong) != str(self._error):
             log.warning("none of your rules counts now: %s %s", wrong.message, wrong.hint)
-        self._rules, self._wrong = rules, wrong
+        self._rules, self._error = rules, wrong
 
     def accepts(self, trade: Trade) -> bool:
         """Return whether each of our lots in a proposal matches some `[[accept]]` rule.
@@ -271,14 +273,16 @@ class Rules:
         Swaps and buyers outside the web of trust are never accepted.
         """
         rules = self.all().accept
-        own = [leg.lot for leg in trade.legs if leg.lister == self._chains.author]
-        swapped = any(leg.lister == trade.taker for leg in trade.legs)
-        if not rules or not own or swapped or not self._is_vouched(trade.taker):
+        own_lots = [leg.lot for leg in trade.legs if leg.lister == self._chains.author]
+        is_swap = any(leg.lister == trade.taker for leg in trade.legs)
+        if not rules or not own_lots or is_swap or not self._is_vouched(trade.taker):
             return False
         costs = any(owed_minor(self._chains, trade, leg) for leg in trade.legs)
-        return all(any(self._fits(rule, trade, lot, costs=costs) for rule in rules) for lot in own)
+        return all(
+            any(self._matches(rule, trade, lot, costs=costs) for rule in rules) for lot in own_lots
+        )
 
-    def _fits(self, rule: AcceptRule, trade: Trade, lot: bytes, *, costs: bool) -> bool:
+    def _matches(self, rule: AcceptRule, trade: Trade, lot: bytes, *, costs: bool) -> bool:
         record = self._chains.reader.record(lot)
         if record is None or (rule.to == "followed" and not self._is_followed(trade.taker)):
             return False
@@ -288,7 +292,7 @@ class Rules:
             return False
         if rule.free and costs:
             return False
-        if not self._meanings.is_surely_in(offer.name, offer.category, rule.category):
+        if not self._classifier.is_surely_in(offer.name, offer.category, rule.category):
             return False
         if rule.expires_within_days is None:
             return True
@@ -301,7 +305,7 @@ class Rules:
             if (
                 self._is_vouched(author)
                 and (rule.to == "vouched" or self._is_followed(author))
-                and self._meanings.is_surely_in(offer.name, offer.category, rule.category)
+                and self._classifier.is_surely_in(offer.name, offer.category, rule.category)
             ):
                 return rule
         return None
@@ -312,7 +316,7 @@ class Rules:
         `category`, `currency` and `name` describe the saved search.
         """
         for rule in self.all().take:
-            if rule.currency == currency and self._meanings.is_surely_in(
+            if rule.currency == currency and self._classifier.is_surely_in(
                 name, category, rule.category
             ):
                 return rule

@@ -21,7 +21,7 @@ COUNTED: Final = frozenset(
     {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED, TradeState.RETURNED}
 )
 """Trade states in which goods have changed hands without a dispute, so the trade is counted."""
-_AGREED: Final = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})
+_AWAITING_GOODS: Final = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})
 """Trade states in which committed goods may still be handed over, making their payment due."""
 
 
@@ -53,14 +53,14 @@ def kept_money(trade: Trade, refunds: Mapping[bytes, int]) -> dict[int, int]:
 
     `refunds` maps each seller to their total refunds in this trade. All amounts are in minor units.
     """
-    left, found = dict(refunds), {}
+    unallocated, retained = dict(refunds), {}
     for leg in trade.legs:
         paid = uint_fact(leg.money_receipt, 1) if leg.money_receipt else 0
-        back = min(paid, left.get(leg.lister, 0)) if leg.lister else 0
-        if leg.lister and back:
-            left[leg.lister] -= back
-        found[leg.number] = paid - back
-    return found
+        refunded = min(paid, unallocated.get(leg.lister, 0)) if leg.lister else 0
+        if leg.lister and refunded:
+            unallocated[leg.lister] -= refunded
+        retained[leg.number] = paid - refunded
+    return retained
 
 
 def debts_in(
@@ -80,23 +80,29 @@ def debts_in(
         is_put_off: whether the handover has been rescheduled and is still expected.
         refunds: the total that each seller has already refunded, in minor units.
     """
-    kept = kept_money(trade, refunds)
-    is_open = trade.state in _AGREED or is_put_off
+    retained = kept_money(trade, refunds)
+    is_open = trade.state in _AWAITING_GOODS or is_put_off
     if terms is None or not (is_open or trade.state in COUNTED):
         return
     for leg in trade.legs:
-        priced, payer = priced_in(terms, leg), payer_of(trade, leg)
-        if priced is None or not priced.total_minor or leg.lister is None or payer is None:
+        lot_terms, payer = priced_in(terms, leg), payer_of(trade, leg)
+        if lot_terms is None or not lot_terms.total_minor or leg.lister is None or payer is None:
             continue
-        moved = leg.handover is not None or leg.received
-        is_to_come = is_open and leg.commit is not None and leg.release is None
-        is_undone = leg.returned is not None and not is_lent(leg, record)
-        if is_undone and kept[leg.number]:
-            money = (kept[leg.number], priced.currency)
+        is_handed_over = leg.handover is not None or leg.received
+        is_expected = is_open and leg.commit is not None and leg.release is None
+        is_returned_sale = leg.returned is not None and not is_lent(leg, record)
+        if is_returned_sale and retained[leg.number]:
+            money = (retained[leg.number], lot_terms.currency)
             yield Debt(trade.id, leg.lot, leg.lister, payer, *money, is_due=True, is_refund=True)
-        if leg.money_receipt is None and (moved or is_to_come) and not is_undone:
+        if leg.money_receipt is None and (is_handed_over or is_expected) and not is_returned_sale:
             yield Debt(
-                trade.id, leg.lot, payer, leg.lister, priced.total_minor, priced.currency, moved
+                trade.id,
+                leg.lot,
+                payer,
+                leg.lister,
+                lot_terms.total_minor,
+                lot_terms.currency,
+                is_handed_over,
             )
 
 
@@ -110,8 +116,8 @@ def payer_of(trade: Trade, leg: Leg) -> bytes | None:
 
 def is_lent(leg: Leg, record: GetRecord) -> bool:
     """Return whether the leg's offer is a loan rather than a sale or gift."""
-    said = said_in(record(leg.lot))
-    return isinstance(said, Offer) and said.lent_s is not None
+    listing = said_in(record(leg.lot))
+    return isinstance(listing, Offer) and listing.lent_s is not None
 
 
 def said_paid_ms(talk: Messenger, chains: Chains, debt: Debt) -> int | None:
@@ -119,14 +125,14 @@ def said_paid_ms(talk: Messenger, chains: Chains, debt: Debt) -> int | None:
 
     Returns None if there is no such message, and always for a refund.
     """
-    said = [
+    claim_times = [
         message.at_ms
-        for message in (held.message for held in talk.about(debt.trade))
+        for message in (stored.message for stored in talk.about(debt.trade))
         if isinstance(message.body, MessageText)
         and (message.body.paid_minor or 0) >= debt.minor
         and speaks_for(chains, message.author, {debt.debtor})
     ]
-    return None if debt.is_refund else max(said, default=None)
+    return None if debt.is_refund else max(claim_times, default=None)
 
 
 def refunds_of(talk: Messenger, trade: Trade) -> dict[bytes, int]:
@@ -134,9 +140,9 @@ def refunds_of(talk: Messenger, trade: Trade) -> dict[bytes, int]:
 
     Refund messages carry a running total, so the largest value is used.
     """
-    found = dict.fromkeys(trade.parties(), 0)
-    for held in talk.about(trade.id):
-        author, body = held.message.author, held.message.body
-        if author in found and isinstance(body, MessageText) and body.refunded_minor is not None:
-            found[author] = max(found[author], body.refunded_minor)
-    return found
+    refunds = dict.fromkeys(trade.parties(), 0)
+    for stored in talk.about(trade.id):
+        author, body = stored.message.author, stored.message.body
+        if author in refunds and isinstance(body, MessageText) and body.refunded_minor is not None:
+            refunds[author] = max(refunds[author], body.refunded_minor)
+    return refunds

@@ -17,7 +17,7 @@ from passby.protocol.direct_messages import MessageBody, MessageKind, MessageTex
 from passby.protocol.errors import LocalError
 from passby.protocol.trade import TAKER, Trade, TradeState
 
-_AGREED = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})
+_AWAITING_HANDOVER = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})
 log = logging.getLogger(__name__)
 
 
@@ -33,7 +33,7 @@ class ContactDetails:
     def __init__(
         self, talk: Messenger, chains: Chains, place: str | None, payment: Payment | None
     ) -> None:
-        self._talk = talk
+        self._messenger = talk
         self._chains = chains
         self.pay_to(payment)
         self.come_to(place)
@@ -52,37 +52,41 @@ class ContactDetails:
         Withdraws an undelivered address once the trade no longer awaits a handover.
         """
         me = self._chains.author
-        if trade.state not in _AGREED:
-            self._talk.take_back(MessageKind.PLACE, trade.id)
+        if trade.state not in _AWAITING_HANDOVER:
+            self._messenger.take_back(MessageKind.PLACE, trade.id)
             if trade.state is not TradeState.DELIVERED:  # payment may still be outstanding
                 return
         elif self._place is not None:
             for party in _visitors(trade, me):
                 self._send(trade, party, MessageKind.PLACE, self._place)
         if self._payment is not None and trade.taker != me:
-            own = [leg for leg in trade.legs if leg.lister == me and leg.commit]
-            if any(owed_minor(self._chains, trade, leg) for leg in own):
+            committed_legs = [leg for leg in trade.legs if leg.lister == me and leg.commit]
+            if any(owed_minor(self._chains, trade, leg) for leg in committed_legs):
                 self._send(trade, trade.taker, MessageKind.PAYMENT, self._payment)
 
     def _send(self, trade: Trade, party: bytes, kind: MessageKind, body: MessageBody) -> None:
-        sent = (m for m in self._talk.said(kind) if m.about == trade.id and m.to == party)
+        sent = (
+            message
+            for message in self._messenger.said(kind)
+            if message.about == trade.id and message.to == party
+        )
         if any(message.body == body for message in sent):
             return
         try:
-            self._talk.say(party, kind, trade.id, body)
+            self._messenger.say(party, kind, trade.id, body)
         except LocalError as error:
-            what = "where to come" if kind is MessageKind.PLACE else "how to pay"
-            log.warning("trade %s: cannot tell %s: %s", trade.id.hex()[:12], what, error)
+            description = "where to come" if kind is MessageKind.PLACE else "how to pay"
+            log.warning("trade %s: cannot tell %s: %s", trade.id.hex()[:12], description, error)
 
 
 def _visitors(trade: Trade, me: bytes) -> set[bytes]:
     """Return the keys of the parties who need our address to collect or deliver goods."""
-    found: set[bytes] = set()
+    visitors: set[bytes] = set()
     for leg in trade.legs:
         receiver = trade.party(leg.to)
-        carried = any(True for _ in trade.bringing_to(leg))
-        if leg.lister == me and receiver is not None and not carried:
-            found.add(receiver)
-        if receiver == me and leg.to == TAKER and carried and leg.lister is not None:
-            found.add(leg.lister)
-    return found - {me}
+        is_carriage = any(True for _ in trade.bringing_to(leg))
+        if leg.lister == me and receiver is not None and not is_carriage:
+            visitors.add(receiver)
+        if receiver == me and leg.to == TAKER and is_carriage and leg.lister is not None:
+            visitors.add(leg.lister)
+    return visitors - {me}

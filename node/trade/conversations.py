@@ -24,7 +24,7 @@ from passby.protocol.entry import Entry
 from passby.protocol.entry_types import EntryType
 from passby.protocol.payloads import Offer, Request
 
-_HEARD: Final = frozenset({"in", "done"})
+_INCOMING_STATES: Final = frozenset({"in", "done"})
 
 
 @dataclass(slots=True)
@@ -50,7 +50,7 @@ class Thread:
     @property
     def unread(self) -> int:
         """The number of unread messages in the thread."""
-        return sum(held.unread for held in self.messages)
+        return sum(stored.unread for stored in self.messages)
 
     @property
     def at_ms(self) -> int:
@@ -63,7 +63,7 @@ class Threads:
 
     def __init__(self, chains: Chains, talk: Messenger, market: Market) -> None:
         self._chains = chains
-        self._talk = talk
+        self._messenger = talk
         self._market = market
 
     def all(self, trades: Iterable[bytes] = ()) -> list[Thread]:
@@ -72,34 +72,36 @@ class Threads:
         Args:
             trades: ids of open trades, which get a thread even if they have no messages.
         """
-        found: dict[str, Thread] = {}
-        about: dict[tuple[bytes, bytes], tuple[Thread, bool]] = {}
-        for held in sorted(self._talk.every(), key=lambda held: held.message.at_ms):
-            message = held.message
+        threads: dict[str, Thread] = {}
+        by_subject: dict[tuple[bytes, bytes], tuple[Thread, bool]] = {}
+        for stored in sorted(self._messenger.every(), key=lambda stored: stored.message.at_ms):
+            message = stored.message
             if message.kind in PASSING or is_between_devices(message):
                 continue
-            is_heard = held.state in _HEARD
-            other = message.author if is_heard else message.to
+            is_incoming = stored.state in _INCOMING_STATES
+            other = message.author if is_incoming else message.to
             subject = message.body.lot if isinstance(message.body, Quote) else message.about
-            if (subject, other) not in about:
-                thread = self._thread(found, subject, other)
-                about[subject, other] = thread, self.is_trade(message.about)
-            thread, is_trade = about[subject, other]
-            if thread.messages and _is_copy(held, thread.messages[-1]):
+            if (subject, other) not in by_subject:
+                thread = self._get_or_create_thread(threads, subject, other)
+                by_subject[subject, other] = thread, self.is_trade(message.about)
+            thread, is_trade = by_subject[subject, other]
+            if thread.messages and _is_duplicate(stored, thread.messages[-1]):
                 continue
-            thread.messages.append(held)
-            if is_heard:
+            thread.messages.append(stored)
+            if is_incoming:
                 thread.other = other
             if is_trade:
                 thread.trade = message.about
         for trade in trades:
-            for party in self._others_in(trade):
-                self._thread(found, trade, party).trade = trade
-        return sorted(found.values(), key=lambda one: (one.unread > 0, one.at_ms), reverse=True)
+            for party in self._other_parties(trade):
+                self._get_or_create_thread(threads, trade, party).trade = trade
+        return sorted(
+            threads.values(), key=lambda thread: (thread.unread > 0, thread.at_ms), reverse=True
+        )
 
     def about(self, lot: bytes, other: bytes) -> str:
         """Return the id of the thread with the device `other` about a listing or trade id."""
-        return self._thread({}, lot, other).id
+        return self._get_or_create_thread({}, lot, other).id
 
     def thing_of(self, message: Message) -> bytes:
         """Return the original id of the listing that a received message is about."""
@@ -115,11 +117,15 @@ class Threads:
         newest = said_in(reader.record(newest_id(self._chains, self._market, lot)))
         return newest or said_in(reader.record(lot))
 
-    def _thread(self, found: dict[str, Thread], subject: bytes, other: bytes) -> Thread:
+    def _get_or_create_thread(
+        self, threads: dict[str, Thread], subject: bytes, other: bytes
+    ) -> Thread:
         lot = first_id(self._chains, self._lot_of(subject, other))
         person = self._chains.reader.person_of(other)
-        named = hashlib.blake2b(person + lot, digest_size=8, person=b"passby thread").hexdigest()
-        return found.setdefault(named, Thread(named, lot, other))
+        thread_id = hashlib.blake2b(
+            person + lot, digest_size=8, person=b"passby thread"
+        ).hexdigest()
+        return threads.setdefault(thread_id, Thread(thread_id, lot, other))
 
     def _lot_of(self, subject: bytes, other: bytes) -> bytes:
         """Return the id of the listing that a conversation with `other` about `subject` concerns.
@@ -127,17 +133,19 @@ class Threads:
         If `subject` is a trade, this is its first lot that either of the two people offers, so that
         both sides choose the same listing. Otherwise it is `subject` itself.
         """
-        propose = self._propose(subject)
+        propose = self._propose_entry(subject)
         if propose is None:
             return subject
-        both = {self._chains.author, other}
+        participants = {self._chains.author, other}
         lots = [record for lot in propose.body.refs if (record := self._chains.reader.record(lot))]
-        theirs = (lot for lot in lots if speaks_for(self._chains, lot.entry.author, both))
-        lot = next(theirs, None)
+        their_lots = (
+            lot for lot in lots if speaks_for(self._chains, lot.entry.author, participants)
+        )
+        lot = next(their_lots, None)
         return propose.body.refs[0] if lot is None else lot.entry.id
 
-    def _others_in(self, trade: bytes) -> set[bytes]:
-        propose = self._propose(trade)
+    def _other_parties(self, trade: bytes) -> set[bytes]:
+        propose = self._propose_entry(trade)
         if propose is None:
             return set()
         lots = (self._chains.reader.record(lot) for lot in propose.body.refs)
@@ -147,21 +155,21 @@ class Threads:
 
     def is_trade(self, subject: bytes) -> bool:
         """Return whether `subject` is the id of a trade whose proposal is in the local ledger."""
-        return self._propose(subject) is not None
+        return self._propose_entry(subject) is not None
 
-    def _propose(self, subject: bytes) -> Entry | None:
+    def _propose_entry(self, subject: bytes) -> Entry | None:
         record = self._chains.reader.record(subject)
         if record is None or record.entry.body.type != EntryType.PROPOSE:
             return None
         return record.entry
 
 
-def _is_copy(held: StoredMessage, before: StoredMessage) -> bool:
+def _is_duplicate(stored: StoredMessage, previous: StoredMessage) -> bool:
     """Return whether a message duplicates the previous one, sent to another recipient device."""
-    one, other = held.message, before.message
-    return (one.author, one.kind, one.about, one.body) == (
-        other.author,
-        other.kind,
-        other.about,
-        other.body,
-    ) and one.to != other.to
+    message, earlier = stored.message, previous.message
+    return (message.author, message.kind, message.about, message.body) == (
+        earlier.author,
+        earlier.kind,
+        earlier.about,
+        earlier.body,
+    ) and message.to != earlier.to
