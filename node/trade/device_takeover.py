@@ -1,15 +1,16 @@
-"""What a lost device had agreed, agreed anew by another device of its person, on the same terms.
+"""Continue the trades of a lost device on another of its owner's devices, on the same terms.
 
-Only the device that signed can hand over or confirm, and a lost one does neither. So once its chain
-is sealed, and nothing has changed hands yet:
+Only the device that signed a trade can confirm it or hand the goods over. Once a lost device has
+been revoked, and provided that no goods have changed hands, the trade is replaced by a new one:
 
-    the lost one gives    its person's new device quotes the same from the offer that it has listed
-                          instead; the taker's node proposes that, and the new device accepts
-    the lost one takes    its person's new device proposes the same again, also for what is set
-                          aside for the old trade; the lister's node calls that off, and accepts
+- If the lost device was the seller, the owner's new device sends a quote for the same terms on its
+  replacement offer. The buyer's node proposes at that quote, and the new device accepts.
+- If the lost device was the buyer, the owner's new device proposes the same terms again, even
+  though the stock is still reserved for the old trade. The seller's node cancels the old trade and
+  accepts the new one.
 
-The other person's node does its part by itself: its person has said yes to these very terms. Only
-trades of one lot are agreed anew.
+The other party's node does its part automatically, because its user has already agreed to these
+terms. Only trades with a single lot are replaced.
 """
 
 from __future__ import annotations
@@ -42,12 +43,12 @@ log = logging.getLogger(__name__)
 
 
 class DeviceTakeover:
-    """Goes on with trades whose other party, or whose own device, was lost.
+    """Replaces trades in which the user's or the other party's device was lost and revoked.
 
     Args:
-        quoting: promises the same price.
-        fulfilling: which own requests the trades are for.
-        chains: what is held, and which chains are sealed.
+        quoting: sends the quote that repeats the agreed price.
+        fulfilling: links trades to the user's requests.
+        chains: the ledger, including the set of revoked devices.
     """
 
     def __init__(
@@ -67,20 +68,26 @@ class DeviceTakeover:
         self._clock = clock
         self._news = trio.Event()
         self._in_the_way: dict[bytes, None] = {}
-        """Trades to call off, at most those that bind this device."""
+        """Ids of old trades to cancel in order to free their stock for the replacement trades.
+
+        Its size is bounded by the number of trades that bind this device.
+        """
         talk.on_heard(self._hear)
         chains.on_frozen(lambda _author: self._news.set())
 
-    # --- for the person whose device is lost ---------------------------------------------
+    # --- for the owner of the lost device ------------------------------------------------
 
     def left(self, device: bytes) -> list[Trade]:
-        """Return what another device of this person has asked or agreed, and nobody handed over."""
+        """Return the trades of the lost `device` that are still open and await a handover.
+
+        These are its trades in the states PROPOSED, RESERVED and CONFIRMED.
+        """
         held = self._chains.reader.trades(0)
         found = (self._desk.trade(one) for one in held if device in parties_of(self._chains, one))
         return [trade for trade in found if trade.state in {TradeState.PROPOSED, *_AGREED}]
 
     def promised(self, trades: Iterable[Trade], device: bytes) -> dict[bytes, int]:
-        """Return how much of its lots a lost device has set aside in some of `left`."""
+        """Return the quantity, by offer id, that the lost `device` has reserved in `trades`."""
         found = Counter[bytes]()
         for trade in trades:
             if trade.state in _AGREED:
@@ -88,12 +95,17 @@ class DeviceTakeover:
         return found
 
     async def renew(self, trade: Trade, device: bytes, listed: Mapping[bytes, Record]) -> bool:
-        """Ask the other side to agree anew; return whether that could be asked.
+        """Start replacing a lost device's trade by sending a new proposal or quote.
+
+        Repeating the call sends nothing twice.
 
         Args:
-            trade: one of `left`.
-            device: the lost one.
-            listed: what stands in the place of its offers, by their old ids.
+            trade: one of the trades returned by `left`.
+            device: the key of the lost device.
+            listed: the replacements for the lost device's listings, by their old ids.
+
+        Returns:
+            False if the trade cannot be replaced, for example because it has several lots.
         """
         terms = _only_lot(self._chains, trade)
         record = self._chains.reader.record(trade.id)
@@ -125,30 +137,38 @@ class DeviceTakeover:
             await self._talk.save()
         return True
 
-    # --- for the other side --------------------------------------------------------------
+    # --- for the other party -------------------------------------------------------------
 
     def quoted(self, trade: Trade) -> Mapping[bytes, int]:
-        """Return own lots of a trade that its taker was promised at a price, with that price."""
+        """Return the promised total price for each of our lots in a trade, by offer id.
+
+        This covers quotes, and the price agreed with the buyer's lost device in a trade that this
+        one replaces.
+        """
         terms = _only_lot(self._chains, trade) if self._before(trade) else None
         again = {} if terms is None else {terms.lot: terms.total_minor}
         return {**again, **self._quoting.quoted(trade)}
 
     def accepts(self, trade: Trade) -> bool:
-        """Tell whether a proposal is what was agreed with the taker's lost device."""
+        """Return whether to accept a proposal that replaces a trade of the buyer's lost device.
+
+        While the old trade still holds the stock, this schedules its cancellation and returns
+        False. Each old trade is replaced only once.
+        """
         before = self._before(trade)
         if before is not None and before.state in _AGREED:
-            # What is set aside for the old one is needed first.
+            # The stock that is reserved for the old trade must be released first.
             self._in_the_way[before.id] = None
             self._news.set()
             return False
         return before is not None and not self._is_made_good(before, trade)
 
     def see_trade(self, _trade: Trade) -> None:
-        """Look again at what was agreed before: a trade has moved."""
+        """Wake the `run` loop, because a change to a trade may allow a replacement to proceed."""
         self._news.set()
 
     async def run(self) -> None:
-        """Propose what is quoted anew, and call off what it replaces, until cancelled."""
+        """Propose the quoted replacement trades and cancel the replaced ones, until cancelled."""
         while True:
             self._news = trio.Event()
             for step in (self._take_quotes, self._make_room):
@@ -156,8 +176,8 @@ class DeviceTakeover:
                     await step()
                 except LocalError as error:
                     log.warning("what a lost device had agreed waits: %s", error)
-                except Exception:  # logged whole
-                    # Others wrote these trades: a bad one must not stop the node.
+                except Exception:  # logged with its traceback
+                    # These trades come from peers, and a bad one must not stop the node.
                     log.exception("a bug in what a lost device had agreed")
             await self._news.wait()
 
@@ -166,7 +186,7 @@ class DeviceTakeover:
             try:
                 await self._take_quote(quote, before)
             except RefusedError as error:
-                # One offer that is gone must not keep the others from being agreed.
+                # One unavailable offer must not block the replacement of other trades.
                 log.info("trade %s is not agreed anew: %s", before.id.hex()[:12], error)
 
     async def _take_quote(self, quote: Quote, before: Trade) -> None:
@@ -184,7 +204,7 @@ class DeviceTakeover:
             await self._desk.cancel(before.id)
 
     def _renewed(self) -> Iterator[tuple[Quote, Trade]]:
-        """Yield the quotes that say again what a lost lister has agreed with this device."""
+        """Yield each received quote that repeats a trade with a revoked seller, and that trade."""
         now_ms = self._clock()
         for message in self._talk.heard(MessageKind.QUOTE):
             quote = message.body
@@ -217,9 +237,10 @@ class DeviceTakeover:
             self._desk.look()
 
     def _before(self, trade: Trade) -> Trade | None:
-        """Return the trade on the same terms that a lost device of the taker's person had agreed.
+        """Return the trade with a lost device of the same buyer that `trade` replaces, or None.
 
-        It binds still, or was called off to make room for this one.
+        The old trade has identical terms. It is either still reserved or confirmed, or was released
+        after `trade` was proposed in order to make room for it.
         """
         reader, sealed = self._chains.reader, self._chains.sealed
         if len(trade.legs) != 1 or trade.legs[0].lister != self._desk.me or not sealed:
@@ -244,7 +265,7 @@ class DeviceTakeover:
         return None
 
     def _is_made_good(self, before: Trade, trade: Trade) -> bool:
-        """Tell whether another trade than this one has been accepted in the place of `before`."""
+        """Return whether a trade other than `trade` has already been accepted for `old_trade`."""
         reader, released = self._chains.reader, before.legs[0].release
         person = reader.person_of(trade.taker)
         for held in reader.trades(before.propose.at_ms):
@@ -258,17 +279,17 @@ class DeviceTakeover:
                     return True
         return False
 
-    # --- parts -----------------------------------------------------------------------------
+    # --- helpers ---------------------------------------------------------------------------
 
     def _is_same(self, old: bytes, new: bytes) -> bool:
-        """Tell whether one lot has taken the other's place."""
+        """Return whether two offer ids are versions of the same original listing."""
         reader = self._chains.reader
         return (first := first_of(reader.record(old))) is not None and first == first_of(
             reader.record(new)
         )
 
     def _proposed(self, lot: bytes, since_ms: int) -> Trade | None:
-        """Return the newest own proposal for a lot."""
+        """Return this device's newest proposal since `since_ms` for `lot` or its equivalent."""
         for held in self._chains.reader.trades(since_ms):
             record = self._chains.reader.record(held)
             entry = None if record is None else record.entry
@@ -279,7 +300,7 @@ class DeviceTakeover:
         return None
 
     def _stands_for(self, one: bytes, lot: bytes) -> bool:
-        """Tell whether two devices of a person that is not lost have listed the same thing."""
+        """Return whether `candidate` is a version of listing `lot` by a non-revoked device."""
         record = self._chains.reader.record(one)
         is_lost = record is None or record.entry.author in self._chains.sealed
         return not is_lost and self._is_same(one, lot)
@@ -290,6 +311,6 @@ class DeviceTakeover:
 
 
 def _only_lot(chains: Chains, trade: Trade) -> LotTerms | None:
-    """Return the terms of a trade of one lot; None for any other, and where they are not held."""
+    """Return the terms of a single-lot trade, or None if it has several lots or no terms."""
     terms = terms_in(chains, trade)
     return terms.lots[0] if terms is not None and len(trade.legs) == len(terms.lots) == 1 else None

@@ -1,8 +1,10 @@
-"""Bad news: a request that came to nothing, told in words to whoever still waits for it.
+"""Detect trades that have fallen through and explain the reason to the user.
 
-Whoever asked hears that the answer was no, that none came in time, or that the thing is not to be
-had any more; whoever was asked hears that the other side no longer wants it. Nobody is told of what
-they did themselves, nor the same thing twice.
+A buyer learns that a proposal was declined or expired unanswered, or that the goods are no longer
+available. A seller learns that the buyer has withdrawn. Users are not notified of their own
+cancellations, and not twice of the same failure.
+
+The module also warns when the other party to an open trade is proven to have cheated.
 """
 
 from __future__ import annotations
@@ -34,25 +36,25 @@ from passby.protocol.stock_accounting import LotStock
 from passby.protocol.trade import OPEN_STATES, Leg, Trade, TradeState
 
 ENDINGS_KEPT_MAX: Final = 64
-"""Requests that came to nothing, as they are remembered so that nobody hears of one twice."""
+"""Maximum number of failed trades that are remembered in order to avoid duplicate reports."""
 ENDINGS_SHOWN_MAX: Final = 8
-"""Of them, so many are named at once: what fits on a screen beside the rest."""
+"""Maximum number of failed trades to display at once, so that other content fits on the screen."""
 ENDINGS_SHOWN_MS: Final = 2 * 24 * 3600 * 1000
-"""How long they are named: people look once a day."""
+"""Milliseconds for which a failed trade stays on display: two days, as people check daily."""
 
 Why = Literal["declined", "unanswered", "withdrawn", "called-off", "gone"]
 
 
 class Ending(msgspec.Struct, frozen=True):
-    """Why a trade comes to nothing.
+    """Describes why a trade fell through.
 
     Attributes:
-        trade: its id.
-        lot: what it was about, the first of several.
-        author: by whose doing, or silence.
-        why: in a word for programs.
-        text: in words for people, a whole sentence.
-        at_ms: since when, Unix milliseconds.
+        trade: the id of the trade.
+        lot: the id of the offer concerned, normally the trade's first lot.
+        author: the key of the device whose action, or failure to respond, ended the trade.
+        why: the machine-readable reason.
+        text: the reason as a complete sentence for display.
+        at_ms: when the trade fell through, in Unix milliseconds.
     """
 
     trade: bytes
@@ -64,20 +66,23 @@ class Ending(msgspec.Struct, frozen=True):
 
 
 class _Asked(msgspec.Struct):
-    """An own proposal without an answer."""
+    """One of the user's proposals that the seller has not answered yet."""
 
     trade: Trade
     was_there: bool
-    """Whether what it asks for was to be had when that was last looked at. Who asks for what is set
-    aside for others knows that it is not."""
+    """Whether the requested stock was available at the last check.
+
+    If it was not, there is nothing to report: a buyer who asks for reserved goods knows that they
+    are unavailable.
+    """
 
 
 class Endings:
-    """Tells of trades of this device that came to nothing, and keeps the latest.
+    """Detects this device's failed trades, reports each once and remembers the most recent.
 
     Args:
-        desk: knows which trades are new to this run.
-        market: knows what has taken the place of a lot.
+        desk: the trade service, which knows the trades that were active since the node started.
+        market: resolves an edited offer to its latest version.
     """
 
     def __init__(
@@ -96,19 +101,20 @@ class Endings:
         self._clock = clock
         self._events = events
         self._ended: dict[bytes, Ending] = {}
-        """By trade, in the order in which they were noticed."""
+        """The recent failures by trade id, in the order in which they were detected."""
         self._asked: dict[bytes, _Asked] = {}
         self.on_ended = Callbacks[Callable[[Ending], None]]()
-        """Called with each ending as it is noticed, after a start those of before, too."""
+        """Callbacks for each failure as it is detected, including old ones after a restart."""
         self._moved = trio.Event()
-        """Set when something has happened to others' lots."""
+        """Set when the stock of an offer may have changed, to trigger a re-check."""
         chains.on_records(self._heard)
         chains.on_bulk(self._heard_bulk)
 
     def lately(self) -> list[Ending]:
-        """Return what came to nothing in the last days, the latest first.
+        """Return the failed trades of the last two days, newest first.
 
-        Where there is too much, the latest by each author counts before the second of any.
+        At most `ENDINGS_SHOWN_MAX` are returned. If there are more, each author's newest failure is
+        selected before any author's second.
         """
         since_ms = self._clock() - ENDINGS_SHOWN_MS
         by_author: Counter[bytes] = Counter()
@@ -127,22 +133,22 @@ class Endings:
             return
         self._ended[ending.trade] = ending
         while len(self._ended) > ENDINGS_KEPT_MAX:
-            # Strangers may ask and step back as often as they like.
+            # Evict from the busiest author, since strangers can propose and cancel without limit.
             most = Counter(one.author for one in self._ended.values()).most_common(1)[0][0]
             del self._ended[next(t for t, one in self._ended.items() if one.author == most)]
         for tell in self.on_ended:
             tell(ending)
-        # To programs that listen, what was over before this run began is no news.
+        # Send no events for trades that had already ended before the node started.
         if self._desk.is_watched(ending.trade):
             self._events.tell(
                 trade_ended(ending.trade, ending.lot, ending.author, ending.why, ending.text)
             )
 
     def _is_news(self, ending: Ending, before: Ending) -> bool:
-        """Tell whether an ending says more than what was told of the same trade.
+        """Return whether `ending` adds to the failure already reported for the same trade.
 
-        An answer may come late, to a machine that slept. That there is none is no news of a thing
-        that is gone.
+        An answer can arrive late at a node that was offline, and change the reason. That the seller
+        never answered is not reported if the goods were already reported as gone.
         """
         if before.why == "gone" and ending.why == "unanswered":
             return ending.author == self._chains.author
@@ -154,7 +160,7 @@ class Endings:
         if trade.state is TradeState.PROPOSED:
             before = self._ended.get(trade.id)
             if before is not None and before.why == "unanswered":
-                del self._ended[trade.id]  # the clock was ahead
+                del self._ended[trade.id]  # it only seemed expired because the clock was fast
             if trade.taker == self._chains.author and trade.id not in self._asked:
                 self._asked[trade.id] = _Asked(trade, self._gone(trade) is None)
                 while len(self._asked) > TRADES_WATCHED_MAX:
@@ -165,11 +171,11 @@ class Endings:
         if ending is not None:
             self._tell(ending)
         elif trade.state in OPEN_STATES:
-            # It was gone, and is to be had after all.
+            # The goods were reported as gone, but the trade is going ahead after all.
             self._ended.pop(trade.id, None)
 
     def _ending(self, trade: Trade) -> Ending | None:
-        """Return why a trade has come to nothing; None if it has not, or by this device's doing."""
+        """Return why a trade fell through, or None if it did not or if this device left it."""
         releases = [leg.release for leg in trade.legs if leg.release]
         released = min(releases, key=lambda entry: entry.at_ms, default=None)
         declined = next((leg.declined for leg in trade.legs if leg.declined), None)
@@ -206,7 +212,10 @@ class Endings:
         return Ending(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
 
     def _lapsed(self, trade: Trade) -> Ending | None:
-        """Return the ending by somebody's silence; a lister knows of its own."""
+        """Describe a trade that expired because one party did not respond in time.
+
+        Returns None if that party is this device as the seller, since the user knows already.
+        """
         me, thing = self._chains.author, self._thing(trade)
         if trade.commit_by_ms is None:
             silent = next((leg.lister for leg in trade.legs if not leg.reserves), None)
@@ -237,7 +246,7 @@ class Endings:
         return Ending(trade.id, trade.legs[0].lot, silent, "unanswered", text, at_ms)
 
     def _thing(self, trade: Trade) -> str:
-        """Return what a trade is about for this device: its own lot, or the first that it takes."""
+        """Return the quoted title of our own offer in a sale, or of the first lot in a purchase."""
         me = self._chains.author
         own = [leg for leg in trade.legs if leg.lister == me and trade.taker != me]
         return self._name(own[0] if own else trade.legs[0])
@@ -249,17 +258,18 @@ class Endings:
         except RefusedError:
             return _("something")
 
-    # --- things that are gone while their lister has not answered --------------------
+    # --- goods that become unavailable before the seller answers ---------------------
 
     async def run(self) -> None:
-        """Notice when what was asked for is no longer to be had, until cancelled."""
+        """Report pending proposals whose goods become unavailable, until cancelled."""
         while True:
             await self._moved.wait()
             await trio.sleep(LOT_SETTLES_S)
             self._moved = trio.Event()
             for trade_id, asked in list(self._asked.items()):
-                # What is gone may be set aside for this very trade. On a slow machine the desk
-                # tells of the yes only seconds later, once it has computed its hand-over codes.
+                # The missing stock may have been reserved for this very trade. On a slow machine,
+                # the trade service reports the acceptance only seconds later, after computing the
+                # handover codes.
                 if self._desk.trade(trade_id).state is not TradeState.PROPOSED:
                     continue
                 gone = self._gone(asked.trade)
@@ -277,7 +287,7 @@ class Endings:
         self._moved.set()
 
     def _gone(self, trade: Trade) -> Ending | None:
-        """Return how a trade ends unless its lister still has what it asks for."""
+        """Return a "gone" failure if a seller no longer has the requested amount, or else None."""
         for leg in trade.legs:
             stock = self._chains.reader.lot(leg.lot)
             if leg.lister in (None, self._chains.author) or stock is None:
@@ -292,10 +302,11 @@ class Endings:
         return None
 
     def _has_changed(self, leg: Leg, stock: LotStock) -> bool:
-        """Tell whether what a leg asks for is on offer still, only otherwise than before."""
+        """Return whether the leg's offer was replaced by an edited version, rather than ended."""
         if newest_id(self._chains, self._market, leg.lot) != leg.lot:
             return True
-        # The book may lag behind the ledger, where the new offer stands next to the end of the old.
+        # The order book may lag behind the ledger. In the seller's chain, the replacement offer
+        # directly follows the entry that closed the old one.
         reader = self._chains.reader
         following = reader.record_at(leg.lister or b"", stock.last_seq + 1)
         said = said_in(following)
@@ -318,19 +329,24 @@ class Endings:
 
 
 def _is_late(trade: Trade, cancel: Entry) -> bool:
-    """Tell whether a taker only cleared up what others had let lapse."""
+    """Return whether the buyer's cancel only cleaned up after a missed commit deadline."""
     by_ms = trade.commit_by_ms
     return by_ms is not None and cancel.at_ms > by_ms and not all(leg.commit for leg in trade.legs)
 
 
-# Warnings: the other side of an open trade was caught cheating, and is frozen.
+# Warnings that another party to an open trade has been proven to cheat, and is frozen.
 #
-# The trade can still be finished: its hand-over, receipts, release and cancel are accepted as
-# before (`ledger.standing.finishes`). But nothing new is agreed to.
+# The trade can still be finished: the frozen party's handover, receipt, release and cancel entries
+# are still accepted (see `ledger.device_status.finishes`). However, the node agrees to nothing new
+# with that party.
 
 
 def warnings_of(chains: Chains, trade: Trade) -> list[dict[str, Any]]:
-    """Return which parties of a trade are frozen, from which entry on, and the rule they broke."""
+    """Return a warning for each party to a trade that is proven to have broken a rule.
+
+    Each warning has the party's key in hex ("author"), the position from which its chain is invalid
+    ("false_from"), and the rule that it broke ("rule").
+    """
     found: list[dict[str, Any]] = []
     for party in sorted(trade.parties()):
         false_from = chains.false_from(party)
@@ -341,7 +357,7 @@ def warnings_of(chains: Chains, trade: Trade) -> list[dict[str, Any]]:
 
 
 class Alerts:
-    """Sends these warnings to the event stream."""
+    """Emits a "warning" event when a party to an open trade is proven to have cheated."""
 
     def __init__(self, chains: Chains, desk: TradeService, events: Events) -> None:
         self._chains = chains

@@ -1,4 +1,4 @@
-"""Own requests and the trades made for them: a request is closed once all it asks for has come."""
+"""Link trades to the user's requests, and close a request once its full amount has arrived."""
 
 from __future__ import annotations
 
@@ -28,44 +28,48 @@ from passby.protocol.trade_parties import uint_fact
 from passby.protocol.units import Unit
 
 FULFILLED_MAX: Final = 1000
-"""Trades for which a node remembers their request: 150 bytes each, all written at once."""
+"""Maximum number of trade-to-request links to store.
+
+Each takes 150 bytes, and the file is rewritten in full on every change.
+"""
 FULFILLED_AGAIN_S: Final = 60
-"""When to try again to close a fulfilled request, if nothing could be signed just now."""
+"""Seconds to wait before retrying to close a fulfilled request when the write has failed."""
 
 log = logging.getLogger(__name__)
 _Kept = dict[HexText, tuple[HexText, int]]
 
 
 class FulfilledRequests:
-    """The own requests that trades are for.
+    """Tracks which trades serve which of the user's requests, and closes fulfilled requests.
 
     Args:
-        path: the private file that remembers them; None keeps them in memory.
+        path: the private file that stores the links, or None to keep them in memory.
     """
 
     def __init__(self, path: Path | None, chains: Chains, market: Market, clock: Clock) -> None:
-        # Trade -> the request it is for, and how many of the trade's lots, from the first on.
+        # Maps a trade id to its request id and the number of leading lots that count towards it.
         self._file = PrivateFile[_Kept](path, _Kept, {})
         self._chains = chains
         self._market = market
         self._clock = clock
         self._closing = trio.Lock()
         self._moved: set[bytes] = set()
-        """Trades with which a request may have come to its end."""
+        """Ids of trades that may have completed their request and need to be checked."""
         self._news = trio.Event()
 
     def see_trade(self, trade: Trade) -> None:
-        """Look later whether a trade that has moved has brought all that a request asks for.
+        """Schedule a check whether a trade with a goods receipt has completed its request.
 
-        The receipt may be on disk and the end of the request not, if the node stopped between.
+        This also recovers from a crash after the receipt was written but before the request was
+        closed.
         """
         if any(leg.goods_receipt for leg in trade.legs) and self.request_of(trade.id) is not None:
             self._moved.add(trade.id)
             self._news.set()
 
     async def run(self) -> None:
-        """Withdraw the requests that trades have fulfilled, until cancelled."""
-        while self._market.whole_books() is None:  # noqa: ASYNC110 - once, at the start
+        """Close the user's requests as trades fulfil them, until cancelled."""
+        while self._market.whole_books() is None:  # noqa: ASYNC110 - polls only at startup
             await trio.sleep(BOOKS_REST_S)
         while True:
             self._news = trio.Event()
@@ -80,7 +84,7 @@ class FulfilledRequests:
                 await self._news.wait()
 
     def own(self, request: bytes) -> BookLot | None:
-        """Return an open request of this device, reduced by what has come already."""
+        """Return this device's open request with the received amount subtracted, or None."""
         found = self._market.requests.get(request)
         if found is None or found.author != self._chains.author:
             return None
@@ -88,7 +92,7 @@ class FulfilledRequests:
         return msgspec.structs.replace(found, remaining=left)
 
     def match(self, lot: bytes, request: bytes) -> Match | None:
-        """Return how an offer matches an open own request, None if it does not."""
+        """Return the match between an offer and the user's open request, or None if none."""
         offer, wanted = self._market.offers.get(lot), self.own(request)
         if offer is None or wanted is None:
             return None
@@ -97,13 +101,16 @@ class FulfilledRequests:
         return had[0] if had else None
 
     def met_by(self, lot: bytes) -> Match | None:
-        """Return how an offer matches an own request; None if it matches none, or several."""
+        """Return the match between an offer and the only own request that it satisfies.
+
+        Returns None if the offer satisfies none or several of the user's requests.
+        """
         own = self._market.own(Side.REQUEST)
         found = [match for one in own if (match := self.match(lot, one.id))]
         return found[0] if len(found) == 1 else None
 
     def is_asked_for(self, lot: bytes, request: bytes) -> bool:
-        """Tell whether an offer is what an open own request names, at whatever price."""
+        """Return whether an offer is for the product of the user's request, ignoring price."""
         offer, wanted = self._market.offers.get(lot), self.own(request)
         return (
             offer is not None
@@ -117,12 +124,12 @@ class FulfilledRequests:
         return None if held is None else bytes.fromhex(held[0])
 
     def note(self, request: bytes, trade: bytes, lots: int) -> None:
-        """Remember that the first `lots` of a trade are for an own request."""
+        """Record that the first `lots` lots of `trade` count towards the user's `request`."""
         held = [*self._file.read().items(), (trade.hex(), (request.hex(), lots))]
         self._file.write(dict(held[-FULFILLED_MAX:]))
 
     async def see_goods(self, trade: bytes) -> None:
-        """Withdraw the request that a trade is for, if all that it asks for is here now."""
+        """Close the request linked to `trade` if its full amount has now been received."""
         async with self._closing:
             request = self.request_of(trade)
             wanted = None if request is None else self.own(request)
@@ -130,19 +137,19 @@ class FulfilledRequests:
                 return
             record = self._chains.reader.record(wanted.id)
             if record is not None:
-                with suppress(RefusedError):  # withdrawn already, and the market does not know yet
+                with suppress(RefusedError):  # already closed, but not yet in the order book
                     await close(self._chains, record)
 
     def _came(self, request: BookLot) -> int:
-        """Return how much was received for a request, whatever was agreed.
+        """Return the quantity actually received for a request in delivered or settled trades.
 
-        What came in another unit cannot be counted, and is taken for all that was wanted.
+        Goods in a different unit cannot be added up, so they count as the full requested amount.
         """
         came = 0
         for trade_id, (wanted, lots) in self._file.read().items():
             if wanted != request.id.hex():
                 continue
-            with suppress(RefusedError):  # the ledger may be a backup, older than the file
+            with suppress(RefusedError):  # a restored ledger may lack the trade
                 trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
                 if trade.state in (TradeState.DELIVERED, TradeState.SETTLED):
                     moved = [leg for leg in trade.legs[:lots] if leg.returned is None]

@@ -1,6 +1,6 @@
-"""How long the steps of a trade may take, and how much a node does by itself, each with its reason.
+"""Deadlines for the steps of a trade, and limits on the node's automatic trading.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes, and the names of durations include their unit.
 """
 
 from __future__ import annotations
@@ -9,30 +9,46 @@ from typing import Final
 
 # --- deadlines of a trade ----------------------------------------------------------------
 PROPOSE_SKEW_MAX_S: Final = 120
-"""A lister refuses a proposal dated further ahead of its own clock, since prices depend on time."""
-RESPOND_WITHIN_S: Final = 24 * 3600
-"""How long a lister may take to answer, unless told otherwise: people look once a day."""
-NODE_ANSWERS_WITHIN_S: Final = 120
-"""The same where a node asks and a node answers, as for a place in a queue."""
-HANDOVER_GRACE_S: Final = 15 * 60
-"""After the offer's last hour: somebody who comes late is still served."""
+"""Maximum seconds by which a proposal's timestamp may be ahead of the seller's clock.
 
-# --- looking at open trades --------------------------------------------------------------
+Later proposals are refused, because prices can depend on time.
+"""
+RESPOND_WITHIN_S: Final = 24 * 3600
+"""Default number of seconds that a seller has to answer a proposal. People check once a day."""
+NODE_ANSWERS_WITHIN_S: Final = 120
+"""Seconds that a seller has to answer an automatic proposal, where no person is involved.
+
+This applies to automatic purchases, for example to a place in an auction queue.
+"""
+HANDOVER_GRACE_S: Final = 15 * 60
+"""Seconds added to the end of a pickup window, so that a buyer who is late can still collect."""
+
+# --- monitoring open trades --------------------------------------------------------------
 TRADES_WATCHED_MAX: Final = 10_000
-"""Own open trades that are looked at: 200 bytes each, and a millisecond when one is due."""
+"""Maximum number of this device's open trades to monitor.
+
+Each takes 200 bytes of memory, and about a millisecond to check when it is due.
+"""
 LOT_SETTLES_S: Final = 1
-"""From an entry about a lot to the look whether it is gone: a change is several entries, and the
-one that offers it again may come a little later."""
+"""Seconds to wait after an offer's stock changes before checking whether the offer is gone.
+
+An edit consists of several entries, and the replacement offer may arrive slightly later.
+"""
 
 # --- prices, rules and swaps -------------------------------------------------------------
 ASKED_TOLD_MAX: Final = 64
-"""Of those who wait for an answer, how many hear that an offer has changed: each is a message to
-keep, and anybody can ask."""
-QUOTE_FOR_S: Final = 24 * 3600
-"""How long a quote counts by default: the taker may be at work until the evening."""
-RULES_MAX: Final = 64
-"""Rules of each kind in rules.toml: each is looked at for each proposal."""
+"""Maximum number of buyers with pending proposals who are sent a quote when an offer is edited.
 
-# --- wishes that buy by themselves -------------------------------------------------------
+Each quote is a message that must be stored, and anyone can send a proposal.
+"""
+QUOTE_FOR_S: Final = 24 * 3600
+"""Default validity of a quote in seconds. The buyer may be at work until the evening."""
+RULES_MAX: Final = 64
+"""Maximum number of rules of each kind in rules.toml. Every proposal is checked against each."""
+
+# --- automatic purchases by saved searches -----------------------------------------------
 TAKES_A_DAY_MAX: Final = 50
-"""Trades a day that a rule may propose: more is a shop's business, and for a person to decide."""
+"""Maximum number of trades per day that a `[[take]]` rule may propose.
+
+Buying more than this is commercial in scale, and should be decided by a person.
+"""
