@@ -65,7 +65,7 @@ class Ending(msgspec.Struct, frozen=True):
     at_ms: int
 
 
-class _Asked(msgspec.Struct):
+class _PendingProposal(msgspec.Struct):
     """One of the user's proposals that the seller has not answered yet."""
 
     trade: Trade
@@ -95,20 +95,20 @@ class Endings:
         events: Events,
     ) -> None:
         self._chains = chains
-        self._desk = desk
+        self._trade_service = desk
         self._market = market
         self._names = names
         self._clock = clock
         self._events = events
         self._ended: dict[bytes, Ending] = {}
         """The recent failures by trade id, in the order in which they were detected."""
-        self._asked: dict[bytes, _Asked] = {}
+        self._asked: dict[bytes, _PendingProposal] = {}
         self.on_ended = Callbacks[Callable[[Ending], None]]()
         """Callbacks for each failure as it is detected, including old ones after a restart."""
         self._moved = trio.Event()
         """Set when the stock of an offer may have changed, to trigger a re-check."""
-        chains.on_records(self._heard)
-        chains.on_bulk(self._heard_bulk)
+        chains.on_records(self._on_records)
+        chains.on_bulk(self._on_bulk_ingest)
 
     def lately(self) -> list[Ending]:
         """Return the failed trades of the last two days, newest first.
@@ -118,51 +118,61 @@ class Endings:
         """
         since_ms = self._clock() - ENDINGS_SHOWN_MS
         by_author: Counter[bytes] = Counter()
-        found: list[tuple[int, int, Ending]] = []
+        ranked: list[tuple[int, int, Ending]] = []
         for ending in reversed(self._ended.values()):
             if ending.at_ms >= since_ms:
-                found.append((by_author[ending.author], -ending.at_ms, ending))
+                ranked.append((by_author[ending.author], -ending.at_ms, ending))
                 by_author[ending.author] += 1
-        first = sorted(found, key=lambda each: each[:2])[:ENDINGS_SHOWN_MAX]
-        return [ending for _, _, ending in sorted(first, key=lambda each: each[1])]
+        selected = sorted(ranked, key=lambda row: row[:2])[:ENDINGS_SHOWN_MAX]
+        return [ending for _, _, ending in sorted(selected, key=lambda row: row[1])]
 
     def _tell(self, ending: Ending) -> None:
-        before = self._ended.pop(ending.trade, None)
-        if before is not None and not self._is_news(ending, before):
-            self._ended[ending.trade] = before
+        previous = self._ended.pop(ending.trade, None)
+        if previous is not None and not self._is_new_information(ending, previous):
+            self._ended[ending.trade] = previous
             return
         self._ended[ending.trade] = ending
         while len(self._ended) > ENDINGS_KEPT_MAX:
             # Evict from the busiest author, since strangers can propose and cancel without limit.
-            most = Counter(one.author for one in self._ended.values()).most_common(1)[0][0]
-            del self._ended[next(t for t, one in self._ended.items() if one.author == most)]
-        for tell in self.on_ended:
-            tell(ending)
+            busiest_author = Counter(stored.author for stored in self._ended.values()).most_common(
+                1
+            )[0][0]
+            del self._ended[
+                next(
+                    trade_id
+                    for trade_id, stored in self._ended.items()
+                    if stored.author == busiest_author
+                )
+            ]
+        for callback in self.on_ended:
+            callback(ending)
         # Send no events for trades that had already ended before the node started.
-        if self._desk.is_watched(ending.trade):
+        if self._trade_service.is_watched(ending.trade):
             self._events.tell(
                 trade_ended(ending.trade, ending.lot, ending.author, ending.why, ending.text)
             )
 
-    def _is_news(self, ending: Ending, before: Ending) -> bool:
+    def _is_new_information(self, ending: Ending, previous: Ending) -> bool:
         """Return whether `ending` adds to the failure already reported for the same trade.
 
         An answer can arrive late at a node that was offline, and change the reason. That the seller
         never answered is not reported if the goods were already reported as gone.
         """
-        if before.why == "gone" and ending.why == "unanswered":
+        if previous.why == "gone" and ending.why == "unanswered":
             return ending.author == self._chains.author
-        return ending.text != before.text
+        return ending.text != previous.text
 
     # --- trades that end -------------------------------------------------------------
 
     def see_trade(self, trade: Trade) -> None:
         if trade.state is TradeState.PROPOSED:
-            before = self._ended.get(trade.id)
-            if before is not None and before.why == "unanswered":
+            previous = self._ended.get(trade.id)
+            if previous is not None and previous.why == "unanswered":
                 del self._ended[trade.id]  # it only seemed expired because the clock was fast
             if trade.taker == self._chains.author and trade.id not in self._asked:
-                self._asked[trade.id] = _Asked(trade, self._gone(trade) is None)
+                self._asked[trade.id] = _PendingProposal(
+                    trade, self._unavailable_ending(trade) is None
+                )
                 while len(self._asked) > TRADES_WATCHED_MAX:
                     del self._asked[next(iter(self._asked))]
             return
@@ -183,32 +193,34 @@ class Endings:
             case TradeState.LAPSED:
                 return self._lapsed(trade)
             case TradeState.DECLINED if declined is not None:
-                return self._stepped_back(trade, declined, "declined")
+                return self._withdrawal(trade, declined, "declined")
             case TradeState.WITHDRAWN if released is not None:
-                return self._stepped_back(trade, released, "withdrawn")
+                return self._withdrawal(trade, released, "withdrawn")
             case TradeState.CANCELLED if trade.cancel is not None:
-                if _is_late(trade, trade.cancel):
+                if _is_cleanup_cancel(trade, trade.cancel):
                     return self._lapsed(trade)
                 why: Why = "withdrawn" if trade.confirm is None else "called-off"
-                return self._stepped_back(trade, trade.cancel, why)
+                return self._withdrawal(trade, trade.cancel, why)
             case TradeState.CANCELLED if released is not None:
-                return self._stepped_back(trade, released, "called-off")
+                return self._withdrawal(trade, released, "called-off")
             case _:
                 return None
 
-    def _stepped_back(self, trade: Trade, entry: Entry, why: Why) -> Ending | None:
+    def _withdrawal(self, trade: Trade, entry: Entry, why: Why) -> Ending | None:
         if entry.author == self._chains.author:
             return None
-        who, thing = self._names.shown(entry.author), self._thing(trade)
+        author_name, title = self._names.shown(entry.author), self._trade_title(trade)
         if why == "called-off":
-            text = _("{who} called off the hand-over of {thing}.", who=who, thing=thing)
+            text = _("{who} called off the hand-over of {thing}.", who=author_name, thing=title)
         elif trade.taker != self._chains.author:
-            taker = self._names.shown(trade.taker)
-            text = _("{who} no longer asks for {thing}.", who=taker, thing=thing)
+            buyer_name = self._names.shown(trade.taker)
+            text = _("{who} no longer asks for {thing}.", who=buyer_name, thing=title)
         elif why == "declined":
-            text = _("{who} said no to your request for {thing}.", who=who, thing=thing)
+            text = _("{who} said no to your request for {thing}.", who=author_name, thing=title)
         else:
-            text = _("{who} took back the yes to your request for {thing}.", who=who, thing=thing)
+            text = _(
+                "{who} took back the yes to your request for {thing}.", who=author_name, thing=title
+            )
         return Ending(trade.id, trade.legs[0].lot, entry.author, why, text, entry.at_ms)
 
     def _lapsed(self, trade: Trade) -> Ending | None:
@@ -216,42 +228,44 @@ class Endings:
 
         Returns None if that party is this device as the seller, since the user knows already.
         """
-        me, thing = self._chains.author, self._thing(trade)
+        me, title = self._chains.author, self._trade_title(trade)
         if trade.commit_by_ms is None:
-            silent = next((leg.lister for leg in trade.legs if not leg.reserves), None)
+            silent_party = next((leg.lister for leg in trade.legs if not leg.reserves), None)
             at_ms = trade.respond_by_ms
         else:
-            late = (leg.lister for leg in trade.legs if not leg.commits)
-            silent = trade.taker if trade.confirm is None else next(late, None)
+            uncommitted = (leg.lister for leg in trade.legs if not leg.commits)
+            silent_party = trade.taker if trade.confirm is None else next(uncommitted, None)
             at_ms = trade.commit_by_ms
-        if silent is None or (silent == me and trade.taker != me):
+        if silent_party is None or (silent_party == me and trade.taker != me):
             return None
-        who = self._names.shown(silent)
-        if silent == me:
+        silent_name = self._names.shown(silent_party)
+        if silent_party == me:
             text = _(
                 "The answer to your request for {thing} was yes, but your node did not confirm"
                 " it in time. Ask again.",
-                thing=thing,
+                thing=title,
             )
         elif trade.taker == me:
             text = _(
                 "No answer from {who} to your request for {thing} came in time.",
-                who=who,
-                thing=thing,
+                who=silent_name,
+                thing=title,
             )
         else:
             text = _(
-                "Nothing more came from {who} in time: {thing} is free again.", who=who, thing=thing
+                "Nothing more came from {who} in time: {thing} is free again.",
+                who=silent_name,
+                thing=title,
             )
-        return Ending(trade.id, trade.legs[0].lot, silent, "unanswered", text, at_ms)
+        return Ending(trade.id, trade.legs[0].lot, silent_party, "unanswered", text, at_ms)
 
-    def _thing(self, trade: Trade) -> str:
+    def _trade_title(self, trade: Trade) -> str:
         """Return the quoted title of our own offer in a sale, or of the first lot in a purchase."""
         me = self._chains.author
-        own = [leg for leg in trade.legs if leg.lister == me and trade.taker != me]
-        return self._name(own[0] if own else trade.legs[0])
+        own_legs = [leg for leg in trade.legs if leg.lister == me and trade.taker != me]
+        return self._leg_title(own_legs[0] if own_legs else trade.legs[0])
 
-    def _name(self, leg: Leg) -> str:
+    def _leg_title(self, leg: Leg) -> str:
         record = self._chains.reader.record(leg.lot)
         try:
             return _("something") if record is None else f"“{offer_of(record).name}”"
@@ -266,27 +280,27 @@ class Endings:
             await self._moved.wait()
             await trio.sleep(LOT_SETTLES_S)
             self._moved = trio.Event()
-            for trade_id, asked in list(self._asked.items()):
+            for trade_id, pending in list(self._asked.items()):
                 # The missing stock may have been reserved for this very trade. On a slow machine,
                 # the trade service reports the acceptance only seconds later, after computing the
                 # handover codes.
-                if self._desk.trade(trade_id).state is not TradeState.PROPOSED:
+                if self._trade_service.trade(trade_id).state is not TradeState.PROPOSED:
                     continue
-                gone = self._gone(asked.trade)
-                if gone is None:
+                ending = self._unavailable_ending(pending.trade)
+                if ending is None:
                     self._ended.pop(trade_id, None)
-                elif asked.was_there:
-                    self._tell(gone)
-                asked.was_there = gone is None
+                elif pending.was_there:
+                    self._tell(ending)
+                pending.was_there = ending is None
 
-    def _heard(self, records: Sequence[Record]) -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         if self._asked and any(record.entry.body.stock for record in records):
             self._moved.set()
 
-    async def _heard_bulk(self, _places: Places) -> None:
+    async def _on_bulk_ingest(self, _places: Places) -> None:
         self._moved.set()
 
-    def _gone(self, trade: Trade) -> Ending | None:
+    def _unavailable_ending(self, trade: Trade) -> Ending | None:
         """Return a "gone" failure if a seller no longer has the requested amount, or else None."""
         for leg in trade.legs:
             stock = self._chains.reader.lot(leg.lot)
@@ -294,14 +308,14 @@ class Endings:
                 continue
             if stock.remaining >= leg.amount:
                 continue
-            if self._has_changed(leg, stock):
+            if self._was_replaced(leg, stock):
                 continue
-            text = self._how_gone(leg, stock)
+            text = self._describe_unavailable(leg, stock)
             lister = leg.lister or b""
             return Ending(trade.id, leg.lot, lister, "gone", text, self._clock())
         return None
 
-    def _has_changed(self, leg: Leg, stock: LotStock) -> bool:
+    def _was_replaced(self, leg: Leg, stock: LotStock) -> bool:
         """Return whether the leg's offer was replaced by an edited version, rather than ended."""
         if newest_id(self._chains, self._market, leg.lot) != leg.lot:
             return True
@@ -309,26 +323,26 @@ class Endings:
         # directly follows the entry that closed the old one.
         reader = self._chains.reader
         following = reader.record_at(leg.lister or b"", stock.last_seq + 1)
-        said = said_in(following)
-        if following is None or said is None or said.replaces != leg.lot:
+        listing = said_in(following)
+        if following is None or listing is None or listing.replaces != leg.lot:
             return False
-        new = reader.lot(following.entry.id)
-        return new is not None and not new.closed
+        new_stock = reader.lot(following.entry.id)
+        return new_stock is not None and not new_stock.closed
 
-    def _how_gone(self, leg: Leg, stock: LotStock) -> str:
-        thing = self._name(leg)
-        last = self._chains.reader.record_at(leg.lister or b"", stock.last_seq)
-        kind = None if last is None else last.entry.body.type
-        if last is not None and kind == EntryType.ADJUST and paused_by(last):
-            return _("{thing} is not on offer for now.", thing=thing)
+    def _describe_unavailable(self, leg: Leg, stock: LotStock) -> str:
+        title = self._leg_title(leg)
+        last_record = self._chains.reader.record_at(leg.lister or b"", stock.last_seq)
+        kind = None if last_record is None else last_record.entry.body.type
+        if last_record is not None and kind == EntryType.ADJUST and paused_by(last_record):
+            return _("{thing} is not on offer for now.", thing=title)
         if stock.remaining:
-            return _("{thing} is on offer still, but less of it than you asked for.", thing=thing)
+            return _("{thing} is on offer still, but less of it than you asked for.", thing=title)
         if stock.reserved or kind == EntryType.HANDOVER:
-            return _("{thing} has gone to somebody else.", thing=thing)
-        return _("{thing} is no longer on offer.", thing=thing)
+            return _("{thing} has gone to somebody else.", thing=title)
+        return _("{thing} is no longer on offer.", thing=title)
 
 
-def _is_late(trade: Trade, cancel: Entry) -> bool:
+def _is_cleanup_cancel(trade: Trade, cancel: Entry) -> bool:
     """Return whether the buyer's cancel only cleaned up after a missed commit deadline."""
     by_ms = trade.commit_by_ms
     return by_ms is not None and cancel.at_ms > by_ms and not all(leg.commit for leg in trade.legs)
@@ -347,13 +361,13 @@ def warnings_of(chains: Chains, trade: Trade) -> list[dict[str, Any]]:
     Each warning has the party's key in hex ("author"), the position from which its chain is invalid
     ("false_from"), and the rule that it broke ("rule").
     """
-    found: list[dict[str, Any]] = []
+    warnings: list[dict[str, Any]] = []
     for party in sorted(trade.parties()):
         false_from = chains.false_from(party)
         if false_from is not None:
             rules = [evidence.rule for evidence in chains.reader.evidence(party)]
-            found.append({"author": party.hex(), "false_from": false_from, "rule": rules[0]})
-    return found
+            warnings.append({"author": party.hex(), "false_from": false_from, "rule": rules[0]})
+    return warnings
 
 
 class Alerts:
@@ -361,12 +375,12 @@ class Alerts:
 
     def __init__(self, chains: Chains, desk: TradeService, events: Events) -> None:
         self._chains = chains
-        self._desk = desk
+        self._trade_service = desk
         self._events = events
-        chains.on_proven(self._proven_false)
+        chains.on_proven(self._on_proven)
 
-    def _proven_false(self, author: bytes) -> None:
-        for trade in self._desk.open_trades():
+    def _on_proven(self, author: bytes) -> None:
+        for trade in self._trade_service.open_trades():
             for warning in warnings_of(self._chains, trade):
                 if warning["author"] == author.hex():
                     self._events.tell({"kind": "warning", "trade": trade.id.hex(), **warning})

@@ -36,7 +36,7 @@ FULFILLED_AGAIN_S: Final = 60
 """Seconds to wait before retrying to close a fulfilled request when the write has failed."""
 
 log = logging.getLogger(__name__)
-_Kept = dict[HexText, tuple[HexText, int]]
+_Links = dict[HexText, tuple[HexText, int]]
 
 
 class FulfilledRequests:
@@ -48,14 +48,14 @@ class FulfilledRequests:
 
     def __init__(self, path: Path | None, chains: Chains, market: Market, clock: Clock) -> None:
         # Maps a trade id to its request id and the number of leading lots that count towards it.
-        self._file = PrivateFile[_Kept](path, _Kept, {})
+        self._file = PrivateFile[_Links](path, _Links, {})
         self._chains = chains
         self._market = market
         self._clock = clock
-        self._closing = trio.Lock()
+        self._close_lock = trio.Lock()
         self._moved: set[bytes] = set()
         """Ids of trades that may have completed their request and need to be checked."""
-        self._news = trio.Event()
+        self._wakeup = trio.Event()
 
     def see_trade(self, trade: Trade) -> None:
         """Schedule a check whether a trade with a goods receipt has completed its request.
@@ -65,14 +65,14 @@ class FulfilledRequests:
         """
         if any(leg.goods_receipt for leg in trade.legs) and self.request_of(trade.id) is not None:
             self._moved.add(trade.id)
-            self._news.set()
+            self._wakeup.set()
 
     async def run(self) -> None:
         """Close the user's requests as trades fulfil them, until cancelled."""
         while self._market.whole_books() is None:  # noqa: ASYNC110 - polls only at startup
             await trio.sleep(BOOKS_REST_S)
         while True:
-            self._news = trio.Event()
+            self._wakeup = trio.Event()
             for trade in sorted(self._moved):
                 try:
                     await self.see_goods(trade)
@@ -81,86 +81,88 @@ class FulfilledRequests:
                     break
                 self._moved.discard(trade)
             with trio.move_on_after(FULFILLED_AGAIN_S if self._moved else float("inf")):
-                await self._news.wait()
+                await self._wakeup.wait()
 
     def own(self, request: bytes) -> BookLot | None:
         """Return this device's open request with the received amount subtracted, or None."""
-        found = self._market.requests.get(request)
-        if found is None or found.author != self._chains.author:
+        book_request = self._market.requests.get(request)
+        if book_request is None or book_request.author != self._chains.author:
             return None
-        left = max(found.remaining - self._came(found), 0)
-        return msgspec.structs.replace(found, remaining=left)
+        outstanding = max(book_request.remaining - self._received_amount(book_request), 0)
+        return msgspec.structs.replace(book_request, remaining=outstanding)
 
     def match(self, lot: bytes, request: bytes) -> Match | None:
         """Return the match between an offer and the user's open request, or None if none."""
-        offer, wanted = self._market.offers.get(lot), self.own(request)
-        if offer is None or wanted is None:
+        offer, own_request = self._market.offers.get(lot), self.own(request)
+        if offer is None or own_request is None:
             return None
-        found = fit(offer, wanted, self._clock())
-        had = self._market.to_be_had([found] if isinstance(found, Match) else [])
-        return had[0] if had else None
+        result = fit(offer, own_request, self._clock())
+        available = self._market.to_be_had([result] if isinstance(result, Match) else [])
+        return available[0] if available else None
 
     def met_by(self, lot: bytes) -> Match | None:
         """Return the match between an offer and the only own request that it satisfies.
 
         Returns None if the offer satisfies none or several of the user's requests.
         """
-        own = self._market.own(Side.REQUEST)
-        found = [match for one in own if (match := self.match(lot, one.id))]
-        return found[0] if len(found) == 1 else None
+        own_requests = self._market.own(Side.REQUEST)
+        matches = [match for request in own_requests if (match := self.match(lot, request.id))]
+        return matches[0] if len(matches) == 1 else None
 
     def is_asked_for(self, lot: bytes, request: bytes) -> bool:
         """Return whether an offer is for the product of the user's request, ignoring price."""
-        offer, wanted = self._market.offers.get(lot), self.own(request)
+        offer, own_request = self._market.offers.get(lot), self.own(request)
         return (
             offer is not None
-            and wanted is not None
-            and can_compare(offer, wanted)
-            and same_product(offer, wanted) is not None
+            and own_request is not None
+            and can_compare(offer, own_request)
+            and same_product(offer, own_request) is not None
         )
 
     def request_of(self, trade: bytes) -> bytes | None:
-        held = self._file.read().get(trade.hex())
-        return None if held is None else bytes.fromhex(held[0])
+        link = self._file.read().get(trade.hex())
+        return None if link is None else bytes.fromhex(link[0])
 
     def note(self, request: bytes, trade: bytes, lots: int) -> None:
         """Record that the first `lots` lots of `trade` count towards the user's `request`."""
-        held = [*self._file.read().items(), (trade.hex(), (request.hex(), lots))]
-        self._file.write(dict(held[-FULFILLED_MAX:]))
+        links = [*self._file.read().items(), (trade.hex(), (request.hex(), lots))]
+        self._file.write(dict(links[-FULFILLED_MAX:]))
 
     async def see_goods(self, trade: bytes) -> None:
         """Close the request linked to `trade` if its full amount has now been received."""
-        async with self._closing:
+        async with self._close_lock:
             request = self.request_of(trade)
-            wanted = None if request is None else self.own(request)
-            if wanted is None or wanted.remaining:
+            own_request = None if request is None else self.own(request)
+            if own_request is None or own_request.remaining:
                 return
-            record = self._chains.reader.record(wanted.id)
+            record = self._chains.reader.record(own_request.id)
             if record is not None:
                 with suppress(RefusedError):  # already closed, but not yet in the order book
                     await close(self._chains, record)
 
-    def _came(self, request: BookLot) -> int:
+    def _received_amount(self, request: BookLot) -> int:
         """Return the quantity actually received for a request in delivered or settled trades.
 
         Goods in a different unit cannot be added up, so they count as the full requested amount.
         """
-        came = 0
-        for trade_id, (wanted, lots) in self._file.read().items():
-            if wanted != request.id.hex():
+        received = 0
+        for trade_id, (request_id, lot_count) in self._file.read().items():
+            if request_id != request.id.hex():
                 continue
             with suppress(RefusedError):  # a restored ledger may lack the trade
                 trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
                 if trade.state in (TradeState.DELIVERED, TradeState.SETTLED):
-                    moved = [leg for leg in trade.legs[:lots] if leg.returned is None]
-                    for leg in moved:
+                    unreturned_legs = [
+                        leg for leg in trade.legs[:lot_count] if leg.returned is None
+                    ]
+                    for leg in unreturned_legs:
                         entry = leg.goods_receipt or leg.handover
                         amount = 0 if entry is None else uint_fact(entry, 1)
-                        if amount and not self._is_in(leg.lot, request.unit):
+                        if amount and not self._has_unit(leg.lot, request.unit):
                             amount = request.remaining
-                        came += amount
-        return came
+                        received += amount
+        return received
 
-    def _is_in(self, lot: bytes, unit: Unit) -> bool:
-        said = said_in(self._chains.reader.record(lot))
-        return said is None or said.unit is unit
+    def _has_unit(self, lot: bytes, unit: Unit) -> bool:
+        listing = said_in(self._chains.reader.record(lot))
+        return listing is None or listing.unit is unit
