@@ -1,4 +1,4 @@
-"""Ratings that were given after the hand-over, and wait at home until their trade is finished."""
+"""Store ratings that the user gives before a trade is finished, and publish them once it is."""
 
 from __future__ import annotations
 
@@ -22,19 +22,22 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.trade import Trade, TradeState
 
 RATINGS_KEPT_MAX: Final = 200
-"""More trades than anybody has unpaid at a time; the oldest is forgotten first."""
+"""Maximum number of unpublished ratings, more than anyone has unsettled trades at one time.
+
+Beyond the limit, the oldest rating is dropped.
+"""
 RATINGS_AGAIN_S: Final = 60
-"""When to try again, if nothing could be signed just now."""
+"""Seconds to wait before retrying to publish a rating when the write has failed."""
 
 log = logging.getLogger(__name__)
 _Kept = dict[HexText, tuple[Annotated[int, Meta(ge=1, le=STARS_MAX)], str | None]]
 
 
 class PendingRatings:
-    """Stars and words of this device that no neighbour has read yet.
+    """The user's ratings that are stored locally until their trades are finished.
 
     Args:
-        path: the private file that keeps them; None keeps them in memory.
+        path: the private file that stores the ratings, or None to keep them in memory.
     """
 
     def __init__(self, path: Path | None, chains: Chains, clock: Clock) -> None:
@@ -44,21 +47,24 @@ class PendingRatings:
         self._moved = trio.Event()
 
     async def give(self, trade_id: bytes, stars: int, text: str | None) -> None:
-        """Rate a trade; if only money or a receipt is missing, keep that instead of one before.
+        """Publish a rating for a trade, or store it for later if the trade is still finishing.
+
+        A stored rating replaces any rating that was stored for the same trade before.
 
         Raises:
-            RefusedError: nothing was handed over, the parties do not agree, or as `rate`.
+            RefusedError: nothing has been handed over, the trade is disputed, or `rate` refuses the
+                rating for another reason.
         """
         trade = fold_of(self._chains, trade_id, self._clock())
         if not self._is_early(trade) and self.shown(trade) is None:
             await rate(self._chains, trade, stars, text)
             return
-        rating_draft(self._chains, trade, stars, text)  # what is wrong with it is said now
+        rating_draft(self._chains, trade, stars, text)  # validate now, to report errors to the user
         kept = self._file.read() | {trade_id.hex(): (stars, text)}
         self._file.write(dict(list(kept.items())[-RATINGS_KEPT_MAX:]))
 
     def shown(self, trade: Trade) -> Json | None:
-        """Return the rating that waits for a trade, as the API has it."""
+        """Return the unpublished rating for a trade as API JSON, or None if there is none."""
         kept = self._file.read().get(trade.id.hex())
         return {"stars": kept[0], "text": kept[1]} if kept and self._waits(trade) else None
 
@@ -67,7 +73,10 @@ class PendingRatings:
             self._moved.set()
 
     async def run(self) -> None:
-        """Publish each once its trade is finished, and drop it if that goes another way."""
+        """Publish stored ratings as their trades finish, until cancelled.
+
+        A rating is dropped if its trade can no longer be rated, for example because of a dispute.
+        """
         while True:
             self._moved, rest_s = trio.Event(), float("inf")
             try:
@@ -87,19 +96,22 @@ class PendingRatings:
             await rate(self._chains, trade, *self._file.read()[trade_id])
         except RestoredError:
             raise
-        except RefusedError as error:  # disputed, given back, forgotten, or rated already
+        except RefusedError as error:  # disputed, returned, pruned or already rated
             log.info("a kept rating is dropped: %s", error.message)
-        # A crash here is safe: a trade is rated only once.
+        # A crash here is safe: the retry is refused, because a trade can be rated only once.
         self._file.write({one: kept for one, kept in self._file.read().items() if one != trade_id})
 
     def _waits(self, trade: Trade) -> bool:
-        """Tell whether a kept rating stays at home: a loan is settled before it comes back."""
+        """Return whether a stored rating must still wait before it is published.
+
+        A loan can be settled before the item is returned, and its rating then waits for the return.
+        """
         lent = lent_in(trade, self._chains.reader.record)
         is_out = any(leg.number in lent and leg.returned is None for leg in trade.legs)
         return self._is_early(trade) or (trade.state is TradeState.SETTLED and is_out)
 
     def _is_early(self, trade: Trade) -> bool:
-        """Tell whether goods have moved, and the trade is on its way to a good end."""
+        """Return whether the goods were handed over and only a receipt or payment is missing."""
         if trade.state is TradeState.RETURNED:
             return not is_fulfilled(trade) and bool(lent_in(trade, self._chains.reader.record))
         return trade.state in (TradeState.IN_CUSTODY, TradeState.DELIVERED)

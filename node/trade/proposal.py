@@ -1,10 +1,11 @@
-"""A proposal: which lots it asks for, who carries them, and what is given for them.
+"""Build a trade proposal from the requested offers, any carriers and any goods given in a swap.
 
-One proposal is agreed to as a whole or not at all: the seats and the boot of a car, three bottles
-of one neighbour and one of another, goods and the room of those who carry them, or a swap.
+A proposal is accepted as a whole or not at all. It can combine, for example, the seats and the boot
+of a car, bottles from two different sellers, goods and the capacity of their carriers, or the two
+sides of a swap.
 
-`parts_of` works out the parts: how much of each lot, who gets it next, and by when.
-`proposal_entry` makes the entry from them.
+`parts_of` works out the amount, the receiver and the handover deadline for each lot.
+`proposal_entry` then drafts the propose entry from these parts.
 """
 
 from __future__ import annotations
@@ -37,21 +38,24 @@ from passby.protocol.trade_parties import TAKER
 from passby.protocol.units import SYMBOL, Unit
 
 ProposedLots = Sequence[tuple[bytes, int | None]]
-"""Lots, and how much is taken of each; None for all that is left."""
+"""Pairs of an offer id and the amount to take. None means as much as one person may take."""
 Carriers = ProposedLots
-"""Capacity lots in the order in which the goods go through them, and how much room of each."""
+"""Pairs of a carrier's offer id and the capacity to book, in the order of transport.
+
+An amount of None means the capacity that the goods need.
+"""
 
 
 class ProposalPart(NamedTuple):
-    """One lot of a proposal.
+    """One lot of a proposal, with its amount, receiver and deadline.
 
     Attributes:
-        lot: its id.
-        lister: who offers it.
-        offer: what the offer says.
-        amount: how much is taken.
-        to: the number of the party that gets the goods next, as the entry has it.
-        handover_until_ms: by when that party has them.
+        lot: the id of the offer.
+        lister: the seller's device key.
+        offer: the content of the offer.
+        amount: the quantity to take, in the offer's unit.
+        to: the party number of the next receiver of the goods, as written in the entry.
+        handover_until_ms: the deadline for the handover to that party, in Unix milliseconds.
     """
 
     lot: bytes
@@ -63,7 +67,7 @@ class ProposalPart(NamedTuple):
 
 
 class _Source(NamedTuple):
-    """A lot that can be had, and how much is left of it."""
+    """An offer that can be included in a proposal, with its available quantity."""
 
     lot: bytes
     lister: bytes
@@ -81,21 +85,26 @@ def parts_of(
     given: ProposedLots = (),
     backup: bool = False,
 ) -> list[ProposalPart]:
-    """Return what to propose: the goods, each carrier's room on their way, and what is given.
+    """Validate a proposal and return its parts: the goods, the carriers, then any swap goods.
 
     Args:
-        chains: what is held.
-        goods: at least one lot; all that is left of it where no amount is told.
-        carriers: who brings them, nobody where the taker fetches them.
-        handover_until_ms: when the taker has them at the latest; the last lister's own time
-            where it is None. Whoever hands on earlier keeps to its own window as well.
-        now_ms: the time.
-        given: own lots that are given for the first of the goods.
-        backup: whether to count in what is set aside for others, should they not come.
+        chains: the local ledger.
+        goods: at least one offer to take, each with an amount, or None for as much as one person
+            may take.
+        carriers: the carriers that deliver the goods. Empty if the buyer collects them.
+        handover_until_ms: the deadline for the goods to reach the buyer, or None for the default of
+            the last seller or carrier. Earlier handovers are also limited by their own offers'
+            pickup windows.
+        now_ms: the current time in Unix milliseconds.
+        given: the user's own offer that is given in exchange for the first of the goods.
+        backup: whether stock that is reserved for other buyers counts as available, to join the
+            waiting list.
 
     Raises:
-        RefusedError: a lot that cannot be had, is no room, or not in time for the next.
-        UsageError: a time that cannot be, too many lots, or room that nobody has measured.
+        RefusedError: an offer is unavailable, a carrier's offer is not for transport, or the goods
+            cannot reach their carrier in time.
+        UsageError: a deadline is invalid, there are too many lots, or the capacity that the goods
+            need cannot be computed.
     """
     _check_shape(goods, carriers, given)
     sources = [_to_be_had(chains, lot, now_ms, backup=backup) for lot, _ in goods]
@@ -121,7 +130,10 @@ def parts_of(
 
 
 def ends_of(chains: Chains, parts: Sequence[ProposalPart]) -> int:
-    """Return when an answer comes too late: an offer ended, or the goods were to be there."""
+    """Return the latest useful time (Unix ms) for an answer to a proposal.
+
+    This is the earliest of the offers' expiry times and the handover deadlines.
+    """
     ends = [part.handover_until_ms for part in parts]
     for part in parts:
         record = chains.reader.record(part.lot)
@@ -139,16 +151,17 @@ def proposal_entry(
     seal: Callable[[bytes], Sealed | None],
     check: Callable[[Terms], None] = lambda _terms: None,
 ) -> Draft:
-    """Return the entry that proposes `parts`.
+    """Draft the propose entry for `parts`.
 
     Args:
-        parts: as `parts_of` gives them.
-        totals: lots whose total was agreed on already, instead of their offers' prices.
-        at_ms: the time whose prices count.
-        respond_by_ms: until when the listers may answer.
-        salt: 16 random bytes, so that nobody can guess the terms from their hash.
-        seal: seals the text that goes with it, bound to the hash of the terms; None for no text.
-        check: raises if these terms are not what the person has agreed to.
+        parts: the result of `parts_of`.
+        totals: agreed total prices by offer id, which override the offers' prices.
+        at_ms: the time at which the offers' prices are evaluated.
+        respond_by_ms: the deadline for the sellers to answer.
+        salt: 16 random bytes, which prevent guessing the terms from their hash.
+        seal: takes the hash of the terms and returns the buyer's note encrypted and bound to that
+            hash, or None if there is no note.
+        check: raises an error if the terms are not those that the user agreed to.
     """
     offers = [(part.lot, part.offer, part.amount) for part in parts]
     terms = at_quoted(terms_of(offers, at_ms, None), totals)
@@ -190,7 +203,7 @@ def _check_carriers(sources: Sequence[_Source], rooms: Sequence[_Source]) -> Non
 
 
 def _amounts(sources: Sequence[_Source], asked: ProposedLots) -> list[int]:
-    """Return how much is taken of each lot: what is asked for, or all that one person gets."""
+    """Return the amount for each lot: the requested one, or as much as one person may take."""
     return [
         share_of(source.offer, source.left) if amount is None else amount
         for source, (_, amount) in zip(sources, asked, strict=True)
@@ -198,10 +211,10 @@ def _amounts(sources: Sequence[_Source], asked: ProposedLots) -> list[int]:
 
 
 def _receivers(goods: int, carriers: int, given: int) -> list[int]:
-    """Return for each lot the number of the party that gets the goods next.
+    """Return the party number of the next receiver for each lot, given the counts of lots.
 
-    The goods go to the first carrier, each carrier hands them on to the next, and the last one to
-    the taker. What is given in return goes to the lister of the first lot.
+    The goods go to the first carrier, each carrier passes them to the next, and the last carrier
+    delivers them to the buyer. Goods given in a swap go to the seller of the first lot.
     """
     if not carriers:
         return [TAKER] * goods + [1] * given
@@ -210,7 +223,7 @@ def _receivers(goods: int, carriers: int, given: int) -> list[int]:
 
 
 def _to_be_had(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> _Source:
-    """Return a lot of somebody else's, what it says and what is left of it."""
+    """Load another person's offer, or raise `RefusedError` if it cannot be proposed."""
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None:
         raise RefusedError("This offer is not known here.", "`passby book` lists what is.")
@@ -239,7 +252,7 @@ def _to_be_had(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> _
 
 
 def _to_be_given(chains: Chains, lot_id: bytes) -> _Source:
-    """Return an own lot that may be given for another."""
+    """Load the user's own offer for a swap, or raise `RefusedError` if it is not theirs."""
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None or record.entry.author != chains.author:
         raise RefusedError(
@@ -250,7 +263,7 @@ def _to_be_given(chains: Chains, lot_id: bytes) -> _Source:
 
 
 def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int | None) -> int:
-    """Return how much of a carrier's room to take: what is asked for, or what the goods need."""
+    """Return how much of a carrier's capacity to book: `requested`, or what the goods need."""
     if carriage.carriage is None:
         raise RefusedError(
             _("“{name}” is goods, and no room on somebody's way.", name=carriage.name),
@@ -283,9 +296,13 @@ def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int |
 def _untils_ms(
     found: Sequence[_Source], to: Sequence[int], last_ms: int | None, now_ms: int
 ) -> list[int]:
-    """Return by when each lot is handed over: goods reach a carrier before it hands them on."""
+    """Return the handover deadline for each lot, in Unix milliseconds.
+
+    A handover to a carrier is due no later than that carrier's own handover.
+    """
     untils_ms = [0] * len(found)
-    # Backwards from the taker: a lot's time depends on that of the lot its goods go on with.
+    # Work backwards from the buyer, because each deadline depends on that of the next lot on the
+    # route.
     order = sorted(range(len(found)), key=lambda at: _steps_left(to, at))
     for at in order:
         offer = found[at].offer
@@ -307,7 +324,7 @@ def _untils_ms(
 
 
 def _steps_left(to: Sequence[int], at: int) -> int:
-    """Return how many carriers a lot's goods still pass."""
+    """Return the number of intermediate parties between the lot at `index` and the buyer."""
     steps = 0
     while to[at] != TAKER:
         at, steps = to[at] - 1, steps + 1

@@ -1,14 +1,14 @@
-"""What this node agrees to: amounts, terms, shares and times, checked before a lot is set aside.
+"""Checks of amounts, terms, per-person limits and deadlines, made before stock is reserved.
 
-Nobody else enforces these rules: a reserve that goes against them still counts, and binds the
-device that has signed it.
+Only the local node enforces these rules. A reserve that violates them is still valid in the
+protocol, and binds the device that signed it.
 
-    check_amount      the offer hands out such an amount
-    check_terms       the proposal says what the own offers say, or what was promised instead
-    check_left        as much is left as is asked for
-    check_shares      nobody gets more than one person's share
-    is_kept_from      an offer is for people whom its lister trusts, for now
-    check_stranger    somebody nobody vouches for has one lot set aside at a time
+    check_amount      the offer allows the requested amount
+    check_terms       the proposal matches our offers, or the prices that we quoted
+    check_left        enough stock is left
+    check_shares      the buyer stays within the offer's per-person limits
+    is_kept_from      the offer is currently restricted to people whom the seller vouches for
+    check_stranger    an untrusted buyer has at most one reservation at a time
 """
 
 from __future__ import annotations
@@ -35,9 +35,15 @@ from passby.protocol.trade_parties import brought_to
 from passby.protocol.trade_turns import Step
 
 HANDOVER_WITHIN_S: Final = 7 * 24 * 3600
-"""Until when goods change hands if the offer names no hours: a week has a free evening in it."""
+"""Default seconds until the handover deadline if the offer has no pickup window.
+
+A week should include a free evening.
+"""
 HANDOVER_AHEAD_MAX_S: Final = 366 * 24 * 3600
-"""The latest hand-over that can be agreed: until then nothing frees what was set aside."""
+"""Maximum number of seconds that a handover deadline may lie in the future.
+
+Reserved stock is not released automatically before that deadline.
+"""
 
 _DAY_MS: Final = 24 * 3_600_000
 _DECLINE: Final = "Decline with `passby cancel`."
@@ -47,10 +53,11 @@ _DECLINE: Final = "Decline with `passby cancel`."
 
 
 def check_amount(offer: Offer, amount: int, remaining: int) -> None:
-    """Refuse an amount that the offer does not hand out.
+    """Check that `amount` can be taken from an offer that has `remaining` units left.
 
     Raises:
-        RefusedError: more than is left, below the minimum, or between two steps.
+        RefusedError: the amount exceeds the stock or the per-person limit, is below the minimum, or
+            does not fit the offer's step size.
     """
     if remaining < 1:
         raise RefusedError("Nothing is left of this.", "`passby book` lists what is still there.")
@@ -98,19 +105,22 @@ def check_terms(
     quoted: Mapping[bytes, int] | None = None,
     free: Callable[[bytes], int] | None = None,
 ) -> None:
-    """Refuse a proposal that says something else than the own offers did at its time.
+    """Check that a proposal's terms match our offers as priced at the time of the proposal.
 
-    What others ask for their lots is between them and the taker, who may have been quoted a price.
+    The prices of other sellers' lots are not checked, because those sellers may have quoted the
+    buyer a different price.
 
     Args:
-        chains: what is held.
-        trade: what is proposed.
-        now_ms: this device's clock.
-        quoted: own lots that this taker was promised at another total than the offer's.
-        free: how much of an own lot can be set aside; by default what is left of it.
+        chains: the local ledger.
+        trade: the proposed trade.
+        now_ms: the current time on this device.
+        quoted: the total prices, by offer id, that we have promised this buyer.
+        free: returns the quantity of our offer that can be reserved. By default, this is its
+            remaining stock.
 
     Raises:
-        RefusedError: the terms differ or have not arrived, or its times make no sense.
+        RefusedError: the terms differ or have not arrived, an amount is not allowed, a time is
+            invalid, or a party is frozen.
     """
     _check_times_and_parties(chains, trade, now_ms)
     terms = terms_in(chains, trade)
@@ -131,7 +141,7 @@ def check_terms(
 
 
 def check_left(chains: Chains, trade: Trade, free: Callable[[bytes], int]) -> None:
-    """Refuse a proposal for more than is left, whoever the listers are."""
+    """Raise `RefusedError` if the amount of any unreserved lot, of any seller, is unavailable."""
     for leg in trade.legs:
         record = chains.reader.record(leg.lot)
         if record is not None and not leg.reserves:
@@ -168,7 +178,7 @@ def _offer_for(
     promised: Mapping[bytes, int],
     free: Callable[[bytes], int],
 ) -> Offer:
-    """Return the offer of a leg, checked against what the trade does with it."""
+    """Load a leg's offer, and raise `RefusedError` if the trade uses it in a way it forbids."""
     record = chains.reader.record(leg.lot)
     if record is None:
         raise RefusedError("An offer of this trade has not arrived yet.", "Try again.")
@@ -194,7 +204,7 @@ def _offer_for(
 
 
 def _agree(trade: Trade, me: bytes, terms: Terms, asked: Terms) -> bool:
-    """Tell whether terms name the trade's lots, and own ones at the price that is asked."""
+    """Return whether `terms` match `expected`: in full for our lots, apart from price for others."""
     if len(terms.lots) != len(asked.lots):
         return False
     return all(
@@ -205,19 +215,21 @@ def _agree(trade: Trade, me: bytes, terms: Terms, asked: Terms) -> bool:
     )
 
 
-# --- how much one person gets ------------------------------------------------------------
+# --- per-person limits -------------------------------------------------------------------
 
 
 def check_stranger(trade: Trade, others: Iterable[Trade], lister: bytes) -> None:
-    """Refuse a second lot to a taker nobody vouches for: keys cost nothing, goods do.
+    """Limit a buyer outside the web of trust to one reserved lot at a time.
+
+    Anyone can create keys at no cost, whereas reserved goods are unavailable to other buyers.
 
     Args:
-        trade: the one to set something aside for.
-        others: further open trades of its taker with `lister`.
-        lister: whose lots are set aside.
+        trade: the trade for which stock is about to be reserved.
+        others: the buyer's other open trades with `lister`.
+        lister: the key of the seller.
 
     Raises:
-        RefusedError: something is set aside for the taker already, or this trade has several lots.
+        RefusedError: the buyer already has a reservation, or asks for several of the seller's lots.
     """
     set_aside = [
         leg
@@ -234,10 +246,10 @@ def check_stranger(trade: Trade, others: Iterable[Trade], lister: bytes) -> None
 
 
 def check_shares(chains: Chains, trade: Trade, now_ms: int) -> None:
-    """Refuse a trade that gives its taker more of an own lot than the offer gives one person.
+    """Raise `RefusedError` if a trade exceeds the per-person or daily limit of one of our offers.
 
-    What was set aside and released again does not count. Devices with the same root are one person.
-    Anybody can make up further keys, so this works between honest people only.
+    Released reservations do not count, and devices with the same root key count as one person.
+    Anyone can create more keys, so the limits work only for honest buyers.
     """
     for leg in trade.legs:
         record = chains.reader.record(leg.lot) if leg.lister == chains.author else None
@@ -265,7 +277,10 @@ def check_shares(chains: Chains, trade: Trade, now_ms: int) -> None:
 
 
 def is_kept_from(chains: Chains, taker: bytes, lister: bytes, offer: Offer, now_ms: int) -> bool:
-    """Tell whether an offer is still for those whom its lister vouches for, and not for `taker`."""
+    """Return whether an offer is currently restricted to trusted people, excluding `taker`.
+
+    Until the offer's `trusted_until_ms`, only people whom the seller vouches for may take it.
+    """
     if offer.trusted_until_ms is None or offer.trusted_until_ms <= now_ms:
         return False
     person = _person_of(chains, taker)
@@ -274,7 +289,10 @@ def is_kept_from(chains: Chains, taker: bytes, lister: bytes, offer: Offer, now_
 
 
 def _had_before(chains: Chains, trade: Trade, leg: Leg, now_ms: int) -> Iterator[tuple[int, int]]:
-    """Yield when, and how much of a lot, the taker's person had set aside before, and kept."""
+    """Yield `(reserve time, amount)` for the buyer's other unreleased reservations of an offer.
+
+    Reservations by all of the buyer's devices count, including those that were handed over.
+    """
     person = _person_of(chains, trade.taker)
 
     def is_theirs(taker: bytes) -> bool:
@@ -300,16 +318,16 @@ def kept_before(
     *,
     called_off: bool = False,
 ) -> Iterator[tuple[Trade, Leg]]:
-    """Yield the legs in which some of `lots` was set aside, and then handed over or still is.
+    """Yield `(trade, leg)` for each reservation of `lots` that still stands or was handed over.
 
     Args:
-        chains: what is held.
-        lots: ids of offers.
-        since_ms: trades proposed earlier do not count.
-        now_ms: the time.
-        is_asked: whether a taker's trades count.
-        besides: a trade that does not count.
-        called_off: whether those count, too, that somebody has called off.
+        chains: the local ledger.
+        lots: the ids of the offers.
+        since_ms: trades that were proposed before this time are skipped.
+        now_ms: the current time in Unix milliseconds.
+        is_asked: returns whether to include the trades of a given buyer.
+        besides: the id of a trade to skip.
+        called_off: whether to include reservations in cancelled trades too.
     """
     for trade_id in chains.reader.trades(since_ms):
         record = chains.reader.record(trade_id)
@@ -324,32 +342,40 @@ def kept_before(
                 yield other, leg
 
 
-# --- times -------------------------------------------------------------------------------
+# --- deadlines ---------------------------------------------------------------------------
 
 
 def handover_until(offer: Offer, now_ms: int) -> int:
-    """Return by when goods change hands unless something else is agreed."""
+    """Return the default handover deadline for an offer, in Unix milliseconds.
+
+    This is shortly after the end of the offer's pickup window, or a week from now if the offer has
+    no window or it is over.
+    """
     if offer.window is not None and offer.window.until_ms > now_ms:
         return offer.window.until_ms + HANDOVER_GRACE_S * 1000
     return now_ms + HANDOVER_WITHIN_S * 1000
 
 
 def latest_ms(now_ms: int) -> int:
-    """Return the latest time for which a hand-over may be agreed."""
+    """Return the latest handover deadline (Unix ms) that may be agreed now: a year ahead."""
     return now_ms + HANDOVER_AHEAD_MAX_S * 1000
 
 
 def binds_too_long(trade: Trade, step: Step) -> bool:
-    """Tell whether a confirm would wait for the listers' commits until after the hand-over.
+    """Return whether `step` is a confirm whose commit deadline is after a handover deadline.
 
-    No honest reserve asks for that: its lister could leave the taker bound for ever.
+    An honest seller never asks for this, and it would let the seller bind the buyer indefinitely.
     """
     ends_ms = min(leg.handover_until_ms for leg in trade.legs)
     return step.type == EntryType.CONFIRM and (trade.commit_by_ms or 0) > ends_ms
 
 
 def in_time(at_ms: int, by_ms: int) -> None:
-    """Refuse an entry that would come too late to count: time has passed since it was begun."""
+    """Raise `RefusedError` if an entry's timestamp `at_ms` is after its deadline `by_ms`.
+
+    This is checked at signing time, because the deadline can pass while the entry is being
+    prepared.
+    """
     if at_ms > by_ms:
         raise RefusedError(
             "The time for this step is over.", "`passby trade show` says what can be done now."

@@ -1,13 +1,14 @@
-"""Quotes and bids: prices agreed on by messages, before anything is proposed.
+"""Price negotiation by private messages, before a trade is proposed.
 
-    a bid      a taker says what it would pay for a lot
-    a quote    a lister promises a price, in answer to a bid or to a request
+- A bid is a buyer's message that states what they would pay for an offer.
+- A quote is a seller's promise of a price, in answer to a bid or a request.
 
-The taker then proposes at the quoted price, and the lister's node accepts that by itself. Only the
-terms of the proposal go into the ledger. A quote is good for one trade.
+The buyer then proposes at the quoted price, and the seller's node accepts automatically. Only the
+terms of that proposal appear in the ledger. A quote is valid for one trade.
 
-Before a trade only a quote can tell a lot's exact place. A person writes it, for one reader. If
-nodes answered by themselves, anybody could ask every house of a street where it stands.
+Before a trade, a quote is the only way to reveal an offer's exact location, and the seller must
+choose to include it for one recipient. If nodes revealed locations automatically, anyone could
+collect the addresses of a whole neighbourhood.
 """
 
 from __future__ import annotations
@@ -46,21 +47,21 @@ log = logging.getLogger(__name__)
 
 
 class MeetingPlace(NamedTuple):
-    """Where exactly a lot is (degrees), and when to come: told by its lister to this node alone."""
+    """An offer's exact coordinates in degrees and its pickup window, from a private quote."""
 
     at: tuple[float, float]
     window: Window | None
 
 
 class Quotes:
-    """The quotes and bids of this device, and those it was sent."""
+    """Sends quotes and bids, and queries those that this device has sent and received."""
 
     def __init__(self, talk: Messenger, chains: Chains, clock: Clock) -> None:
         self._talk = talk
         self._chains = chains
         self._clock = clock
 
-    # --- saying ----------------------------------------------------------------------
+    # --- sending ---------------------------------------------------------------------
 
     def quote(
         self,
@@ -75,21 +76,24 @@ class Quotes:
         at: tuple[float, float] | None = None,
         window: Window | None = None,
     ) -> Message:
-        """Promise some of an own lot at a price, to one device.
+        """Send one device a quote that promises an amount of our offer at a total price.
 
         Args:
-            about: the request that is answered; or the lot itself, to answer a bid.
-            lot: what is promised.
-            amount: how much of it; None for what the request asks for and one person gets.
-            total_minor: the price of all that.
-            valid_until_ms: until when the taker can propose at it.
-            text: some words.
-            to: who has bid; None for whoever wrote the request.
-            at: the exact place (degrees), told to this device alone.
-            window: when to come, instead of the offer's own hours.
+            about: the entry that the quote answers: a request, an earlier proposal, or the offer
+                itself when answering a bid.
+            lot: the offer that is quoted.
+            amount: the quantity, or None for as much as is requested and one person may take.
+            total_minor: the price of the whole amount, in minor units.
+            valid_until_ms: the deadline for proposing at this price.
+            text: an optional note.
+            to: the recipient's device key, or None for the author of the request `about`.
+            at: the exact latitude and longitude, revealed only to the recipient.
+            window: a pickup window that overrides the offer's.
 
         Raises:
-            RefusedError: not an own lot, too little left, or nothing that could be answered.
+            RefusedError: the offer is not ours or has ended, the amount is not allowed, or `to` is
+                None and `about` is not someone else's request in the same unit.
+            UsageError: the price is out of range, or the deadline has passed.
         """
         me = self._chains.author
         stock = self._chains.reader.lot(lot.entry.id)
@@ -135,17 +139,18 @@ class Quotes:
         currency: str | None,
         text: str | None,
     ) -> Message:
-        """Tell a lister what this person would pay for some of its lot.
+        """Send the seller a non-binding bid that states what the user would pay for an offer.
 
         Args:
             lot: the offer.
-            amount: how much; None for all that one person gets.
-            total_minor: for all that; None for the price that is asked.
-            currency: must be the offer's, if given.
-            text: some words.
+            amount: the quantity, or None for as much as one person may take.
+            total_minor: the bid for the whole amount in minor units, or None for the asking price.
+            currency: if given, it must be the offer's currency.
+            text: an optional note.
 
         Raises:
-            RefusedError: an own lot, one that is gone, or an amount that its offer does not allow.
+            RefusedError: the offer is our own, unknown or sold out, or does not allow the amount.
+            UsageError: the currency is wrong, or the price is out of range.
         """
         stock = self._chains.reader.lot(lot.entry.id)
         if stock is None or lot.entry.author == self._chains.author:
@@ -172,9 +177,10 @@ class Quotes:
         return self._talk.say(lot.entry.author, MessageKind.BID, lot.entry.id, body)
 
     def follow(self, old: bytes, new: bytes) -> None:
-        """Quote an offer that took another's place to those who had asked and have no answer.
+        """After an offer is edited, quote its `new` version to buyers with proposals for `old`.
 
-        They get as much as they had asked for, at what it costs now; ASKED_TOLD_MAX of them do.
+        Each buyer with an unanswered proposal is quoted the proposed amount at the current price.
+        At most `ASKED_TOLD_MAX` buyers are sent a quote.
         """
         lot, now_ms = self._chains.reader.record(new), self._clock()
         if lot is None or lot.entry.body.type != EntryType.OFFER:
@@ -183,12 +189,12 @@ class Quotes:
         for trade in asked:
             record = self._chains.reader.record(trade.id)
             if record is None or len(trade.legs) != 1:
-                continue  # several lots are agreed to together, or none
+                continue  # a multi-lot proposal is all or nothing
             try:
                 offer, before = offer_of(lot), self._chains.reader.record(old)
                 if before is None or offer_of(before).unit is not offer.unit:
                     continue
-                # A swap that is quoted at no price would be a gift.
+                # Quoting a swap-only offer at its price of zero would turn it into a gift.
                 if is_swapped_only(offer.price, offer.swap) or is_kept_from(
                     self._chains, trade.taker, self._chains.author, offer, now_ms
                 ):
@@ -202,7 +208,10 @@ class Quotes:
                 log.info("%s hears of no change: %s", trade.taker.hex()[:8], error)
 
     def asked_before(self, quote: Message) -> Trade | None:
-        """Return the trade by which the reader had asked before the offer changed, if any."""
+        """Return the earlier proposal that a quote responds to, or None if there is none.
+
+        A seller sends such a quote after editing an offer that the recipient had proposed for.
+        """
         record = self._chains.reader.record(quote.about)
         if record is None or record.entry.body.type != EntryType.PROPOSE:
             return None
@@ -210,14 +219,14 @@ class Quotes:
         return trade if any(leg.lister == quote.author for leg in trade.legs) else None
 
     def _is_answered(self, quote: Message) -> bool:
-        """Tell whether the lister has said yes or no to what was asked for before the change."""
+        """Return whether the seller has accepted or declined the proposal that a quote refers to."""
         before = self.asked_before(quote)
         return before is not None and any(leg.reserves or leg.declined for leg in before.legs)
 
-    # --- reading ---------------------------------------------------------------------
+    # --- queries ---------------------------------------------------------------------
 
     def standing(self) -> list[Message]:
-        """Return the quotes to this device that still count, the newest first."""
+        """Return the received quotes that have not expired, newest first."""
         now_ms = self._clock()
         found = [
             message
@@ -227,7 +236,10 @@ class Quotes:
         return sorted(found, key=lambda message: (-message.at_ms, message.id))
 
     def open(self) -> list[Message]:
-        """Return those of `standing` that are not used yet, and for which enough is left."""
+        """Return the received quotes that the user can still accept, newest first.
+
+        Such a quote is unexpired and unused, and its offer still has enough stock.
+        """
         quotes = [
             (message, message.body)
             for message in self.standing()
@@ -235,7 +247,7 @@ class Quotes:
             and self._is_left(message.body)
             and not self._is_answered(message)
         ]
-        # All trades are read once, not once for each quote: others may send as many as they like.
+        # Scan the trades once for all quotes, because peers can send any number of quotes.
         since_ms = min((message.at_ms for message, _ in quotes), default=0)
         kept = self._kept({body.lot for _, body in quotes}, since_ms, self._chains.author)
         return [message for message, body in quotes if not self._is_taken(body, message, kept)]
@@ -246,13 +258,13 @@ class Quotes:
         return is_there and not self._has_ended(body.lot)
 
     def _has_ended(self, lot: bytes) -> bool:
-        """Tell whether an offer is over, so that nobody can take it at any price."""
+        """Return whether an offer has expired, so that no quote for it can be used."""
         record = self._chains.reader.record(lot)
         until_ms = record.entry.body.facts[1] if record is not None else None
         return isinstance(until_ms, int) and until_ms < self._clock()
 
     def bids(self) -> list[Message]:
-        """Return the bids for own lots that have something left, the newest first."""
+        """Return the received bids for our unexpired offers that still have stock, newest first."""
         found = []
         for held in self._talk.every():
             message = held.message
@@ -263,11 +275,11 @@ class Quotes:
         return sorted(found, key=lambda message: (-message.at_ms, message.id))
 
     def refuse(self, bid: Message) -> None:
-        """Note that the person has said no to a bid; a later one of the same bidder is open."""
+        """Mark a bid as rejected by the user. Later bids from the same bidder are unaffected."""
         self._talk.carried_out(bid)
 
     def refused(self) -> set[bytes]:
-        """Return the ids of the bids to which the person has said no."""
+        """Return the message ids of the bids that the user has rejected."""
         return {
             held.message.id
             for held in self._talk.every()
@@ -275,7 +287,7 @@ class Quotes:
         }
 
     def unanswered(self) -> list[Message]:
-        """Return those of `bids` that were neither refused nor answered with a quote since."""
+        """Return the received bids that were neither rejected nor answered by a later quote."""
         answered: dict[tuple[bytes, bytes], int] = {}
         for message in self._talk.said(MessageKind.QUOTE):
             if isinstance(message.body, Quote):
@@ -289,7 +301,7 @@ class Quotes:
         ]
 
     def places(self) -> dict[bytes, MeetingPlace]:
-        """Return the exact place and hours of lots, as far as quotes have told them."""
+        """Return the exact locations and pickup windows from unexpired quotes, by offer id."""
         found: dict[bytes, MeetingPlace] = {}
         for message in self.standing():
             body = message.body
@@ -298,12 +310,13 @@ class Quotes:
                 found.setdefault(body.lot, MeetingPlace((latitude, longitude), body.window))
         return found
 
-    # --- what the desk asks ----------------------------------------------------------
+    # --- callbacks for the trade service ---------------------------------------------
 
     def quoted(self, trade: Trade) -> Mapping[bytes, int]:
-        """Return own lots of a trade that its taker was promised at a price, with that price.
+        """Return the quoted total price for each of our lots that a trade takes under a quote.
 
-        A quote counts for one trade; and for another, if the first came to nothing by itself.
+        The result is keyed by offer id. A quote is valid for one trade, but can be used again if
+        that trade's reservation lapsed without anyone cancelling it.
         """
         at_ms = trade.propose.at_ms
         amounts = {leg.lot: leg.amount for leg in trade.legs if leg.lister == self._chains.author}
@@ -322,7 +335,7 @@ class Quotes:
         }
 
     def _is_meant(self, trade: Trade, body: Quote) -> bool:
-        """Tell whether the terms name the quoted total: a taker may also pay the usual price."""
+        """Return whether a trade's terms use the quoted total. A buyer may also pay list price."""
         terms = terms_in(self._chains, trade)
         return terms is not None and any(
             lot.lot == body.lot and lot.total_minor == body.total_minor for lot in terms.lots
@@ -331,7 +344,10 @@ class Quotes:
     def _kept(
         self, lots: set[bytes], since_ms: int, taker: bytes, besides: bytes | None = None
     ) -> list[tuple[Trade, Leg]]:
-        """Return what `taker` has kept of `lots`, or called off, in trades other than `besides`."""
+        """Return the buyer's standing, completed and cancelled reservations of `lots`.
+
+        The trade with the id `besides` is excluded.
+        """
         if not lots:
             return []
         since_ms -= PROPOSE_SKEW_MAX_S * 1000
@@ -342,7 +358,7 @@ class Quotes:
         ]
 
     def _is_taken(self, body: Quote, said: Message, kept: Iterable[tuple[Trade, Leg]]) -> bool:
-        """Tell whether a quote was used for one of the legs in `kept`."""
+        """Return whether a quote has already been used for one of the given `reservations`."""
         return any(
             leg.lot == body.lot
             and leg.reserves[0].at_ms >= said.at_ms
@@ -352,34 +368,38 @@ class Quotes:
         )
 
     def accepts(self, trade: Trade) -> bool:
-        """Tell whether the taker was promised every own lot of a trade."""
+        """Return whether valid quotes cover all of our lots in a trade, so it can be accepted."""
         own = {leg.lot for leg in trade.legs if leg.lister == self._chains.author}
         return bool(own) and own <= self.quoted(trade).keys()
 
 
 def _microdegrees(at: tuple[float, float]) -> tuple[int, int]:
-    cell_at(*at)  # refuses what is no place
+    cell_at(*at)  # validates the coordinates
     return round(at[0] * MICRODEGREES), round(at[1] * MICRODEGREES)
 
 
-# Lowest prices: the least the person would take for an own offer. Nobody else knows them.
+# Reserve prices: the secret minimum that the user would accept for one of their offers.
 #
-# If a bid reaches the lowest price, the node answers it with a quote at the bid, and the taker can
-# propose at that. It does so for one bid of each author for a lot, and only for authors whom the
-# person knows: otherwise somebody could bid again and again, or under invented names, until the
-# lowest price is found out. All other bids wait for the person.
+# If a bid reaches the minimum, the node automatically answers with a quote at the bid price, and
+# the buyer can then propose at that price. It does this only for each bidder's first bid on an
+# offer, and only for bidders whom the user knows directly. Otherwise someone could discover the
+# minimum by bidding repeatedly or with many keys. All other bids wait for the user.
 
 HAGGLED_MAX: Final = 1000
-"""Own offers with a lowest price that nobody is told: their file is written as a whole."""
+"""Maximum number of offers with a secret minimum price. Their file is rewritten on each change."""
 HAGGLED_BY_MAX: Final = 64
-"""Bidders for one of them that the node answers by itself: more may be trying to find the price."""
+"""Maximum number of bidders per offer whose bids the node evaluates automatically.
+
+A larger number may be an attempt to discover the minimum price.
+"""
 
 
 class LowestPrice(msgspec.Struct, frozen=True):
-    """The least that is taken for a lot: `minor` units of its currency for `per_amount` of it.
+    """The secret minimum price of an offer: `minor` currency units per `per_amount` of goods.
 
     Attributes:
-        bidders: who has bid already; the person answers any further bid of theirs.
+        bidders: the devices that have already bid. Their further bids are left for the user to
+            answer.
     """
 
     lot: bytes
@@ -388,18 +408,19 @@ class LowestPrice(msgspec.Struct, frozen=True):
     bidders: tuple[bytes, ...] = ()
 
     def total_minor(self, amount: int) -> int:
-        """Return the least for so much of it, rounded up."""
+        """Return the minimum total price for `amount` in minor units, rounded up."""
         return -(-amount * self.minor // self.per_amount)
 
 
 class LowestPrices:
-    """The lowest prices of this device's lots.
+    """Stores the secret minimum prices of our offers and answers the bids that reach them.
 
     Args:
-        path: the private file that keeps them; None keeps them in memory.
-        quoting: answers bids.
-        clock: for prices that move, and how long an answer stands.
-        is_near: whether the person knows an author, and not only by others' vouches.
+        path: the private file that stores the prices, or None to keep them in memory.
+        quoting: sends the quotes that answer bids.
+        clock: used for time-dependent prices and for the expiry of quotes.
+        is_near: returns whether the user knows an author directly, not just through other people's
+            vouches.
     """
 
     def __init__(
@@ -419,10 +440,11 @@ class LowestPrices:
         talk.on_heard(self._heard)
 
     def keep(self, lot: bytes, minor: int, per_amount: int) -> None:
-        """Keep the lowest price of an own offer, instead of an earlier one.
+        """Set the minimum price of our offer `lot` to `minor` currency units per `per_amount`.
 
         Raises:
-            UsageError: it is above what the offer asks, or no price.
+            RefusedError: the offer is not ours, or too many offers have a minimum price.
+            UsageError: the minimum is out of range or above the asking price.
         """
         record = self._chains.reader.record(lot)
         if record is None or record.entry.author != self._chains.author:
@@ -440,7 +462,7 @@ class LowestPrices:
         self._file.write((*kept, LowestPrice(lot, minor, per_amount)))
 
     def follow(self, old: bytes, new: bytes) -> None:
-        """Have an offer that took another's place go for as little, if it still asks for more."""
+        """Copy an edited offer's minimum price to its `new` version, unless above the new price."""
         low = self.of(old)
         if low is not None:
             with suppress(UsageError, RefusedError):
@@ -463,8 +485,8 @@ class LowestPrices:
             return
         after = msgspec.structs.replace(low, bidders=(*low.bidders, author))
         try:
-            # Noted before it is answered. After a crash in between, the bidder has no answer, but
-            # cannot try a second price either.
+            # Record the bidder before answering. After a crash in between, the bidder gets no
+            # automatic answer, but cannot try a second price either.
             self._file.write(tuple(after if each is low else each for each in self._file.read()))
             self._answer(message, bid, low)
         except LocalError as error:

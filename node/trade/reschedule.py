@@ -1,9 +1,13 @@
-"""Another day for a hand-over or a loan: asked for by one party, good once all have said the same.
+"""Reschedule a handover or the return of a loan by agreement between all parties.
 
-The time that the trade's entries name stands for ever; what is agreed beside them makes the nodes
-wait. A lister's node lets go of what is set aside when that time is over, so it asks here first. It
-waits, too, for the yes to a day that its own person has named: that may be on its way. A hand-over
-counts whenever it comes. Once the goods have moved, another day is one to bring them back.
+One party suggests a new deadline in a message, and it takes effect once all parties have sent the
+same time. The deadline in the trade's ledger entries never changes. The agreement only makes the
+nodes wait: a seller's node checks here before it releases reserved stock after the original
+deadline. It also waits for a deadline that its own user has suggested, because the other party's
+agreement may still be on its way.
+
+A handover entry is valid however late it is written. Once the goods have been handed over, a new
+deadline applies to their return.
 """
 
 from __future__ import annotations
@@ -30,12 +34,13 @@ _WAITING = frozenset(
 
 
 class Rescheduler:
-    """Which hand-overs and loans were put off, and until when.
+    """Sends requests to reschedule, and derives the agreed deadlines from a trade's messages.
 
     Args:
-        me: this device.
-        talk: carries what the parties say.
-        lent_until_ms: until when a leg's goods are lent, by its entries; None where none are out.
+        me: this device's key.
+        talk: sends and stores the parties' messages.
+        lent_until_ms: returns a leg's loan due time according to the ledger, or None if its goods
+            are not on loan.
     """
 
     def __init__(
@@ -51,16 +56,17 @@ class Rescheduler:
         self._lent_until_ms = lent_until_ms
 
     def ask(self, trade: Trade, until_ms: int, text: str) -> None:
-        """Ask for another day, or say yes to the one that is asked for.
+        """Suggest a new deadline to the other parties, or agree to one by sending the same time.
 
         Args:
-            trade: one that waits for its hand-over, or for what was lent.
-            until_ms: when the new time is over, Unix milliseconds.
-            text: what the others read.
+            trade: a trade that awaits a handover or the return of a loan.
+            until_ms: the new deadline in Unix milliseconds.
+            text: the message that the other parties see.
 
         Raises:
-            RefusedError: nothing waits to be handed over or brought back, or nobody can be told.
-            UsageError: a time that is over, or more than a year ahead.
+            RefusedError: no handover or return is pending, this device is not a party, or a message
+                cannot be sent.
+            UsageError: the time is in the past or more than a year ahead.
         """
         if not self.is_to_come(trade) or self._me not in trade.parties():
             raise RefusedError(
@@ -74,7 +80,7 @@ class Rescheduler:
             self._talk.say(party, MessageKind.SAY, trade.id, MessageText(text, until_ms))
 
     def is_to_come(self, trade: Trade) -> bool:
-        """Tell whether something waits to be handed over or brought back: that can be put off."""
+        """Return whether a trade has a pending handover or loan return that can be rescheduled."""
         released = any(leg.releases for leg in trade.legs)
         return self.is_lent_out(trade) or (trade.state in _WAITING and not released)
 
@@ -82,9 +88,9 @@ class Rescheduler:
         return any(self._lent_until_ms(leg) is not None for leg in trade.legs)
 
     def back_by_ms(self, trade: Trade, leg: Leg) -> int | None:
-        """Return until when goods out on loan are to be back; None if none are.
+        """Return when a leg's loaned goods are due back (Unix ms), or None if none are on loan.
 
-        A later day on which all have agreed since counts.
+        A later deadline that all parties have agreed on overrides the one in the ledger.
         """
         lent_until_ms = self._lent_until_ms(leg)
         if lent_until_ms is None:
@@ -92,7 +98,7 @@ class Rescheduler:
         return max(lent_until_ms, self.agreed_until_ms(trade) or 0)
 
     def asked(self, trade: Trade) -> dict[bytes, int]:
-        """Return the newest time that each party has asked for, by its key; the last said last."""
+        """Return each party's latest suggested deadline by device key, most recent party last."""
         found: dict[bytes, int] = {}
         for party, until_ms in self._said(trade):
             found.pop(party, None)
@@ -100,16 +106,19 @@ class Rescheduler:
         return found
 
     def open_ask(self, trade: Trade) -> tuple[bytes, int] | None:
-        """Return who has asked last for another day, and for which, if not all have agreed yet."""
+        """Return the author and time of the latest suggested deadline that awaits agreement.
+
+        Returns None if there is none, if it is already agreed or past, or if nothing is pending.
+        """
         newest = next(reversed(self.asked(trade).items()), None)
         if newest is None or not self.is_to_come(trade) or newest[1] <= self._clock():
             return None
         return None if newest[1] == self.agreed_until_ms(trade) else newest
 
     def agreed_until_ms(self, trade: Trade) -> int | None:
-        """Return until when all parties have put the hand-over off; None where they have not.
+        """Return the latest deadline on which all parties agreed (Unix ms), or None if none.
 
-        What they have agreed on stands until all have said another time.
+        An agreed deadline stays in force until all parties agree on another.
         """
         agreed_ms, last = None, dict.fromkeys(trade.parties())
         for party, until_ms in self._said(trade):
@@ -119,14 +128,17 @@ class Rescheduler:
         return agreed_ms
 
     def held_until_ms(self, trade: Trade) -> int | None:
-        """Return until when this device holds what it has set aside; None for no later day."""
+        """Return until when this device should keep its stock reserved, or None if unchanged.
+
+        This is the later of the agreed deadline and the deadline that the user has suggested.
+        """
         times = (self.agreed_until_ms(trade), self.asked(trade).get(self._me))
         return max((at_ms for at_ms in times if at_ms is not None), default=None)
 
     def _said(self, trade: Trade) -> Iterator[tuple[bytes, int]]:
         parties = trade.parties()
         moved = [leg.handover.at_ms for leg in trade.legs if leg.handover]
-        # What was said of a hand-over says nothing of the loan that began with it.
+        # Deadlines that were suggested for the handover do not apply to the loan that it started.
         since_ms = max(moved) if len(moved) == len(trade.legs) else 0
         for held in self._talk.about(trade.id):
             message, body = held.message, held.message.body

@@ -1,9 +1,11 @@
-"""Swaps: two offers that want each other, and the one trade in which they change hands.
+"""Find offers that can be swapped for each other, and compute the prices in a swap trade.
 
-An offer can name what its lister would take for it (`Offer.swap`). `swaps` finds own offers and
-others' that each name the other. A swap is one proposal, in which the taker's own lot goes to the
-lister of the lot it is given for (section 10 of the protocol). Whoever gets something and gives
-nothing back is seen by all to keep the goods, and the trade never settles.
+An offer can list the goods that its seller would accept in exchange (`Offer.swap`). `swaps` finds
+pairs of the user's and other people's offers that each satisfy the other.
+
+A swap is a single proposal in which the buyer's own lot goes to the seller of the other lot (see
+"Swaps" in docs/reference/protocol/trades.md). If a party receives goods and gives nothing back, the
+ledger shows this to everyone and the trade never settles.
 """
 
 from __future__ import annotations
@@ -23,21 +25,25 @@ from passby.protocol.payloads import Offer, Swapped
 from passby.protocol.trade import TAKER, Leg, Trade
 
 SWAPS_LOOKED_AT: Final = 100
-"""Own offers, and others near them, that are looked at for swaps: each pair is compared."""
+"""Maximum number of own offers, and of nearby offers for each, in a search for swaps.
+
+Every pair is compared, so the cost is quadratic.
+"""
 
 
 class Given(NamedTuple):
-    """An own lot that is given for another's, and how much of it."""
+    """The id and amount of the user's own offer that is given in a swap."""
 
     lot: bytes
     amount: int
 
 
 def wanted_of(offer: Offer, given: Offer, amount: int) -> Swapped | None:
-    """Return the wish in `offer.swap` that so much of `given` fulfils, None if there is none.
+    """Return the element of `offer.swap` that `amount` of `given` satisfies, or None.
 
-    Both sides must come to the same terms, and their lists of names may differ. So the category
-    that the lister has chosen decides here, as section 10 of the protocol says.
+    Only the declared category of `given` is compared, not its name. Both sides must compute the
+    same terms, and their product name lists may differ (see "Swaps" in
+    docs/reference/protocol/trades.md).
     """
     for wanted in offer.swap:
         if (
@@ -50,17 +56,18 @@ def wanted_of(offer: Offer, given: Offer, amount: int) -> Swapped | None:
 
 
 def exchanged(trade: Trade) -> Iterator[tuple[Leg, Leg]]:
-    """Yield each leg that is given in return, and the leg it is given for."""
+    """Yield `(given leg, taken leg)` for each of the buyer's own lots in a swap."""
     for leg in trade.legs:
         if leg.lister == trade.taker and leg.to != TAKER:
             yield leg, trade.legs[leg.to - 1]
 
 
 def swap_totals(chains: Chains, trade: Trade) -> dict[bytes, int]:
-    """Return a total of 0 for the lots of a trade that are given for each other, and no money.
+    """Return a total price of 0, by offer id, for the lots that are swapped without payment.
 
-    That is so where the offer asks for the other, and where the taker has proposed it so: the
-    lister says yes to just that. Otherwise the prices count as usual.
+    This applies if the given goods satisfy the other offer's `swap` list, or if the buyer proposed
+    both lots at 0, which the seller is then free to accept. Other lots keep their normal prices and
+    are omitted.
     """
     totals: dict[bytes, int] = {}
     terms = terms_in(chains, trade)
@@ -74,18 +81,18 @@ def swap_totals(chains: Chains, trade: Trade) -> dict[bytes, int]:
             offers = [offer_of(record) for record in records if record is not None]
         except RefusedError:
             continue
-        if len(offers) == 2 and wanted_of(offers[1], offers[0], given.amount):  # both are held
+        if len(offers) == 2 and wanted_of(offers[1], offers[0], given.amount):  # both are stored
             totals |= even((given.lot, taken.lot))
     return totals
 
 
 def even(lots: Iterable[bytes]) -> dict[bytes, int]:
-    """Return a total of 0 for each of these lots: they are given for each other."""
+    """Return a mapping that gives each of `lots` a total price of 0, for an even swap."""
     return dict.fromkeys(lots, 0)
 
 
 class Swap(NamedTuple):
-    """An own offer and another's that may be given for each other, and how much of each."""
+    """A possible swap of the user's offer for another person's, with the amounts and distance."""
 
     own: BookLot
     other: BookLot
@@ -95,12 +102,15 @@ class Swap(NamedTuple):
 
 
 def swaps(chains: Chains, market: Market, limit: int) -> list[Swap]:
-    """Return possible swaps of own offers for others nearby, the nearest first."""
+    """Return up to `limit` possible swaps of the user's offers for nearby ones, nearest first."""
     return nearest_swaps(each_swaps(chains, market), limit)
 
 
 def each_swaps(chains: Chains, market: Market) -> Iterator[list[Swap]]:
-    """Yield the possible swaps of each own offer for others nearby: `nearest_swaps` takes them."""
+    """Yield the possible swaps in batches, one for each swap wish of each of the user's offers.
+
+    Pass the batches to `nearest_swaps` to merge and rank them.
+    """
     own = market.near(Side.OFFER, own=True, radius_m=DEFAULT_RADIUS_M, limit=SWAPS_LOOKED_AT)
     for mine in (lot for lot, _ in own if lot.author == chains.author):
         for wanted in wanted_for(chains, mine):
@@ -108,7 +118,7 @@ def each_swaps(chains: Chains, market: Market) -> Iterator[list[Swap]]:
 
 
 def nearest_swaps(found: Iterable[list[Swap]], limit: int) -> list[Swap]:
-    """Return the nearest of several offers' swaps, the first of those for the same two lots."""
+    """Merge batches of swaps and return the `limit` nearest, without duplicate pairs of offers."""
     once: dict[tuple[bytes, bytes], Swap] = {}
     for swap in (swap for one in found for swap in one):
         once.setdefault((swap.own.id, swap.other.id), swap)
@@ -128,7 +138,8 @@ def _with(chains: Chains, market: Market, mine: BookLot, wanted: Swapped) -> Ite
     for other, distance_m in near:
         if not serves(other, wanted):
             continue
-        # Terms are even by category; what is found by its name must cost nothing anyway.
+        # Only a match by category makes a swap free of charge, so a match by product name is
+        # allowed only if both offers cost nothing anyway.
         is_named = is_free and costs_nothing(other.price)
         if not is_named and not takes_in(wanted.category, other.category):
             continue
@@ -142,7 +153,7 @@ def _with(chains: Chains, market: Market, mine: BookLot, wanted: Swapped) -> Ite
 
 
 def serves(lot: BookLot, wanted: Swapped) -> bool:
-    """Tell whether the wanted amount of a lot can be had, in the wanted unit."""
+    """Return whether `lot` can supply the `wanted` amount, given its unit, stock and step size."""
     return (
         lot.unit == wanted.unit
         and lot.minimum <= wanted.amount <= lot.remaining
@@ -151,7 +162,7 @@ def serves(lot: BookLot, wanted: Swapped) -> bool:
 
 
 def wanted_for(chains: Chains, lot: BookLot) -> tuple[Swapped, ...]:
-    """Return what a lot's lister would take for it; nothing if its offer cannot be read."""
+    """Return the goods that the seller of `lot` would accept in a swap, or () if unreadable."""
     record = chains.reader.record(lot.id)
     try:
         return () if record is None else offer_of(record).swap

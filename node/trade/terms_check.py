@@ -1,10 +1,12 @@
-"""What a person had before their eyes when they said yes, held against what they would sign.
+"""Verify that the terms about to be signed are no worse than those that the user was shown.
 
-Whoever shows something keeps a `Seen` of it, and sends it along with the yes. The node compares the
-two at the last moment, on the very values that it then signs. If something has changed for the
-worse, nothing is sent: a `ChangedError` says what, and how it is now, for a new yes.
+A client records the values that it displayed in a `Seen` and sends it along with the user's
+approval. The node compares these with the exact values that it is about to sign. If anything has
+changed for the worse, it signs nothing and raises a `ChangedError`, which describes the changes and
+includes the current values so that the user can approve them again.
 
-docs/API.md, "What was seen", has the rule for each value. What was not shown is not compared.
+Values that were not shown are not compared. "Guarding against changed terms" in
+docs/reference/api/trades.md gives the rule for each value.
 """
 
 from __future__ import annotations
@@ -31,26 +33,29 @@ from passby.protocol.trade import Trade
 from passby.protocol.units import Unit
 
 TermsCheck: TypeAlias = Callable[[Sequence[ProposalPart], Terms], None]
-"""Looks at a proposal right before it is signed, and raises if it is not what was agreed to."""
+"""Callback that runs just before a proposal is signed and raises if the user did not approve it."""
 TradeCheck: TypeAlias = Callable[[Trade], None]
-"""Looks at a trade right before a step in it, and raises if it is not what was agreed to."""
+"""Callback that runs just before a trade step and raises if the user did not approve the trade."""
 
 
 class Seen(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """What was shown of a lot, or of a trade; a field that is left out was not.
+    """A snapshot of the terms of a listing or trade as they were displayed to the user.
+
+    A field is `UNSET` if its value was not displayed.
 
     Attributes:
-        lot: the id by which people know it, or its first digits.
-        name: what it is called.
-        text: what else is said of it, as that a deposit is asked for; None for nothing.
-        amount, unit: how much of it.
-        total_minor, currency: what all that costs.
-        window: when to fetch it; None for any time.
-        lent_s: for how long it is lent; None for good.
-        cell: where it is.
-        carry_to: where a ride goes; None for things that stay where they are.
-        until_ms: the last moment to hand over, or the day that somebody asks for.
-        state: of the trade.
+        lot: the listing's original id in hex, or a prefix of it.
+        name: the listing's title.
+        text: the description, which may contain conditions such as a deposit. None means that there
+            is none.
+        amount, unit: the quantity.
+        total_minor, currency: the price of the whole quantity.
+        window: the pickup window, or None for any time.
+        lent_s: the loan period in seconds, or None if it is not a loan.
+        cell: the H3 cell of the listing.
+        carry_to: the destination cell of a ride or transport, or None for ordinary goods.
+        until_ms: the handover deadline, or the new deadline that a party has suggested.
+        state: the state of the trade.
     """
 
     lot: str | UnsetType = UNSET
@@ -69,19 +74,20 @@ class Seen(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True
 
 
 SeenLots: TypeAlias = Annotated[list[Seen], Meta(max_length=LOTS_PER_PROPOSE_MAX)]
-"""What was shown of each lot, in their order in the trade."""
+"""The displayed terms of each lot of a trade, in the order of the lots."""
 
 
 def check_seen(seen: Sequence[Seen], now: Sequence[Seen], *, given: int = 0) -> None:
-    """Refuse what is worse than it was shown.
+    """Raise `ChangedError` if the current terms are worse than those that the user was shown.
 
     Args:
-        seen: what was shown of each lot; of none, if nothing was. A sum by itself is for all.
-        now: what would be agreed to.
-        given: how many of the last lots the person gives, instead of paying for them.
+        seen: the displayed terms of each lot, or empty to skip the check. A single snapshot that
+            contains only a price is compared with the total of all lots.
+        now: the current terms of each lot.
+        given: the number of lots at the end of `now` that the user gives in a swap.
 
     Raises:
-        ChangedError: something else, more money, less time, or another place than was seen.
+        ChangedError: the goods or the place differ, the price is worse, or there is less time.
     """
     together = _together(now[: len(now) - given]) if _is_sum(seen) and now[1:] else None
     compared = now if together is None else [together]
@@ -98,14 +104,14 @@ def check_seen(seen: Sequence[Seen], now: Sequence[Seen], *, given: int = 0) -> 
 
 
 def _is_sum(seen: Sequence[Seen]) -> bool:
-    """Tell whether nothing was shown but a sum."""
+    """Return whether the user was shown only a total price and no other terms."""
     return len(seen) == 1 and seen[0] == Seen(
         total_minor=seen[0].total_minor, currency=seen[0].currency
     )
 
 
 def _together(paid: Sequence[Seen]) -> Seen | None:
-    """Return all that costs something as one; None for several currencies, which have no sum."""
+    """Combine lots into one snapshot with their total price, or None if currencies differ."""
     currencies = {one.currency for one in paid if one.total_minor}
     if len(currencies) > 1:
         return None
@@ -115,11 +121,13 @@ def _together(paid: Sequence[Seen]) -> Seen | None:
 
 
 def as_seen(seen: Sequence[Seen] | None, *, given: int = 0) -> TermsCheck:
-    """Return what checks a proposal against what was shown, as `check_seen` does.
+    """Return a callback that checks a proposal against the displayed terms using `check_seen`.
 
-    If that is None, nothing passes, and the error says what there is to show.
+    If `seen` is None, the callback always raises `ChangedError`. The error carries the current
+    terms, so that the caller can display them first.
     """
-    # It is signed by the thread that writes, which does not know the reader's language.
+    # The callback runs in the ledger's writer thread, so capture the context with the user's
+    # language.
     reader = copy_context()
 
     def check(parts: Sequence[ProposalPart], terms: Terms) -> None:
@@ -137,7 +145,7 @@ def as_seen(seen: Sequence[Seen] | None, *, given: int = 0) -> TermsCheck:
 
 
 def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) -> Seen:
-    """Return what is seen of so much of an offer or a request, at that price for all of it."""
+    """Return the `Seen` snapshot for `amount` of the listing `said` at the price `total_minor`."""
     window = said.window
     return Seen(
         lot=(said.first or lot).hex(),
@@ -154,13 +162,13 @@ def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) ->
     )
 
 
-# --- the rule for each value -----------------------------------------------------------------
+# --- the comparison rule for each value ------------------------------------------------------
 
 
 def _changes(seen: Seen, now: Seen, *, is_given: bool) -> Iterator[str]:
-    """Yield a sentence for each value that is worse than it was shown.
+    """Yield a sentence for the user about each term that is worse than it was displayed.
 
-    What was not shown is not compared, nor what the step is not about.
+    A value is compared only if it is set in both snapshots.
     """
     name = now.name or seen.name or "?"
     if seen.lot and now.lot and not now.lot.startswith(seen.lot):
@@ -177,7 +185,11 @@ def _changes(seen: Seen, now: Seen, *, is_given: bool) -> Iterator[str]:
 
 
 def _worth(seen: Seen, now: Seen, name: str, *, is_given: bool) -> Iterator[str]:
-    """Yield what is said of another amount, and of more money, or less for what is given."""
+    """Yield a sentence if the amount differs, and another if the price is worse for the user.
+
+    A higher price is worse, except for goods that the user gives (`is_given`), where a lower price
+    is. A change of currency also counts.
+    """
     unit, before = now.unit or Unit.PIECE, seen.unit or now.unit or Unit.PIECE
     if UNSET not in (seen.amount, now.amount) and (seen.amount, before) != (now.amount, unit):
         yield _(
@@ -202,7 +214,7 @@ def _worth(seen: Seen, now: Seen, name: str, *, is_given: bool) -> Iterator[str]
 
 
 def _times(seen: Seen, now: Seen, name: str) -> Iterator[str]:
-    """Yield what is said of less time to fetch it or to keep it, and of another day."""
+    """Yield sentences about a reduced pickup window, a worse loan or a changed deadline."""
     if seen.window is not UNSET and now.window and not _is_within(seen.window, now.window):
         span = show_window(Window(now.window.from_ms, now.window.until_ms), local_zone())
         yield _("“{name}” is to be fetched at another time now: {span}.", name=name, span=span)
@@ -225,7 +237,7 @@ def _is_within(seen: ListingWindow | None, now: ListingWindow) -> bool:
 
 
 def _places(seen: Seen, now: Seen, name: str) -> Iterator[str]:
-    """Yield what is said of another place, or of another end of a ride."""
+    """Yield sentences about a changed location or a changed destination of a ride."""
     if seen.cell and now.cell and seen.cell != now.cell:
         cell = parse_cell(now.cell)
         yield _(

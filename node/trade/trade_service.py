@@ -1,11 +1,13 @@
-"""The trading desk: the person's steps in a trade, and those that the node takes by itself.
+"""The trade service: the user's steps in a trade, and the steps that the node takes automatically.
 
-A trade is never stored as such. It is computed from the entries that are held (`protocol.trade`),
-and every step of this device is a new entry of its own, refused if it is somebody else's turn.
+Trades are not stored. Each is computed from its ledger entries (see `protocol.trade`). Every step
+that this device takes appends a new entry to its own chain, and is refused if it is not this
+device's turn.
 
-Once the person has agreed, the rest follows: confirm, commit, and what clears up an ended trade.
-The desk writes those entries unasked, whenever an entry of a trade arrives or a deadline passes
-(`run`). What it may accept by itself is decided by the callbacks of `on_asked`.
+Once the user has agreed to a trade, the confirm, the commit and the clean-up after a failed trade
+are automatic. `TradeService.run` writes these entries whenever an entry of the trade arrives or a
+deadline passes. The callbacks registered with `on_asked` decide which proposals are accepted
+without prompting the user.
 """
 
 from __future__ import annotations
@@ -58,17 +60,17 @@ async def _nowhere_else(_lot: bytes, _amount: int, _returned: bytes) -> bool:
 
 
 class TradeService:
-    """Trades of this device.
+    """Proposes, accepts, advances and cancels the trades of this device.
 
     Args:
-        chains: reads what is held and appends own entries.
-        code_key: 32 secret bytes, from which the hand-over codes are derived.
-        salt: gives so many random bytes.
-        sealing: seals the texts that go with a step.
-        may_confirm: whether enough witnesses have cosigned the reserves of a trade; asked again
-            whenever `look` is called.
-        is_vouched: whether somebody vouches for an author; a stranger may have one lot set aside
-            at a time.
+        chains: reads the ledger and appends this device's entries.
+        code_key: the 32-byte secret from which handover codes are derived.
+        salt: returns the given number of random bytes.
+        sealing: encrypts the notes that accompany trade steps.
+        may_confirm: returns whether enough witnesses have cosigned a trade's reserves. It is
+            evaluated again after each call to `look`.
+        is_vouched: returns whether an author is in the user's web of trust. Other buyers are
+            limited to one reservation at a time.
     """
 
     def __init__(
@@ -92,11 +94,11 @@ class TradeService:
         self._open = OpenTrades(chains, clock, self._steps, is_vouched)
         self._writing = chains.moving_stock
         self.on_trade = Callbacks[Callable[[Trade], None]]()
-        """Called with each trade of this device, at the start and after every change."""
+        """Callbacks that receive each of this device's trades at startup and after every change."""
         self.yes = ProposalAcceptor(
             chains, clock, self._codes, self._goods, is_vouched, self._open_with
         )
-        """What a yes to a proposal needs, and says."""
+        """Validates incoming proposals and writes the reserve entries that accept them."""
         self._again: OfferAgain = _nowhere_else
         self._accepting: list[Callable[[Trade], bool]] = []
         self._others_codes: Callable[[], Mapping[bytes, bytes]] = dict
@@ -107,87 +109,108 @@ class TradeService:
         return self._chains.author
 
     def on_terms(self, quoted: Callable[[Trade], Mapping[bytes, int]]) -> None:
-        """Ask `quoted` which own lots of a trade were promised at another total than offered."""
+        """Set the callback that returns the quoted total prices for our lots in a trade."""
         self.yes.quoted = quoted
 
     def on_time_over(self, put_off: Callable[[Trade], int | None]) -> None:
-        """Hold what is set aside past its time, until the later one that `put_off` gives."""
+        """Set the callback that returns a trade's rescheduled deadline (Unix ms), or None.
+
+        Stock stays reserved until that time, even after the original deadline.
+        """
         self._put_off = put_off
 
     def on_yes(self, prepare: Callable[[Trade], Awaitable[None]], free: Free) -> None:
-        """Have `prepare` run before a person's yes is written, while no other step is taken.
+        """Set a hook that runs just before a proposal is accepted, under the trade write lock.
 
-        `free` tells how much of a lot can be set aside after it.
+        `free` must return how much of a lot can be reserved once `prepare` has run.
         """
         self.yes.prepare, self.yes.free = prepare, free
 
     def on_back(self, again: OfferAgain, is_offered_again: Callable[[Leg], bool]) -> None:
-        """Have `again` offer what came back where the lot it came from is over."""
+        """Set the callbacks for relisting returned goods.
+
+        `again` relists goods whose original offer has ended, and `is_offered_again` returns whether
+        a leg's returned goods have been dealt with.
+        """
         self._again, self._steps.is_offered_again = again, is_offered_again
 
     def on_asked(self, accepts: Callable[[Trade], bool]) -> None:
-        """Accept a proposal without asking, if `accepts` says that the person has agreed before."""
+        """Register a predicate that selects proposals to accept without prompting the user.
+
+        A proposal is accepted if any registered predicate returns True.
+        """
         self._accepting.append(accepts)
 
     def _tell(self, trade: Trade) -> None:
         for tell in self.on_trade:
             tell(trade)
 
-    # --- reading ---------------------------------------------------------------------
+    # --- queries ---------------------------------------------------------------------
 
     def trade(self, trade_id: bytes) -> Trade:
         return fold_of(self._chains, trade_id, self._clock())
 
     def steps(self, trade: Trade) -> list[Step]:
-        """Return what the parties of a trade may write now."""
+        """Return the steps that the parties to a trade may take now."""
         return self._steps.of(trade)
 
     def trades(self) -> list[Trade]:
-        """Return the trades in which this device takes part, newest first."""
+        """Return all trades to which this device is a party, newest first."""
         found = self._chains.reader.trades(0)
         return [self.trade(trade_id) for trade_id in found if self._open.concerns_me(trade_id)]
 
     def open_trades(self) -> list[Trade]:
-        """Return the trades of this device that still wait for something, newest last.
+        """Return this device's unfinished trades, oldest first.
 
-        Among them are disputes, loans that are not back yet, goods that came back, and hand-overs
-        that were put off.
+        These include disputes, outstanding loans, returns that need action, and rescheduled
+        handovers.
         """
         return self._open.all(self._is_put_off)
 
     def is_open(self, trade: Trade) -> bool:
-        """Tell whether a trade of any device of this person is one for `open_trades`."""
+        """Return whether a trade of any of the user's devices is unfinished.
+
+        The criteria are the same as for `open_trades`.
+        """
         return self._open.is_open(trade, self._is_put_off)
 
     def is_open_with(self, author: bytes) -> bool:
-        """Tell whether an open trade with `author` binds this device."""
+        """Return whether this device is bound by an open trade to which `author` is a party."""
         return any(author in parties_of(self._chains, trade_id) for trade_id in self._open.bound())
 
     def is_watched(self, trade_id: bytes) -> bool:
-        """Tell whether a trade waits for something or has just moved; not if it was over before."""
+        """Return whether a trade is being monitored, because it is open or has just changed."""
         return self._open.watches(trade_id)
 
     def code(self, trade: Trade) -> str | None:
-        """Return the code to tell the giver once the goods are here; None before CONFIRMED.
+        """Return the handover code that the user tells the giver on receiving the goods.
 
-        If several givers bring goods, each has a code of its own; this is the first one's.
+        Returns None if no goods can currently be received, for example before the trade is
+        CONFIRMED. Each giver has a separate code, and this is the code for the first one.
         """
         return next((words for leg in trade.legs if (words := self.code_for(trade, leg))), None)
 
     def code_for(self, trade: Trade, leg: Leg) -> str | None:
-        """Return the code to tell the giver of a lot; None if the lot is not to come here now."""
+        """Return the handover code for the giver of `leg`, or None if it cannot be received now."""
         return self._codes_in(trade).code_for(trade, leg)
 
     def return_code(self, trade: Trade, *, also_kept: bool = False) -> str | None:
-        """Return the code to tell whoever brings own goods back, as `Handovers` does."""
+        """Return the code to tell the party who returns our goods, or None.
+
+        See `Handovers.return_code` for `also_kept`.
+        """
         return self._codes_in(trade).return_code(trade, also_kept=also_kept)
 
     def know_codes(self, codes: Callable[[], Mapping[bytes, bytes]]) -> None:
-        """Tell the codes of the person's other devices, too, by the keys that `codes` returns."""
+        """Enable showing the handover codes for the trades of the user's other devices.
+
+        `codes` returns a mapping from each device's key to the secret that its codes are derived
+        from.
+        """
         self._others_codes = codes
 
     def _codes_in(self, trade: Trade) -> Handovers:
-        """Return what knows the codes of the person's device that takes part in a trade."""
+        """Return the `Handovers` that has the codes of the user's device that is in `trade`."""
         if self.me not in trade.parties():
             for device, key in self._others_codes().items():
                 if device in trade.parties():
@@ -195,31 +218,31 @@ class TradeService:
         return self._goods
 
     def _receipts_in(self, trade: Trade) -> Handovers:
-        """Return what gives receipts, be it in the place of a lost device of this person."""
+        """Return the `Handovers` for writing receipts, for this device or a revoked own device."""
         party = receipts_for(self._chains, trade.parties())
         return self._goods if party == self.me else self._for(party)
 
     def _for(self, device: bytes, key: bytes = b"") -> Handovers:
-        """Return the hand-overs of another device; without its key, no code of it can be told."""
+        """Return a `Handovers` for another device. It needs `key` to derive that device's codes."""
         return Handovers(self._chains, self._clock, HandoverCodes(device, key), self._steps)
 
     async def check_code(self, trade: Trade, giver: bytes, code: str) -> None:
-        """Check a receiver's code for another device of this person, which gives the goods.
+        """Verify a receiver's handover code on behalf of `giver`, another of the user's devices.
 
         Raises:
-            RefusedError: out of turn, or a code that is not the receiver's.
+            RefusedError: it is not the giver's turn to hand over, or the code is wrong.
         """
         await self._for(giver).checked(trade, code)
 
     def words_for(self, trade: Trade, giver: int, holder: int) -> str:
-        """Return the code that this device, as party `holder`, tells party `giver` at the door."""
+        """Return the handover code that this device, as party `holder`, tells party `giver`."""
         return self._codes.words(trade, giver, holder)
 
     def words(self, record: Record) -> str | None:
-        """Return the text of a trade's entry, None if there is none for this device."""
+        """Return the note attached to a trade entry, or None if this device cannot read one."""
         return self._sealing.words(record)
 
-    # --- the person's steps ----------------------------------------------------------
+    # --- the user's steps ------------------------------------------------------------
 
     async def propose(
         self,
@@ -237,24 +260,27 @@ class TradeService:
         backup: bool = False,
         check: TermsCheck = lambda _parts, _terms: None,
     ) -> Trade:
-        """Ask for `amount` (all that is left by default) of a lot, at its price now.
+        """Propose to take `amount` of an offer at its current price, and return the new trade.
 
         Args:
-            lot_id: the offer.
-            amount: in its unit.
-            handover_until_ms: when the taker has the goods at the latest; as offered by default.
-            respond_within_s: how long the lister may take to answer.
-            text: sealed for the listers.
-            more: further lots; all are agreed to together, or none.
-            carriers: through whose hands the goods come.
-            given: an own lot that is given for it.
-            is_even: it is given for that alone, and nobody owes money.
-            quoted_minor: the total that the lister has promised for the first lot.
-            backup: ask also for what is set aside for somebody else, in case they do not come.
-            check: raises if what would be signed is not what the person has agreed to.
+            lot_id: the id of the offer.
+            amount: the quantity in the offer's unit, or None for as much as one person may take.
+            handover_until_ms: the deadline for the goods to reach the buyer, or None for the
+                offer's default.
+            respond_within_s: the number of seconds that the seller has to answer.
+            text: a note, which is encrypted for the sellers.
+            more: further offers and amounts. The trade includes all of them or none.
+            carriers: the carriers that deliver the goods, in order.
+            given: the user's own offer to give in exchange.
+            is_even: whether to propose the swap with no payment on either side.
+            quoted_minor: the total price that the seller has quoted for the first lot.
+            backup: whether to also ask for stock that is reserved for someone else, in case their
+                trade falls through.
+            check: raises an error if the terms to be signed are not those that the user approved.
 
         Raises:
-            RefusedError: an own lot, one that is gone, or an amount its offer does not allow.
+            RefusedError: the offer is the user's own or is unavailable, or does not allow the
+                amount.
         """
         parts = parts_of(
             self._chains,
@@ -286,7 +312,7 @@ class TradeService:
                     parts,
                     totals,
                     at_ms,
-                    # No later than the offer ends, or the goods would be needed.
+                    # Cap the response deadline at the offer's expiry and the handover deadline.
                     max(min(at_ms + respond_within_s * 1000, ends_ms), at_ms + 1000),
                     self._salt(16),
                     lambda terms: self._sealing.seal(text, listers, terms) if text else None,
@@ -304,10 +330,11 @@ class TradeService:
         check: TradeCheck | None = None,
         is_taken: Callable[[Trade], bool] = lambda _trade: False,
     ) -> Trade:
-        """Take one step in a trade, while no other is taken; return the trade after it.
+        """Run `take` on a trade under the write lock, and return the updated trade.
 
-        `check` raises if the trade is not what the person has agreed to. The step is taken on the
-        very trade that it has looked at, unless it `is_taken` already.
+        `check` raises an error if the trade is not what the user approved, and `take` receives the
+        same state that was checked. The step is skipped if `is_taken` reports that it has been done
+        already.
         """
         async with self._writing:
             trade = self.trade(trade_id)
@@ -319,17 +346,19 @@ class TradeService:
         return self.trade(trade_id)
 
     async def accept(self, trade_id: bytes, check: TradeCheck | None = None) -> Trade:
-        """Set aside every own lot that a proposal asks for; in a dispute, agree that less came.
+        """Accept a proposal by reserving all our lots in it, or accept a disputed smaller amount.
 
-        A second yes changes nothing: the node may have said the first, while the person read.
+        Accepting is idempotent, because the node may have accepted automatically while the user was
+        reading the proposal.
 
         Raises:
-            RefusedError: out of turn, terms that are not the offer's, or too little left.
+            RefusedError: it is not this device's turn, the terms do not match the offer, or too
+                little stock is left.
         """
         return await self._step(trade_id, self._agree, check, self.is_agreed)
 
     def is_agreed(self, trade: Trade) -> bool:
-        """Tell whether this device's yes stands, and nothing has changed hands since."""
+        """Return whether this device has accepted a trade that still awaits its handover."""
         own = [leg for leg in trade.legs if leg.lister == self.me]
         return trade.state in _AGREED and bool(own) and all(leg.reserve for leg in own)
 
@@ -341,31 +370,32 @@ class TradeService:
             await self.yes.say(trade)
 
     def _open_with(self, taker: bytes) -> list[Trade]:
-        """Return the open trades that bind this device and that `taker` has proposed."""
+        """Return the open trades proposed by `taker` in which this device has written an entry."""
         held = ((trade_id, self._chains.reader.record(trade_id)) for trade_id in self._open.bound())
         return [self.trade(i) for i, record in held if record and record.entry.author == taker]
 
     async def handover(self, trade_id: bytes, code: str, amount: int | None) -> Trade:
-        """Hand goods over to whoever says `code`; `amount` if it is less than agreed.
+        """Record a handover using the receiver's `code`. Pass `amount` if less than agreed.
 
         Raises:
-            RefusedError: out of turn, a code that is not the receiver's, or more than agreed.
+            RefusedError: it is not this device's turn, the code is wrong, or `amount` is more than
+                agreed.
         """
         return await self._step(trade_id, lambda trade: self._goods.handover(trade, code, amount))
 
     async def give_back(self, trade_id: bytes, code: str) -> Trade:
-        """Return goods that cannot be handed on to who gave them, and now says `code`.
+        """Record the return of goods to the party who gave them, using that party's `code`.
 
         Raises:
-            RefusedError: nothing of others is here, or a code that is not the giver's.
+            RefusedError: this device has no goods that it can return, or the code is wrong.
         """
         return await self._step(trade_id, lambda trade: self._goods.give_back(trade, code))
 
     async def put_back(self, trade_id: bytes, amount: int | None) -> Trade:
-        """Put returned goods, or `amount` of them, back on offer.
+        """Offer returned goods again: all of them, or only `amount` if it is given.
 
         Raises:
-            RefusedError: nothing came back, or less than `amount`.
+            RefusedError: nothing was returned, or less than `amount`.
         """
         return await self._step(
             trade_id, lambda trade: self._receipts_in(trade).put_back(trade, amount, self._again)
@@ -374,7 +404,7 @@ class TradeService:
     async def receive(
         self, trade_id: bytes, amount: int | None, check: TradeCheck | None = None
     ) -> Trade:
-        """Say that goods were received: all that was handed over, or `amount`."""
+        """Write the receipt for the goods: for all that was handed over, or for `amount`."""
         return await self._step(
             trade_id, lambda trade: self._receipts_in(trade).receive(trade, amount), check
         )
@@ -382,7 +412,7 @@ class TradeService:
     async def paid(
         self, trade_id: bytes, amount_minor: int | None, check: TradeCheck | None = None
     ) -> Trade:
-        """Say that the money was received: all of it, or `amount_minor`."""
+        """Write the receipt for the payment: for the full price, or for `amount_minor`."""
         return await self._step(
             trade_id, lambda trade: self._receipts_in(trade).paid(trade, amount_minor), check
         )
@@ -390,22 +420,26 @@ class TradeService:
     async def cancel(
         self, trade_id: bytes, text: str | None = None, check: TradeCheck | None = None
     ) -> Trade:
-        """Leave the trade: decline it, free what was set aside, or call off what was agreed.
+        """Leave a trade by withdrawing, declining, releasing the stock or calling it off.
 
-        Calling off after the yes is no breach, and is seen by all.
+        Calling off a trade after committing to it is not a breach, but it leaves a public mark.
 
         Raises:
-            RefusedError: goods have moved.
+            RefusedError: the goods have been handed over, or may have been.
         """
         return await self._step(trade_id, lambda trade: self._leave(trade, text), check)
 
     def may_leave(self, trade: Trade, party: bytes) -> bool:
-        """Tell whether `cancel` would be let pass now for a party, a device of this person."""
+        """Return whether `party`, one of the user's devices, could cancel the trade now."""
         steps = self._ways_out(trade, party)[0]
         return bool(steps) and not self._may_hold_goods(trade, steps)
 
     def _ways_out(self, trade: Trade, party: bytes) -> tuple[list[Step], tuple[bytes, ...] | None]:
-        """Return the steps by which a party leaves, and what they name as their cause."""
+        """Return the steps with which `party` can leave a trade, and the causes to reference.
+
+        The causes are None for an ordinary cancel or release, and otherwise contain the call-off
+        tag.
+        """
         own = [step for step in self.steps(trade) if step.party == party]
         for kind in (EntryType.CANCEL, EntryType.RELEASE):
             if steps := [step for step in own if step.type == kind]:
@@ -421,7 +455,7 @@ class TradeService:
         steps, because = self._ways_out(trade, self.me)
         if not steps:
             if any(entry.author == self.me for entry in trade.cancels):
-                return  # it has left already: in another window, or since a thing is paused
+                return  # already cancelled, e.g. in another window or by pausing an offer
             raise self._goods.out_of_turn(trade, EntryType.CANCEL)
         if self._may_hold_goods(trade, steps):
             raise RefusedError(
@@ -430,10 +464,10 @@ class TradeService:
             )
         await self._end(trade, steps, REASON_CHANGED_MIND, text, because)
 
-    # --- the node's own steps --------------------------------------------------------
+    # --- automatic steps -------------------------------------------------------------
 
     async def run(self) -> None:
-        """Take automatic steps until cancelled."""
+        """Take automatic trade steps as entries arrive and deadlines pass, until cancelled."""
         for trade in reversed(self.trades()):
             self._tell(trade)
             self._open.take_up(trade)
@@ -454,8 +488,9 @@ class TradeService:
             except LocalError as error:
                 log.warning("trade %s: %s", trade_id.hex()[:12], error)
                 return
-            except Exception:  # logged whole
-                # Strangers wrote the entries of a trade: one bad trade must not stop the others.
+            except Exception:  # logged with its traceback
+                # Trade entries come from untrusted peers, and one bad trade must not stop the
+                # others.
                 log.exception("a bug in trade %s", trade_id.hex())
                 self._open.forget(trade_id)
                 return
@@ -463,7 +498,7 @@ class TradeService:
         self._open.looked_at(trade, self._held_until_ms(trade))
 
     async def _take_a_step(self, trade: Trade) -> bool:
-        """Take the first step that needs no person; return whether there was one."""
+        """Take the first step that needs no user decision, and return whether there was one."""
         for step in self.steps(trade):
             if step.party != self.me or self._must_wait(trade, step):
                 continue
@@ -491,10 +526,10 @@ class TradeService:
         return False
 
     async def _give_in_return(self, trade: Trade) -> bool:
-        """Set aside what this device gives in a swap; return whether something was written.
+        """Reserve our side of a swap that we proposed, and return whether an entry was written.
 
-        Who proposes a swap agrees by that, and gives last. Once its own half is gone, nothing can
-        come of it, and the others are not to hold theirs for it.
+        Proposing a swap implies accepting it, and the proposer reserves last. If our goods are no
+        longer available, the trade is cancelled so that the other party can release theirs.
         """
         if self.yes.refusal(trade) is not None and (
             steps := self._goods.mine(trade, EntryType.CANCEL)
@@ -507,7 +542,7 @@ class TradeService:
         return True
 
     def _must_wait(self, trade: Trade, step: Step) -> bool:
-        """Tell whether a step may not be taken yet, or not at all."""
+        """Return whether a step that the protocol allows must be postponed or never taken."""
         if step.type in _AGREEING and any(map(self._chains.is_frozen, trade.parties())):
             return True
         match step.type:
@@ -520,18 +555,21 @@ class TradeService:
                 return False
 
     def _is_put_off(self, trade: Trade) -> bool:
-        """Tell whether a hand-over whose time is over waits for a later one."""
+        """Return whether the handover was rescheduled to a deadline that has not passed yet."""
         return self._clock() <= (self._held_until_ms(trade) or 0)
 
     def _held_until_ms(self, trade: Trade) -> int | None:
-        """Return until when goods stay set aside because the parties have agreed on a later day."""
+        """Return until when stock stays reserved for a rescheduled handover, including the grace.
+
+        Returns None if the handover was not rescheduled, or if a party has left the trade.
+        """
         if trade.cancel is not None or any(leg.releases for leg in trade.legs):
             return None
         put_off_ms = self._put_off(trade)
         return None if put_off_ms is None else put_off_ms + HANDOVER_GRACE_S * 1000
 
     def _accepts(self, trade: Trade) -> bool:
-        """Tell whether the person has agreed before."""
+        """Return whether the user has approved this proposal in advance, e.g. by a rule or quote."""
         for leg in trade.legs:
             offer = leg.lister == self.me and self._chains.reader.record(leg.lot)
             if offer and is_kept_from(
@@ -541,11 +579,11 @@ class TradeService:
         return any(accepts(trade) for accepts in self._accepting)
 
     def is_gift(self, trade: Trade, step: Step) -> bool:
-        """Tell whether a step is to confirm money that nobody owes."""
+        """Return whether `step` is the money receipt for a gift, for which nothing is owed."""
         return is_gift(self._chains, trade, step)
 
     def is_smaller_gift(self, trade: Trade, step: Step) -> bool:
-        """Tell whether a step is to agree that less of an own gift came than was handed over."""
+        """Return whether `step` accepts that less of our gift arrived than was handed over."""
         return is_smaller_gift(self._chains, trade, step)
 
     async def _take(self, trade: Trade, step: Step) -> None:
