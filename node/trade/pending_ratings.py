@@ -30,7 +30,7 @@ RATINGS_AGAIN_S: Final = 60
 """Seconds to wait before retrying to publish a rating when the write has failed."""
 
 log = logging.getLogger(__name__)
-_Kept = dict[HexText, tuple[Annotated[int, Meta(ge=1, le=STARS_MAX)], str | None]]
+_StoredRatings = dict[HexText, tuple[Annotated[int, Meta(ge=1, le=STARS_MAX)], str | None]]
 
 
 class PendingRatings:
@@ -41,7 +41,7 @@ class PendingRatings:
     """
 
     def __init__(self, path: Path | None, chains: Chains, clock: Clock) -> None:
-        self._file = PrivateFile[_Kept](path, _Kept, {})
+        self._file = PrivateFile[_StoredRatings](path, _StoredRatings, {})
         self._chains = chains
         self._clock = clock
         self._moved = trio.Event()
@@ -56,17 +56,19 @@ class PendingRatings:
                 rating for another reason.
         """
         trade = fold_of(self._chains, trade_id, self._clock())
-        if not self._is_early(trade) and self.shown(trade) is None:
+        if not self._is_finishing(trade) and self.shown(trade) is None:
             await rate(self._chains, trade, stars, text)
             return
         rating_draft(self._chains, trade, stars, text)  # validate now, to report errors to the user
-        kept = self._file.read() | {trade_id.hex(): (stars, text)}
-        self._file.write(dict(list(kept.items())[-RATINGS_KEPT_MAX:]))
+        ratings = self._file.read() | {trade_id.hex(): (stars, text)}
+        self._file.write(dict(list(ratings.items())[-RATINGS_KEPT_MAX:]))
 
     def shown(self, trade: Trade) -> Json | None:
         """Return the unpublished rating for a trade as API JSON, or None if there is none."""
-        kept = self._file.read().get(trade.id.hex())
-        return {"stars": kept[0], "text": kept[1]} if kept and self._waits(trade) else None
+        rating = self._file.read().get(trade.id.hex())
+        return (
+            {"stars": rating[0], "text": rating[1]} if rating and self._must_wait(trade) else None
+        )
 
     def see_trade(self, trade: Trade) -> None:
         if trade.id.hex() in self._file.read():
@@ -78,20 +80,20 @@ class PendingRatings:
         A rating is dropped if its trade can no longer be rated, for example because of a dispute.
         """
         while True:
-            self._moved, rest_s = trio.Event(), float("inf")
+            self._moved, wait_s = trio.Event(), float("inf")
             try:
                 for trade_id in list(self._file.read()):
                     await self._look(trade_id)
             except LocalError as error:
                 log.warning("a rating stays at home for now: %s", error)
-                rest_s = RATINGS_AGAIN_S
-            with trio.move_on_after(rest_s):
+                wait_s = RATINGS_AGAIN_S
+            with trio.move_on_after(wait_s):
                 await self._moved.wait()
 
     async def _look(self, trade_id: str) -> None:
         try:
             trade = fold_of(self._chains, bytes.fromhex(trade_id), self._clock())
-            if self._waits(trade) or trade_id not in self._file.read():
+            if self._must_wait(trade) or trade_id not in self._file.read():
                 return
             await rate(self._chains, trade, *self._file.read()[trade_id])
         except RestoredError:
@@ -99,18 +101,24 @@ class PendingRatings:
         except RefusedError as error:  # disputed, returned, pruned or already rated
             log.info("a kept rating is dropped: %s", error.message)
         # A crash here is safe: the retry is refused, because a trade can be rated only once.
-        self._file.write({one: kept for one, kept in self._file.read().items() if one != trade_id})
+        self._file.write(
+            {
+                other_id: rating
+                for other_id, rating in self._file.read().items()
+                if other_id != trade_id
+            }
+        )
 
-    def _waits(self, trade: Trade) -> bool:
+    def _must_wait(self, trade: Trade) -> bool:
         """Return whether a stored rating must still wait before it is published.
 
         A loan can be settled before the item is returned, and its rating then waits for the return.
         """
-        lent = lent_in(trade, self._chains.reader.record)
-        is_out = any(leg.number in lent and leg.returned is None for leg in trade.legs)
-        return self._is_early(trade) or (trade.state is TradeState.SETTLED and is_out)
+        lent_legs = lent_in(trade, self._chains.reader.record)
+        is_on_loan = any(leg.number in lent_legs and leg.returned is None for leg in trade.legs)
+        return self._is_finishing(trade) or (trade.state is TradeState.SETTLED and is_on_loan)
 
-    def _is_early(self, trade: Trade) -> bool:
+    def _is_finishing(self, trade: Trade) -> bool:
         """Return whether the goods were handed over and only a receipt or payment is missing."""
         if trade.state is TradeState.RETURNED:
             return not is_fulfilled(trade) and bool(lent_in(trade, self._chains.reader.record))

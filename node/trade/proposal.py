@@ -107,25 +107,27 @@ def parts_of(
             need cannot be computed.
     """
     _check_shape(goods, carriers, given)
-    sources = [_to_be_had(chains, lot, now_ms, backup=backup) for lot, _ in goods]
-    rooms = [_to_be_had(chains, lot, now_ms, backup=backup) for lot, _ in carriers]
-    returns = [_to_be_given(chains, lot) for lot, _ in given]
-    _check_carriers(sources, rooms)
+    sources = [_load_offer(chains, lot, now_ms, backup=backup) for lot, _ in goods]
+    carrier_sources = [_load_offer(chains, lot, now_ms, backup=backup) for lot, _ in carriers]
+    swap_sources = [_load_own_offer(chains, lot) for lot, _ in given]
+    _check_carriers(sources, carrier_sources)
     amounts = _amounts(sources, goods)
     amounts += [
-        _room_for(room.offer, [source.offer for source in sources], sum(amounts), asked)
-        for room, (_, asked) in zip(rooms, carriers, strict=True)
+        _capacity_needed(
+            carrier.offer, [source.offer for source in sources], sum(amounts), requested
+        )
+        for carrier, (_, requested) in zip(carrier_sources, carriers, strict=True)
     ]
-    amounts += _amounts(returns, given)
-    lots = [*sources, *rooms, *returns]
+    amounts += _amounts(swap_sources, given)
+    lots = [*sources, *carrier_sources, *swap_sources]
     receivers = _receivers(len(goods), len(carriers), len(given))
-    untils_ms = _untils_ms(lots, receivers, handover_until_ms, now_ms)
+    deadlines_ms = _handover_deadlines(lots, receivers, handover_until_ms, now_ms)
     parts: list[ProposalPart] = []
-    for each, amount, to, until_ms in zip(lots, amounts, receivers, untils_ms, strict=True):
-        check_amount(each.offer, amount, each.left)
-        if each.offer.price.total_minor(amount, now_ms) > AMOUNT_MAX:
+    for source, amount, to, until_ms in zip(lots, amounts, receivers, deadlines_ms, strict=True):
+        check_amount(source.offer, amount, source.left)
+        if source.offer.price.total_minor(amount, now_ms) > AMOUNT_MAX:
             raise RefusedError("This costs more than can be counted.", "Ask for less of it.")
-        parts.append(ProposalPart(each.lot, each.lister, each.offer, amount, to, until_ms))
+        parts.append(ProposalPart(source.lot, source.lister, source.offer, amount, to, until_ms))
     return parts
 
 
@@ -134,12 +136,12 @@ def ends_of(chains: Chains, parts: Sequence[ProposalPart]) -> int:
 
     This is the earliest of the offers' expiry times and the handover deadlines.
     """
-    ends = [part.handover_until_ms for part in parts]
+    deadlines_ms = [part.handover_until_ms for part in parts]
     for part in parts:
         record = chains.reader.record(part.lot)
         if record is not None:
-            ends.append(cell_until(record)[1])
-    return min(ends)
+            deadlines_ms.append(cell_until(record)[1])
+    return min(deadlines_ms)
 
 
 def proposal_entry(
@@ -166,13 +168,13 @@ def proposal_entry(
     offers = [(part.lot, part.offer, part.amount) for part in parts]
     terms = at_quoted(terms_of(offers, at_ms, None), totals)
     check(terms)
-    agreed = terms_hash(salt, terms)
+    digest = terms_hash(salt, terms)
     legs = ((part.amount, part.to, part.handover_until_ms) for part in parts)
     return Draft(
         EntryType.PROPOSE,
         tuple(part.lot for part in parts),
-        (agreed, respond_by_ms, *(fact for leg in legs for fact in leg)),
-        encode_payload(Propose(terms, salt, seal(agreed))),
+        (digest, respond_by_ms, *(fact for leg in legs for fact in leg)),
+        encode_payload(Propose(terms, salt, seal(digest))),
     )
 
 
@@ -194,8 +196,8 @@ def _check_shape(goods: ProposedLots, carriers: Carriers, given: ProposedLots) -
         raise UsageError("A swap is of one thing for another, and nobody carries it.")
 
 
-def _check_carriers(sources: Sequence[_Source], rooms: Sequence[_Source]) -> None:
-    carriers = [room.lister for room in rooms]
+def _check_carriers(sources: Sequence[_Source], carrier_sources: Sequence[_Source]) -> None:
+    carriers = [carrier.lister for carrier in carrier_sources]
     if len({*carriers}) != len(carriers) or {*carriers} & {source.lister for source in sources}:
         raise RefusedError(
             "One of them would carry to itself.", "A carrier takes part with one offer, its room."
@@ -222,7 +224,7 @@ def _receivers(goods: int, carriers: int, given: int) -> list[int]:
     return [first] * goods + [*range(first + 1, last + 1), TAKER] + [1] * given
 
 
-def _to_be_had(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> _Source:
+def _load_offer(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> _Source:
     """Load another person's offer, or raise `RefusedError` if it cannot be proposed."""
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None:
@@ -251,7 +253,7 @@ def _to_be_had(chains: Chains, lot_id: bytes, now_ms: int, *, backup: bool) -> _
     return _Source(lot_id, lister, offer, lot.remaining + (lot.reserved if backup else 0))
 
 
-def _to_be_given(chains: Chains, lot_id: bytes) -> _Source:
+def _load_own_offer(chains: Chains, lot_id: bytes) -> _Source:
     """Load the user's own offer for a swap, or raise `RefusedError` if it is not theirs."""
     record, lot = chains.reader.record(lot_id), chains.reader.lot(lot_id)
     if record is None or lot is None or record.entry.author != chains.author:
@@ -262,7 +264,9 @@ def _to_be_given(chains: Chains, lot_id: bytes) -> _Source:
     return _Source(lot_id, chains.author, offer_of(record), lot.remaining)
 
 
-def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int | None) -> int:
+def _capacity_needed(
+    carriage: Offer, goods: Sequence[Offer], amount: int, requested: int | None
+) -> int:
     """Return how much of a carrier's capacity to book: `requested`, or what the goods need."""
     if carriage.carriage is None:
         raise RefusedError(
@@ -274,12 +278,12 @@ def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int |
             "Goods that are counted differently are carried one by one.",
             "Ask for each of them with its carrier.",
         )
-    if asked is not None:
-        return asked
+    if requested is not None:
+        return requested
     unit = goods[0].unit
     if carriage.unit is unit:
-        above = max(amount - carriage.minimum, 0)
-        return carriage.minimum + -(-above // carriage.step) * carriage.step
+        excess = max(amount - carriage.minimum, 0)
+        return carriage.minimum + -(-excess // carriage.step) * carriage.step
     if carriage.unit is Unit.PIECE:
         return carriage.minimum
     symbol = SYMBOL[carriage.unit]
@@ -293,39 +297,39 @@ def _room_for(carriage: Offer, goods: Sequence[Offer], amount: int, asked: int |
     )
 
 
-def _untils_ms(
-    found: Sequence[_Source], to: Sequence[int], last_ms: int | None, now_ms: int
+def _handover_deadlines(
+    sources: Sequence[_Source], receivers: Sequence[int], final_deadline_ms: int | None, now_ms: int
 ) -> list[int]:
     """Return the handover deadline for each lot, in Unix milliseconds.
 
     A handover to a carrier is due no later than that carrier's own handover.
     """
-    untils_ms = [0] * len(found)
+    deadlines_ms = [0] * len(sources)
     # Work backwards from the buyer, because each deadline depends on that of the next lot on the
     # route.
-    order = sorted(range(len(found)), key=lambda at: _steps_left(to, at))
-    for at in order:
-        offer = found[at].offer
-        own_ms = handover_until(offer, now_ms)
-        if to[at] == TAKER:
-            untils_ms[at] = own_ms if last_ms is None else last_ms
+    order = sorted(range(len(sources)), key=lambda index: _hops_to_buyer(receivers, index))
+    for index in order:
+        offer = sources[index].offer
+        default_ms = handover_until(offer, now_ms)
+        if receivers[index] == TAKER:
+            deadlines_ms[index] = default_ms if final_deadline_ms is None else final_deadline_ms
             continue
-        untils_ms[at] = min(own_ms, untils_ms[to[at] - 1])
-        if offer.window is not None and offer.window.from_ms > untils_ms[at]:
+        deadlines_ms[index] = min(default_ms, deadlines_ms[receivers[index] - 1])
+        if offer.window is not None and offer.window.from_ms > deadlines_ms[index]:
             raise RefusedError(
                 _("“{name}” can be fetched only after its carrier is on the way.", name=offer.name),
                 "Look for one who goes later: `passby book --category carriage`.",
             )
-    if min(untils_ms) <= now_ms:
+    if min(deadlines_ms) <= now_ms:
         raise UsageError("The hand-over would have to be in the past.")
-    if max(untils_ms) > latest_ms(now_ms):
+    if max(deadlines_ms) > latest_ms(now_ms):
         raise UsageError("A hand-over is at most a year ahead.", "Give an earlier --by.")
-    return untils_ms
+    return deadlines_ms
 
 
-def _steps_left(to: Sequence[int], at: int) -> int:
+def _hops_to_buyer(receivers: Sequence[int], index: int) -> int:
     """Return the number of intermediate parties between the lot at `index` and the buyer."""
-    steps = 0
-    while to[at] != TAKER:
-        at, steps = to[at] - 1, steps + 1
-    return steps
+    hops = 0
+    while receivers[index] != TAKER:
+        index, hops = receivers[index] - 1, hops + 1
+    return hops

@@ -46,7 +46,7 @@ Reserved stock is not released automatically before that deadline.
 """
 
 _DAY_MS: Final = 24 * 3_600_000
-_DECLINE: Final = "Decline with `passby cancel`."
+_DECLINE_HINT: Final = "Decline with `passby cancel`."
 
 
 # --- amounts -----------------------------------------------------------------------------
@@ -65,33 +65,37 @@ def check_amount(offer: Offer, amount: int, remaining: int) -> None:
         raise RefusedError(
             _(
                 "Only {left} is left, not {asked}.",
-                left=_shown(remaining, offer),
-                asked=_shown(amount, offer),
+                left=_format_amount(remaining, offer),
+                asked=_format_amount(amount, offer),
             ),
             "Take less, or all that is left.",
         )
     if amount < min(offer.minimum, remaining) or amount < 1:
         raise RefusedError(
-            _("At least {shown} must be taken.", shown=_shown(offer.minimum, offer)), "Take more."
+            _("At least {shown} must be taken.", shown=_format_amount(offer.minimum, offer)),
+            "Take more.",
         )
-    share = min(offer.per_person or amount, offer.per_day or amount)
-    if amount > share:
+    personal_limit = min(offer.per_person or amount, offer.per_day or amount)
+    if amount > personal_limit:
         raise RefusedError(
-            _("One person gets at most {shown} of this.", shown=_shown(share, offer)),
+            _(
+                "One person gets at most {shown} of this.",
+                shown=_format_amount(personal_limit, offer),
+            ),
             "Take less.",
         )
     if (amount - offer.minimum) % offer.step and amount != remaining:
         raise RefusedError(
             _(
                 "This is handed out from {least} on in steps of {step}.",
-                least=_shown(offer.minimum, offer),
-                step=_shown(offer.step, offer),
+                least=_format_amount(offer.minimum, offer),
+                step=_format_amount(offer.step, offer),
             ),
             "Take an amount that fits, or all that is left.",
         )
 
 
-def _shown(value: int, offer: Offer) -> str:
+def _format_amount(value: int, offer: Offer) -> str:
     return show_amount(TypedAmount(value, offer.unit))
 
 
@@ -127,13 +131,14 @@ def check_terms(
     if terms is None:
         raise RefusedError("What they ask for has not arrived, or is not theirs.")
     promised = quoted or {}
-    left = free or partial(_left, chains)
+    available = free or partial(_left, chains)
     offers = [
-        (leg.lot, _offer_for(chains, trade, leg, promised, left), leg.amount) for leg in trade.legs
+        (leg.lot, _checked_offer(chains, trade, leg, promised, available), leg.amount)
+        for leg in trade.legs
     ]
     totals = {**swap_totals(chains, trade), **promised}
-    asked = at_quoted(terms_of(offers, trade.propose.at_ms, None), totals)
-    if not _agree(trade, chains.author, terms, asked):
+    expected = at_quoted(terms_of(offers, trade.propose.at_ms, None), totals)
+    if not _agree(trade, chains.author, terms, expected):
         raise RefusedError(
             "The terms differ from what the offer says.",
             "Decline with `passby cancel`, and offer anew if the price has changed.",
@@ -156,13 +161,14 @@ def _check_times_and_parties(chains: Chains, trade: Trade, now_ms: int) -> None:
         )
     if any(map(chains.is_frozen, trade.parties() - {chains.author})):
         raise RefusedError(
-            "Somebody in this trade was caught with two histories, or breaking a rule.", _DECLINE
+            "Somebody in this trade was caught with two histories, or breaking a rule.",
+            _DECLINE_HINT,
         )
     if any(leg.handover_until_ms > latest_ms(now_ms) for leg in trade.legs):
         raise RefusedError(
             "The hand-over would be more than a year ahead. Until then nothing would free what is"
             " set aside.",
-            _DECLINE,
+            _DECLINE_HINT,
         )
 
 
@@ -171,7 +177,7 @@ def _left(chains: Chains, lot: bytes) -> int:
     return stock.remaining if stock else 0
 
 
-def _offer_for(
+def _checked_offer(
     chains: Chains,
     trade: Trade,
     leg: Leg,
@@ -192,10 +198,14 @@ def _offer_for(
                 "This trade would send goods by way of “{name}”, which offers no carriage.",
                 name=offer.name,
             ),
-            _DECLINE,
+            _DECLINE_HINT,
         )
-    swapped = {each.lot for pair in exchanged(trade) for each in pair}
-    if is_own and is_swapped_only(offer.price, offer.swap) and leg.lot not in {*promised, *swapped}:
+    swapped_lots = {swapped_leg.lot for pair in exchanged(trade) for swapped_leg in pair}
+    if (
+        is_own
+        and is_swapped_only(offer.price, offer.swap)
+        and leg.lot not in {*promised, *swapped_lots}
+    ):
         raise RefusedError(
             _("“{name}” is offered for a swap, and nothing is given for it.", name=offer.name),
             "Decline with `passby cancel`; to give it away to somebody, offer them the price 0.",
@@ -208,10 +218,11 @@ def _agree(trade: Trade, me: bytes, terms: Terms, asked: Terms) -> bool:
     if len(terms.lots) != len(asked.lots):
         return False
     return all(
-        said == wanted
+        proposed == required
         if leg.lister == me
-        else (said.lot, said.amount, said.unit) == (wanted.lot, wanted.amount, wanted.unit)
-        for leg, said, wanted in zip(trade.legs, terms.lots, asked.lots, strict=True)
+        else (proposed.lot, proposed.amount, proposed.unit)
+        == (required.lot, required.amount, required.unit)
+        for leg, proposed, required in zip(trade.legs, terms.lots, asked.lots, strict=True)
     )
 
 
@@ -231,14 +242,14 @@ def check_stranger(trade: Trade, others: Iterable[Trade], lister: bytes) -> None
     Raises:
         RefusedError: the buyer already has a reservation, or asks for several of the seller's lots.
     """
-    set_aside = [
+    reserved_legs = [
         leg
-        for each in others
-        for leg in each.legs
+        for other_trade in others
+        for leg in other_trade.legs
         if leg.lister == lister and leg.reserves and not leg.releases and not leg.handovers
     ]
-    asked = [leg for leg in trade.legs if leg.lister == lister]
-    if len(set_aside) + len(asked) > 1:
+    requested_legs = [leg for leg in trade.legs if leg.lister == lister]
+    if len(reserved_legs) + len(requested_legs) > 1:
         raise RefusedError(
             "Nobody you trust knows this person, who may have one thing set aside at a time.",
             _("If you know who it is: passby vouch {taker}", taker=trade.taker.hex()[:12]),
@@ -258,19 +269,19 @@ def check_shares(chains: Chains, trade: Trade, now_ms: int) -> None:
         offer = offer_of(record)
         if offer.per_person is None and offer.per_day is None:
             continue
-        had = list(_had_before(chains, trade, leg, now_ms))
-        for most, since_ms, words in (
+        earlier = list(_earlier_reservations(chains, trade, leg, now_ms))
+        for limit, since_ms, scope_text in (
             (offer.per_person, 0, "to one person"),
             (offer.per_day, now_ms - _DAY_MS, "to one person in a day"),
         ):
-            taken = leg.amount + sum(amount for at_ms, amount in had if at_ms >= since_ms)
-            if most is not None and taken > most:
+            total = leg.amount + sum(amount for at_ms, amount in earlier if at_ms >= since_ms)
+            if limit is not None and total > limit:
                 raise RefusedError(
                     _(
                         "At most {most} of this goes {to_whom}; with this it would be {taken}.",
-                        most=_shown(most, offer),
-                        to_whom=words,
-                        taken=_shown(taken, offer),
+                        most=_format_amount(limit, offer),
+                        to_whom=scope_text,
+                        taken=_format_amount(total, offer),
                     ),
                     "Decline with `passby cancel`; others may still take it.",
                 )
@@ -288,7 +299,9 @@ def is_kept_from(chains: Chains, taker: bytes, lister: bytes, offer: Offer, now_
     return all(_person_of(chains, author) != person for author in trusted)
 
 
-def _had_before(chains: Chains, trade: Trade, leg: Leg, now_ms: int) -> Iterator[tuple[int, int]]:
+def _earlier_reservations(
+    chains: Chains, trade: Trade, leg: Leg, now_ms: int
+) -> Iterator[tuple[int, int]]:
     """Yield `(reserve time, amount)` for the buyer's other unreleased reservations of an offer.
 
     Reservations by all of the buyer's devices count, including those that were handed over.
@@ -299,8 +312,8 @@ def _had_before(chains: Chains, trade: Trade, leg: Leg, now_ms: int) -> Iterator
         return _person_of(chains, taker) == person
 
     since_ms = leg.offer.at_ms if leg.offer else 0
-    for __, other in kept_before(chains, {leg.lot}, since_ms, now_ms, is_theirs, trade.id):
-        yield other.reserves[0].at_ms, other.amount
+    for __, other_leg in kept_before(chains, {leg.lot}, since_ms, now_ms, is_theirs, trade.id):
+        yield other_leg.reserves[0].at_ms, other_leg.amount
 
 
 def _person_of(chains: Chains, author: bytes) -> bytes:
@@ -335,11 +348,15 @@ def kept_before(
             continue
         if not is_asked(record.entry.author):
             continue
-        other = fold_of(chains, trade_id, now_ms)
-        for leg in other.legs:
-            is_off = called_off and other.state is TradeState.CANCELLED
-            if leg.lot in lots and leg.reserves and (leg.handovers or not leg.releases or is_off):
-                yield other, leg
+        trade = fold_of(chains, trade_id, now_ms)
+        for leg in trade.legs:
+            is_cancelled = called_off and trade.state is TradeState.CANCELLED
+            if (
+                leg.lot in lots
+                and leg.reserves
+                and (leg.handovers or not leg.releases or is_cancelled)
+            ):
+                yield trade, leg
 
 
 # --- deadlines ---------------------------------------------------------------------------
@@ -366,8 +383,8 @@ def binds_too_long(trade: Trade, step: Step) -> bool:
 
     An honest seller never asks for this, and it would let the seller bind the buyer indefinitely.
     """
-    ends_ms = min(leg.handover_until_ms for leg in trade.legs)
-    return step.type == EntryType.CONFIRM and (trade.commit_by_ms or 0) > ends_ms
+    first_handover_ms = min(leg.handover_until_ms for leg in trade.legs)
+    return step.type == EntryType.CONFIRM and (trade.commit_by_ms or 0) > first_handover_ms
 
 
 def in_time(at_ms: int, by_ms: int) -> None:

@@ -57,7 +57,7 @@ class Quotes:
     """Sends quotes and bids, and queries those that this device has sent and received."""
 
     def __init__(self, talk: Messenger, chains: Chains, clock: Clock) -> None:
-        self._talk = talk
+        self._messenger = talk
         self._chains = chains
         self._clock = clock
 
@@ -101,27 +101,27 @@ class Quotes:
             raise RefusedError("This is not an offer of yours.", "`passby book --own` lists them.")
         if self._has_ended(lot.entry.id):
             raise RefusedError("This offer has ended.", "`passby book --own` lists them.")
-        offer, most = offer_of(lot), stock.remaining
+        offer, max_amount = offer_of(lot), stock.remaining
         if to is None:
             to = about.entry.author
-            asked = said_in(about)
-            if to == me or not isinstance(asked, Request):
+            request = said_in(about)
+            if to == me or not isinstance(request, Request):
                 raise RefusedError(
                     "This is not a request of somebody else.",
                     "`passby book --wanted` lists what others want.",
                 )
-            if asked.unit is not offer.unit:
+            if request.unit is not offer.unit:
                 raise RefusedError("The request and the offer are counted in different units.")
-            most = min(asked.amount, most)
-        taken = share_of(offer, most) if amount is None else amount
-        check_amount(offer, taken, stock.remaining)
+            max_amount = min(request.amount, max_amount)
+        quoted_amount = share_of(offer, max_amount) if amount is None else amount
+        check_amount(offer, quoted_amount, stock.remaining)
         if not 0 <= total_minor <= AMOUNT_MAX:
             raise UsageError("This price is more than can be counted.")
         if valid_until_ms <= self._clock():
             raise UsageError("That price would be over already.", "Give a later --valid.")
         body = Quote(
             lot.entry.id,
-            taken,
+            quoted_amount,
             total_minor,
             offer.price.currency,
             valid_until_ms,
@@ -129,7 +129,7 @@ class Quotes:
             plain_text(text) if text else None,
             None if at is None else _microdegrees(at),
         )
-        return self._talk.say(to, MessageKind.QUOTE, about.entry.id, body)
+        return self._messenger.say(to, MessageKind.QUOTE, about.entry.id, body)
 
     def bid(
         self,
@@ -159,8 +159,8 @@ class Quotes:
                 "`passby book` lists what others offer.",
             )
         offer = offer_of(lot)
-        taken = share_of(offer, stock.remaining) if amount is None else amount
-        check_amount(offer, taken, stock.remaining)
+        bid_amount = share_of(offer, stock.remaining) if amount is None else amount
+        check_amount(offer, bid_amount, stock.remaining)
         if currency not in (None, offer.price.currency):
             raise UsageError(
                 _(
@@ -170,11 +170,13 @@ class Quotes:
                 )
             )
         if total_minor is None:
-            total_minor = offer.price.total_minor(taken, self._clock())
+            total_minor = offer.price.total_minor(bid_amount, self._clock())
         if not 0 <= total_minor <= AMOUNT_MAX:
             raise UsageError("This price is more than can be counted.")
-        body = Bid(taken, total_minor, offer.price.currency, plain_text(text) if text else None)
-        return self._talk.say(lot.entry.author, MessageKind.BID, lot.entry.id, body)
+        body = Bid(
+            bid_amount, total_minor, offer.price.currency, plain_text(text) if text else None
+        )
+        return self._messenger.say(lot.entry.author, MessageKind.BID, lot.entry.id, body)
 
     def follow(self, old: bytes, new: bytes) -> None:
         """After an offer is edited, quote its `new` version to buyers with proposals for `old`.
@@ -185,14 +187,14 @@ class Quotes:
         lot, now_ms = self._chains.reader.record(new), self._clock()
         if lot is None or lot.entry.body.type != EntryType.OFFER:
             return
-        asked = list(islice(asked_for(self._chains, old, now_ms), ASKED_TOLD_MAX))
-        for trade in asked:
+        pending = list(islice(asked_for(self._chains, old, now_ms), ASKED_TOLD_MAX))
+        for trade in pending:
             record = self._chains.reader.record(trade.id)
             if record is None or len(trade.legs) != 1:
                 continue  # a multi-lot proposal is all or nothing
             try:
-                offer, before = offer_of(lot), self._chains.reader.record(old)
-                if before is None or offer_of(before).unit is not offer.unit:
+                offer, old_record = offer_of(lot), self._chains.reader.record(old)
+                if old_record is None or offer_of(old_record).unit is not offer.unit:
                     continue
                 # Quoting a swap-only offer at its price of zero would turn it into a gift.
                 if is_swapped_only(offer.price, offer.swap) or is_kept_from(
@@ -202,8 +204,8 @@ class Quotes:
                 amount = trade.legs[0].amount
                 total = offer.price.total_minor(amount, now_ms)
                 until_ms = now_ms + QUOTE_FOR_S * 1000
-                words = _("This offer has changed since you asked for it.")
-                self.quote(record, lot, amount, total, until_ms, words, to=trade.taker)
+                note = _("This offer has changed since you asked for it.")
+                self.quote(record, lot, amount, total, until_ms, note, to=trade.taker)
             except LocalError as error:
                 log.info("%s hears of no change: %s", trade.taker.hex()[:8], error)
 
@@ -220,20 +222,22 @@ class Quotes:
 
     def _is_answered(self, quote: Message) -> bool:
         """Return whether the seller has accepted or declined the proposal that a quote refers to."""
-        before = self.asked_before(quote)
-        return before is not None and any(leg.reserves or leg.declined for leg in before.legs)
+        earlier_trade = self.asked_before(quote)
+        return earlier_trade is not None and any(
+            leg.reserves or leg.declined for leg in earlier_trade.legs
+        )
 
     # --- queries ---------------------------------------------------------------------
 
     def standing(self) -> list[Message]:
         """Return the received quotes that have not expired, newest first."""
         now_ms = self._clock()
-        found = [
+        valid = [
             message
-            for message in self._talk.heard(MessageKind.QUOTE)
+            for message in self._messenger.heard(MessageKind.QUOTE)
             if isinstance(message.body, Quote) and message.body.valid_until_ms >= now_ms
         ]
-        return sorted(found, key=lambda message: (-message.at_ms, message.id))
+        return sorted(valid, key=lambda message: (-message.at_ms, message.id))
 
     def open(self) -> list[Message]:
         """Return the received quotes that the user can still accept, newest first.
@@ -244,18 +248,20 @@ class Quotes:
             (message, message.body)
             for message in self.standing()
             if isinstance(message.body, Quote)
-            and self._is_left(message.body)
+            and self._is_available(message.body)
             and not self._is_answered(message)
         ]
         # Scan the trades once for all quotes, because peers can send any number of quotes.
         since_ms = min((message.at_ms for message, _ in quotes), default=0)
-        kept = self._kept({body.lot for _, body in quotes}, since_ms, self._chains.author)
-        return [message for message, body in quotes if not self._is_taken(body, message, kept)]
+        reservations = self._kept({body.lot for _, body in quotes}, since_ms, self._chains.author)
+        return [
+            message for message, body in quotes if not self._is_used(body, message, reservations)
+        ]
 
-    def _is_left(self, body: Quote) -> bool:
+    def _is_available(self, body: Quote) -> bool:
         stock = self._chains.reader.lot(body.lot)
-        is_there = stock is None or not (stock.closed or stock.remaining < body.amount)
-        return is_there and not self._has_ended(body.lot)
+        has_stock = stock is None or not (stock.closed or stock.remaining < body.amount)
+        return has_stock and not self._has_ended(body.lot)
 
     def _has_ended(self, lot: bytes) -> bool:
         """Return whether an offer has expired, so that no quote for it can be used."""
@@ -265,50 +271,50 @@ class Quotes:
 
     def bids(self) -> list[Message]:
         """Return the received bids for our unexpired offers that still have stock, newest first."""
-        found = []
-        for held in self._talk.every():
-            message = held.message
-            if message.kind is MessageKind.BID and held.state in {"in", "done"}:
+        received = []
+        for stored in self._messenger.every():
+            message = stored.message
+            if message.kind is MessageKind.BID and stored.state in {"in", "done"}:
                 stock = self._chains.reader.lot(message.about)
                 if stock is not None and stock.remaining and not self._has_ended(message.about):
-                    found.append(message)
-        return sorted(found, key=lambda message: (-message.at_ms, message.id))
+                    received.append(message)
+        return sorted(received, key=lambda message: (-message.at_ms, message.id))
 
     def refuse(self, bid: Message) -> None:
         """Mark a bid as rejected by the user. Later bids from the same bidder are unaffected."""
-        self._talk.carried_out(bid)
+        self._messenger.carried_out(bid)
 
     def refused(self) -> set[bytes]:
         """Return the message ids of the bids that the user has rejected."""
         return {
-            held.message.id
-            for held in self._talk.every()
-            if held.message.kind is MessageKind.BID and held.state == "done"
+            stored.message.id
+            for stored in self._messenger.every()
+            if stored.message.kind is MessageKind.BID and stored.state == "done"
         }
 
     def unanswered(self) -> list[Message]:
         """Return the received bids that were neither rejected nor answered by a later quote."""
-        answered: dict[tuple[bytes, bytes], int] = {}
-        for message in self._talk.said(MessageKind.QUOTE):
+        last_quote_ms: dict[tuple[bytes, bytes], int] = {}
+        for message in self._messenger.said(MessageKind.QUOTE):
             if isinstance(message.body, Quote):
                 key = message.to, message.body.lot
-                answered[key] = max(message.at_ms, answered.get(key, 0))
+                last_quote_ms[key] = max(message.at_ms, last_quote_ms.get(key, 0))
         refused = self.refused()
         return [
             bid
             for bid in self.bids()
-            if bid.id not in refused and answered.get((bid.author, bid.about), 0) < bid.at_ms
+            if bid.id not in refused and last_quote_ms.get((bid.author, bid.about), 0) < bid.at_ms
         ]
 
     def places(self) -> dict[bytes, MeetingPlace]:
         """Return the exact locations and pickup windows from unexpired quotes, by offer id."""
-        found: dict[bytes, MeetingPlace] = {}
+        places_by_lot: dict[bytes, MeetingPlace] = {}
         for message in self.standing():
             body = message.body
             if isinstance(body, Quote) and body.at is not None:
                 latitude, longitude = (part / MICRODEGREES for part in body.at)
-                found.setdefault(body.lot, MeetingPlace((latitude, longitude), body.window))
-        return found
+                places_by_lot.setdefault(body.lot, MeetingPlace((latitude, longitude), body.window))
+        return places_by_lot
 
     # --- callbacks for the trade service ---------------------------------------------
 
@@ -322,19 +328,19 @@ class Quotes:
         amounts = {leg.lot: leg.amount for leg in trade.legs if leg.lister == self._chains.author}
         return {
             body.lot: body.total_minor
-            for message in self._talk.said(MessageKind.QUOTE)
+            for message in self._messenger.said(MessageKind.QUOTE)
             if message.to == trade.taker
             and isinstance(body := message.body, Quote)
             and amounts.get(body.lot) == body.amount
             and message.at_ms - PROPOSE_SKEW_MAX_S * 1000 <= at_ms <= body.valid_until_ms
-            and self._is_meant(trade, body)
+            and self._uses_quoted_price(trade, body)
             and not self._is_answered(message)
-            and not self._is_taken(
+            and not self._is_used(
                 body, message, self._kept({body.lot}, message.at_ms, trade.taker, trade.id)
             )
         }
 
-    def _is_meant(self, trade: Trade, body: Quote) -> bool:
+    def _uses_quoted_price(self, trade: Trade, body: Quote) -> bool:
         """Return whether a trade's terms use the quoted total. A buyer may also pay list price."""
         terms = terms_in(self._chains, trade)
         return terms is not None and any(
@@ -357,20 +363,22 @@ class Quotes:
             *kept_before(self._chains, lots, since_ms, now_ms, is_theirs, besides, called_off=True)
         ]
 
-    def _is_taken(self, body: Quote, said: Message, kept: Iterable[tuple[Trade, Leg]]) -> bool:
+    def _is_used(
+        self, body: Quote, message: Message, reservations: Iterable[tuple[Trade, Leg]]
+    ) -> bool:
         """Return whether a quote has already been used for one of the given `reservations`."""
         return any(
             leg.lot == body.lot
-            and leg.reserves[0].at_ms >= said.at_ms
+            and leg.reserves[0].at_ms >= message.at_ms
             and leg.amount == body.amount
-            and self._is_meant(trade, body)
-            for trade, leg in kept
+            and self._uses_quoted_price(trade, body)
+            for trade, leg in reservations
         )
 
     def accepts(self, trade: Trade) -> bool:
         """Return whether valid quotes cover all of our lots in a trade, so it can be accepted."""
-        own = {leg.lot for leg in trade.legs if leg.lister == self._chains.author}
-        return bool(own) and own <= self.quoted(trade).keys()
+        own_lots = {leg.lot for leg in trade.legs if leg.lister == self._chains.author}
+        return bool(own_lots) and own_lots <= self.quoted(trade).keys()
 
 
 def _microdegrees(at: tuple[float, float]) -> tuple[int, int]:
@@ -433,11 +441,11 @@ class LowestPrices:
         is_near: Callable[[bytes], bool],
     ) -> None:
         self._file = PrivateFile[tuple[LowestPrice, ...]](path, tuple[LowestPrice, ...], ())
-        self._quoting = quoting
+        self._quotes = quoting
         self._chains = chains
         self._clock = clock
         self._is_near = is_near
-        talk.on_heard(self._heard)
+        talk.on_heard(self._on_message)
 
     def keep(self, lot: bytes, minor: int, per_amount: int) -> None:
         """Set the minimum price of our offer `lot` to `minor` currency units per `per_amount`.
@@ -454,51 +462,57 @@ class LowestPrices:
         price = offer_of(record).price
         if minor * price.per_amount > price.minor * per_amount:
             raise UsageError("The lowest price is above the price.", "Give a lower one.")
-        kept = [low for low in self._file.read() if low.lot != lot and self._is_open(low.lot)]
-        if len(kept) >= HAGGLED_MAX:
+        others = [
+            lowest
+            for lowest in self._file.read()
+            if lowest.lot != lot and self._is_open(lowest.lot)
+        ]
+        if len(others) >= HAGGLED_MAX:
             raise RefusedError(
                 _("{haggled_max} offers have a lowest price already.", haggled_max=HAGGLED_MAX)
             )
-        self._file.write((*kept, LowestPrice(lot, minor, per_amount)))
+        self._file.write((*others, LowestPrice(lot, minor, per_amount)))
 
     def follow(self, old: bytes, new: bytes) -> None:
         """Copy an edited offer's minimum price to its `new` version, unless above the new price."""
-        low = self.of(old)
-        if low is not None:
+        lowest = self.of(old)
+        if lowest is not None:
             with suppress(UsageError, RefusedError):
-                self.keep(new, low.minor, low.per_amount)
+                self.keep(new, lowest.minor, lowest.per_amount)
 
     def of(self, lot: bytes) -> LowestPrice | None:
-        return next((low for low in self._file.read() if low.lot == lot), None)
+        return next((lowest for lowest in self._file.read() if lowest.lot == lot), None)
 
     def _is_open(self, lot: bytes) -> bool:
         stock = self._chains.reader.lot(lot)
         return stock is not None and not stock.closed
 
-    def _heard(self, message: Message) -> None:
-        bid, low = message.body, self.of(message.about)
-        if not isinstance(bid, Bid) or low is None or bid.total_minor is None:
+    def _on_message(self, message: Message) -> None:
+        bid, lowest = message.body, self.of(message.about)
+        if not isinstance(bid, Bid) or lowest is None or bid.total_minor is None:
             return
         author = message.author
-        known = author in low.bidders or len(low.bidders) >= HAGGLED_BY_MAX
-        if known or not self._is_near(author):
+        is_excluded = author in lowest.bidders or len(lowest.bidders) >= HAGGLED_BY_MAX
+        if is_excluded or not self._is_near(author):
             return
-        after = msgspec.structs.replace(low, bidders=(*low.bidders, author))
+        updated = msgspec.structs.replace(lowest, bidders=(*lowest.bidders, author))
         try:
             # Record the bidder before answering. After a crash in between, the bidder gets no
             # automatic answer, but cannot try a second price either.
-            self._file.write(tuple(after if each is low else each for each in self._file.read()))
-            self._answer(message, bid, low)
+            self._file.write(
+                tuple(updated if stored is lowest else stored for stored in self._file.read())
+            )
+            self._answer_bid(message, bid, lowest)
         except LocalError as error:
             log.info("a bid waits for an answer: %s", error)
 
-    def _answer(self, message: Message, bid: Bid, low: LowestPrice) -> None:
+    def _answer_bid(self, message: Message, bid: Bid, lowest: LowestPrice) -> None:
         record = self._chains.reader.record(message.about)
         if record is None or bid.total_minor is None:
             return
         offer, now_ms = offer_of(record), self._clock()
-        if bid.currency != offer.price.currency or bid.total_minor < low.total_minor(bid.amount):
+        if bid.currency != offer.price.currency or bid.total_minor < lowest.total_minor(bid.amount):
             return
         total = min(bid.total_minor, offer.price.total_minor(bid.amount, now_ms))
         until_ms = now_ms + QUOTE_FOR_S * 1000
-        self._quoting.quote(record, record, bid.amount, total, until_ms, None, to=message.author)
+        self._quotes.quote(record, record, bid.amount, total, until_ms, None, to=message.author)

@@ -22,7 +22,7 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.trade import Leg, Trade, TradeState
 
-_WAITING = frozenset(
+_RESCHEDULABLE = frozenset(
     {
         TradeState.PROPOSED,
         TradeState.RESERVED,
@@ -51,7 +51,7 @@ class Rescheduler:
         lent_until_ms: Callable[[Leg], int | None] = lambda _leg: None,
     ) -> None:
         self._me = me
-        self._talk = talk
+        self._messenger = talk
         self._clock = clock
         self._lent_until_ms = lent_until_ms
 
@@ -77,12 +77,12 @@ class Rescheduler:
         if not now_ms < until_ms <= latest_ms(now_ms):
             raise UsageError("The new time is to be within a year from now.", "Give another one.")
         for party in sorted(trade.parties() - {self._me}):
-            self._talk.say(party, MessageKind.SAY, trade.id, MessageText(text, until_ms))
+            self._messenger.say(party, MessageKind.SAY, trade.id, MessageText(text, until_ms))
 
     def is_to_come(self, trade: Trade) -> bool:
         """Return whether a trade has a pending handover or loan return that can be rescheduled."""
         released = any(leg.releases for leg in trade.legs)
-        return self.is_lent_out(trade) or (trade.state in _WAITING and not released)
+        return self.is_lent_out(trade) or (trade.state in _RESCHEDULABLE and not released)
 
     def is_lent_out(self, trade: Trade) -> bool:
         return any(self._lent_until_ms(leg) is not None for leg in trade.legs)
@@ -99,11 +99,11 @@ class Rescheduler:
 
     def asked(self, trade: Trade) -> dict[bytes, int]:
         """Return each party's latest suggested deadline by device key, most recent party last."""
-        found: dict[bytes, int] = {}
-        for party, until_ms in self._said(trade):
-            found.pop(party, None)
-            found[party] = until_ms
-        return found
+        deadlines: dict[bytes, int] = {}
+        for party, until_ms in self._suggested_deadlines(trade):
+            deadlines.pop(party, None)
+            deadlines[party] = until_ms
+        return deadlines
 
     def open_ask(self, trade: Trade) -> tuple[bytes, int] | None:
         """Return the author and time of the latest suggested deadline that awaits agreement.
@@ -120,10 +120,10 @@ class Rescheduler:
 
         An agreed deadline stays in force until all parties agree on another.
         """
-        agreed_ms, last = None, dict.fromkeys(trade.parties())
-        for party, until_ms in self._said(trade):
-            last[party] = until_ms
-            if len(set(last.values())) == 1:
+        agreed_ms, latest_by_party = None, dict.fromkeys(trade.parties())
+        for party, until_ms in self._suggested_deadlines(trade):
+            latest_by_party[party] = until_ms
+            if len(set(latest_by_party.values())) == 1:
                 agreed_ms = until_ms
         return agreed_ms
 
@@ -135,13 +135,13 @@ class Rescheduler:
         times = (self.agreed_until_ms(trade), self.asked(trade).get(self._me))
         return max((at_ms for at_ms in times if at_ms is not None), default=None)
 
-    def _said(self, trade: Trade) -> Iterator[tuple[bytes, int]]:
+    def _suggested_deadlines(self, trade: Trade) -> Iterator[tuple[bytes, int]]:
         parties = trade.parties()
-        moved = [leg.handover.at_ms for leg in trade.legs if leg.handover]
+        handover_times = [leg.handover.at_ms for leg in trade.legs if leg.handover]
         # Deadlines that were suggested for the handover do not apply to the loan that it started.
-        since_ms = max(moved) if len(moved) == len(trade.legs) else 0
-        for held in self._talk.about(trade.id):
-            message, body = held.message, held.message.body
+        since_ms = max(handover_times) if len(handover_times) == len(trade.legs) else 0
+        for stored in self._messenger.about(trade.id):
+            message, body = stored.message, stored.message.body
             if message.at_ms < since_ms or message.author not in parties:
                 continue
             if isinstance(body, MessageText) and body.until_ms is not None:

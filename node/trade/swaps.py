@@ -111,44 +111,49 @@ def each_swaps(chains: Chains, market: Market) -> Iterator[list[Swap]]:
 
     Pass the batches to `nearest_swaps` to merge and rank them.
     """
-    own = market.near(Side.OFFER, own=True, radius_m=DEFAULT_RADIUS_M, limit=SWAPS_LOOKED_AT)
-    for mine in (lot for lot, _ in own if lot.author == chains.author):
-        for wanted in wanted_for(chains, mine):
-            yield [*_with(chains, market, mine, wanted)]
+    own_offers = market.near(Side.OFFER, own=True, radius_m=DEFAULT_RADIUS_M, limit=SWAPS_LOOKED_AT)
+    for own_offer in (lot for lot, _ in own_offers if lot.author == chains.author):
+        for wanted in wanted_for(chains, own_offer):
+            yield [*_swaps_for(chains, market, own_offer, wanted)]
 
 
 def nearest_swaps(found: Iterable[list[Swap]], limit: int) -> list[Swap]:
     """Merge batches of swaps and return the `limit` nearest, without duplicate pairs of offers."""
-    once: dict[tuple[bytes, bytes], Swap] = {}
-    for swap in (swap for one in found for swap in one):
-        once.setdefault((swap.own.id, swap.other.id), swap)
-    ranked = sorted(once.values(), key=lambda swap: (swap.distance_m, swap.own.id, swap.other.id))
+    unique: dict[tuple[bytes, bytes], Swap] = {}
+    for swap in (swap for batch in found for swap in batch):
+        unique.setdefault((swap.own.id, swap.other.id), swap)
+    ranked = sorted(unique.values(), key=lambda swap: (swap.distance_m, swap.own.id, swap.other.id))
     return ranked[:limit]
 
 
-def _with(chains: Chains, market: Market, mine: BookLot, wanted: Swapped) -> Iterator[Swap]:
-    is_free = costs_nothing(mine.price)
-    near = market.near(
+def _swaps_for(
+    chains: Chains, market: Market, own_offer: BookLot, wanted: Swapped
+) -> Iterator[Swap]:
+    is_free = costs_nothing(own_offer.price)
+    nearby = market.near(
         Side.OFFER,
         category=wanted.category,
         own=False,
-        radius_m=mine.radius_m or DEFAULT_RADIUS_M,
+        radius_m=own_offer.radius_m or DEFAULT_RADIUS_M,
         limit=SWAPS_LOOKED_AT,
     )
-    for other, distance_m in near:
+    for other, distance_m in nearby:
         if not serves(other, wanted):
             continue
         # Only a match by category makes a swap free of charge, so a match by product name is
         # allowed only if both offers cost nothing anyway.
-        is_named = is_free and costs_nothing(other.price)
-        if not is_named and not takes_in(wanted.category, other.category):
+        may_match_by_name = is_free and costs_nothing(other.price)
+        if not may_match_by_name and not takes_in(wanted.category, other.category):
             continue
-        for asked in wanted_for(chains, other):
-            is_asked = takes_in(asked.category, mine.category) or (
-                is_named and market.meanings.asked(asked.category).takes(mine.category, mine.kind)
+        for their_wish in wanted_for(chains, other):
+            is_wanted = takes_in(their_wish.category, own_offer.category) or (
+                may_match_by_name
+                and market.meanings.asked(their_wish.category).takes(
+                    own_offer.category, own_offer.kind
+                )
             )
-            if is_asked and serves(mine, asked):
-                yield Swap(mine, other, asked.amount, wanted.amount, distance_m)
+            if is_wanted and serves(own_offer, their_wish):
+                yield Swap(own_offer, other, their_wish.amount, wanted.amount, distance_m)
                 break
 
 

@@ -89,34 +89,34 @@ def check_seen(seen: Sequence[Seen], now: Sequence[Seen], *, given: int = 0) -> 
     Raises:
         ChangedError: the goods or the place differ, the price is worse, or there is less time.
     """
-    together = _together(now[: len(now) - given]) if _is_sum(seen) and now[1:] else None
-    compared = now if together is None else [together]
+    combined = _combine(now[: len(now) - given]) if _is_total_only(seen) and now[1:] else None
+    compared = now if combined is None else [combined]
     first_given = len(now) - given
-    said = [
+    changes = [
         text
-        for number, (one, other) in enumerate(zip(seen, compared, strict=False))
-        for text in _changes(one, other, is_given=number >= first_given)
+        for number, (displayed, current) in enumerate(zip(seen, compared, strict=False))
+        for text in _describe_changes(displayed, current, is_given=number >= first_given)
     ]
     if seen and len(seen) != len(compared):
-        said.append(_("Other things belong to it now."))
-    if said:
-        raise ChangedError(" ".join(said), "Nothing was sent.", msgspec.to_builtins(now))
+        changes.append(_("Other things belong to it now."))
+    if changes:
+        raise ChangedError(" ".join(changes), "Nothing was sent.", msgspec.to_builtins(now))
 
 
-def _is_sum(seen: Sequence[Seen]) -> bool:
+def _is_total_only(seen: Sequence[Seen]) -> bool:
     """Return whether the user was shown only a total price and no other terms."""
     return len(seen) == 1 and seen[0] == Seen(
         total_minor=seen[0].total_minor, currency=seen[0].currency
     )
 
 
-def _together(paid: Sequence[Seen]) -> Seen | None:
+def _combine(paid: Sequence[Seen]) -> Seen | None:
     """Combine lots into one snapshot with their total price, or None if currencies differ."""
-    currencies = {one.currency for one in paid if one.total_minor}
+    currencies = {lot.currency for lot in paid if lot.total_minor}
     if len(currencies) > 1:
         return None
-    total_minor = sum(one.total_minor or 0 for one in paid)
-    name = ", ".join(one.name or "?" for one in paid)
+    total_minor = sum(lot.total_minor or 0 for lot in paid)
+    name = ", ".join(lot.name or "?" for lot in paid)
     return Seen(name=name, total_minor=total_minor, currency=next(iter(currencies), UNSET))
 
 
@@ -128,18 +128,18 @@ def as_seen(seen: Sequence[Seen] | None, *, given: int = 0) -> TermsCheck:
     """
     # The callback runs in the ledger's writer thread, so capture the context with the user's
     # language.
-    reader = copy_context()
+    context = copy_context()
 
     def check(parts: Sequence[ProposalPart], terms: Terms) -> None:
-        now = [
+        current = [
             seen_of(part.lot, part.offer, lot.amount, lot.total_minor)
             for part, lot in zip(parts, terms.lots, strict=True)
         ]
         if seen is None:
             raise ChangedError(
-                "Nothing is asked for yet.", "Nothing was sent.", msgspec.to_builtins(now)
+                "Nothing is asked for yet.", "Nothing was sent.", msgspec.to_builtins(current)
             )
-        reader.run(lambda: check_seen(seen, now, given=given))
+        context.run(lambda: check_seen(seen, current, given=given))
 
     return check
 
@@ -165,88 +165,99 @@ def seen_of(lot: bytes, said: Offer | Request, amount: int, total_minor: int) ->
 # --- the comparison rule for each value ------------------------------------------------------
 
 
-def _changes(seen: Seen, now: Seen, *, is_given: bool) -> Iterator[str]:
+def _describe_changes(seen: Seen, current: Seen, *, is_given: bool) -> Iterator[str]:
     """Yield a sentence for the user about each term that is worse than it was displayed.
 
     A value is compared only if it is set in both snapshots.
     """
-    name = now.name or seen.name or "?"
-    if seen.lot and now.lot and not now.lot.startswith(seen.lot):
+    name = current.name or seen.name or "?"
+    if seen.lot and current.lot and not current.lot.startswith(seen.lot):
         yield _("It would be another offer now: {name}.", name=name)
-    elif seen.name and now.name and seen.name != now.name:
+    elif seen.name and current.name and seen.name != current.name:
         yield _("It is called “{name}” now, not “{before}”.", name=name, before=seen.name)
-    if UNSET not in (seen.text, now.text) and seen.text != now.text:
-        yield _("Of “{name}” it is said now: {text}", name=name, text=now.text or "-")
-    if seen.state and now.state and seen.state != now.state:
+    if UNSET not in (seen.text, current.text) and seen.text != current.text:
+        yield _("Of “{name}” it is said now: {text}", name=name, text=current.text or "-")
+    if seen.state and current.state and seen.state != current.state:
         yield _("This trade has moved on since you saw it.")
-    yield from _worth(seen, now, name, is_given=is_given)
-    yield from _times(seen, now, name)
-    yield from _places(seen, now, name)
+    yield from _amount_and_price_changes(seen, current, name, is_given=is_given)
+    yield from _time_changes(seen, current, name)
+    yield from _place_changes(seen, current, name)
 
 
-def _worth(seen: Seen, now: Seen, name: str, *, is_given: bool) -> Iterator[str]:
+def _amount_and_price_changes(
+    seen: Seen, current: Seen, name: str, *, is_given: bool
+) -> Iterator[str]:
     """Yield a sentence if the amount differs, and another if the price is worse for the user.
 
     A higher price is worse, except for goods that the user gives (`is_given`), where a lower price
     is. A change of currency also counts.
     """
-    unit, before = now.unit or Unit.PIECE, seen.unit or now.unit or Unit.PIECE
-    if UNSET not in (seen.amount, now.amount) and (seen.amount, before) != (now.amount, unit):
+    unit, seen_unit = current.unit or Unit.PIECE, seen.unit or current.unit or Unit.PIECE
+    if UNSET not in (seen.amount, current.amount) and (seen.amount, seen_unit) != (
+        current.amount,
+        unit,
+    ):
         yield _(
             "It is about {now} of “{name}” now, not {before}.",
-            now=show_amount(TypedAmount(now.amount or 0, unit)),
+            now=show_amount(TypedAmount(current.amount or 0, unit)),
             name=name,
-            before=show_amount(TypedAmount(seen.amount or 0, before)),
+            before=show_amount(TypedAmount(seen.amount or 0, seen_unit)),
         )
-    if seen.total_minor is UNSET or now.total_minor is UNSET:
+    if seen.total_minor is UNSET or current.total_minor is UNSET:
         return
-    was, costs = seen.total_minor, now.total_minor
-    currency = now.currency or "EUR"
-    paid_in = seen.currency or currency
-    is_worse = costs < was if is_given else costs > was
-    if is_worse or (costs and paid_in != currency):
+    seen_minor, current_minor = seen.total_minor, current.total_minor
+    currency = current.currency or "EUR"
+    seen_currency = seen.currency or currency
+    is_worse = current_minor < seen_minor if is_given else current_minor > seen_minor
+    if is_worse or (current_minor and seen_currency != currency):
         yield _(
             "“{name}” costs {now} now, not {before}.",
             name=name,
-            now=show_money(costs, currency),
-            before=show_money(was, paid_in),
+            now=show_money(current_minor, currency),
+            before=show_money(seen_minor, seen_currency),
         )
 
 
-def _times(seen: Seen, now: Seen, name: str) -> Iterator[str]:
+def _time_changes(seen: Seen, current: Seen, name: str) -> Iterator[str]:
     """Yield sentences about a reduced pickup window, a worse loan or a changed deadline."""
-    if seen.window is not UNSET and now.window and not _is_within(seen.window, now.window):
-        span = show_window(Window(now.window.from_ms, now.window.until_ms), local_zone())
+    if (
+        seen.window is not UNSET
+        and current.window
+        and not _is_window_covered(seen.window, current.window)
+    ):
+        span = show_window(Window(current.window.from_ms, current.window.until_ms), local_zone())
         yield _("“{name}” is to be fetched at another time now: {span}.", name=name, span=span)
-    if UNSET not in (seen.lent_s, now.lent_s) and seen.lent_s != now.lent_s:
-        if not now.lent_s:
+    if UNSET not in (seen.lent_s, current.lent_s) and seen.lent_s != current.lent_s:
+        if not current.lent_s:
             yield _("“{name}” is not lent any more.", name=name)
-        elif not seen.lent_s or now.lent_s < seen.lent_s:
-            span = show_span(now.lent_s * 1000)
+        elif not seen.lent_s or current.lent_s < seen.lent_s:
+            span = show_span(current.lent_s * 1000)
             yield _("“{name}” is only lent now, for {span}.", name=name, span=span)
-    if UNSET not in (seen.until_ms, now.until_ms) and seen.until_ms != now.until_ms:
-        if now.until_ms:
-            day = show_until(now.until_ms, local_zone())
+    if UNSET not in (seen.until_ms, current.until_ms) and seen.until_ms != current.until_ms:
+        if current.until_ms:
+            day = show_until(current.until_ms, local_zone())
             yield _("Another day is asked for now: {day}.", day=day)
         else:
             yield _("Nobody asks for another day any more.")
 
 
-def _is_within(seen: ListingWindow | None, now: ListingWindow) -> bool:
-    return seen is not None and now.from_ms <= seen.from_ms and seen.until_ms <= now.until_ms
+def _is_window_covered(seen: ListingWindow | None, current: ListingWindow) -> bool:
+    return (
+        seen is not None and current.from_ms <= seen.from_ms and seen.until_ms <= current.until_ms
+    )
 
 
-def _places(seen: Seen, now: Seen, name: str) -> Iterator[str]:
+def _place_changes(seen: Seen, current: Seen, name: str) -> Iterator[str]:
     """Yield sentences about a changed location or a changed destination of a ride."""
-    if seen.cell and now.cell and seen.cell != now.cell:
-        cell = parse_cell(now.cell)
+    if seen.cell and current.cell and seen.cell != current.cell:
+        cell = parse_cell(current.cell)
         yield _(
             "“{name}” is at another place now: in {place}, {metres} m from where it was.",
             name=name,
-            place=place_near(cell) or now.cell,
+            place=place_near(cell) or current.cell,
             metres=distance_m(parse_cell(seen.cell), cell),
         )
-    if UNSET not in (seen.carry_to, now.carry_to) and seen.carry_to != now.carry_to:
-        cell_now = now.carry_to or now.cell or ""
-        place = place_near(parse_cell(cell_now)) if cell_now else "?"
+    if UNSET not in (seen.carry_to, current.carry_to) and seen.carry_to != current.carry_to:
+        destination = current.carry_to or current.cell or ""
+        place = place_near(parse_cell(destination)) if destination else "?"
         yield _("“{name}” goes somewhere else now: {place}.", name=name, place=place)

@@ -49,13 +49,15 @@ from passby.protocol.trade_turns import Step, ways_back
 
 REASON_CHANGED_MIND: Final = 1
 REASON_LAPSED: Final = 2
-_AGREEING: Final = (EntryType.CONFIRM, EntryType.COMMIT)
-_AGREED: Final = frozenset({TradeState.PROPOSED, TradeState.RESERVED, TradeState.CONFIRMED})
+_BINDING_TYPES: Final = (EntryType.CONFIRM, EntryType.COMMIT)
+_BEFORE_HANDOVER: Final = frozenset(
+    {TradeState.PROPOSED, TradeState.RESERVED, TradeState.CONFIRMED}
+)
 RandomBytes = Callable[[int], bytes]
 log = logging.getLogger(__name__)
 
 
-async def _nowhere_else(_lot: bytes, _amount: int, _returned: bytes) -> bool:
+async def _never_relist(_lot: bytes, _amount: int, _returned: bytes) -> bool:
     return False
 
 
@@ -87,22 +89,22 @@ class TradeService:
         self._clock = clock
         self._codes = HandoverCodes(chains.author, code_key)
         self._steps = OpenSteps(chains, clock)
-        self._goods = Handovers(chains, clock, self._codes, self._steps)
+        self._handovers = Handovers(chains, clock, self._codes, self._steps)
         self._salt = salt
-        self._sealing = sealing
+        self._encryption = sealing
         self._may_confirm = may_confirm
         self._open = OpenTrades(chains, clock, self._steps, is_vouched)
-        self._writing = chains.moving_stock
+        self._write_lock = chains.moving_stock
         self.on_trade = Callbacks[Callable[[Trade], None]]()
         """Callbacks that receive each of this device's trades at startup and after every change."""
         self.yes = ProposalAcceptor(
-            chains, clock, self._codes, self._goods, is_vouched, self._open_with
+            chains, clock, self._codes, self._handovers, is_vouched, self._open_with
         )
         """Validates incoming proposals and writes the reserve entries that accept them."""
-        self._again: OfferAgain = _nowhere_else
-        self._accepting: list[Callable[[Trade], bool]] = []
-        self._others_codes: Callable[[], Mapping[bytes, bytes]] = dict
-        self._put_off: Callable[[Trade], int | None] = lambda _trade: None
+        self._relist: OfferAgain = _never_relist
+        self._auto_accept_checks: list[Callable[[Trade], bool]] = []
+        self._other_device_code_keys: Callable[[], Mapping[bytes, bytes]] = dict
+        self._rescheduled_until: Callable[[Trade], int | None] = lambda _trade: None
 
     @property
     def me(self) -> bytes:
@@ -117,7 +119,7 @@ class TradeService:
 
         Stock stays reserved until that time, even after the original deadline.
         """
-        self._put_off = put_off
+        self._rescheduled_until = put_off
 
     def on_yes(self, prepare: Callable[[Trade], Awaitable[None]], free: Free) -> None:
         """Set a hook that runs just before a proposal is accepted, under the trade write lock.
@@ -132,18 +134,18 @@ class TradeService:
         `again` relists goods whose original offer has ended, and `is_offered_again` returns whether
         a leg's returned goods have been dealt with.
         """
-        self._again, self._steps.is_offered_again = again, is_offered_again
+        self._relist, self._steps.is_offered_again = again, is_offered_again
 
     def on_asked(self, accepts: Callable[[Trade], bool]) -> None:
         """Register a predicate that selects proposals to accept without prompting the user.
 
         A proposal is accepted if any registered predicate returns True.
         """
-        self._accepting.append(accepts)
+        self._auto_accept_checks.append(accepts)
 
     def _tell(self, trade: Trade) -> None:
-        for tell in self.on_trade:
-            tell(trade)
+        for callback in self.on_trade:
+            callback(trade)
 
     # --- queries ---------------------------------------------------------------------
 
@@ -156,8 +158,8 @@ class TradeService:
 
     def trades(self) -> list[Trade]:
         """Return all trades to which this device is a party, newest first."""
-        found = self._chains.reader.trades(0)
-        return [self.trade(trade_id) for trade_id in found if self._open.concerns_me(trade_id)]
+        trade_ids = self._chains.reader.trades(0)
+        return [self.trade(trade_id) for trade_id in trade_ids if self._open.concerns_me(trade_id)]
 
     def open_trades(self) -> list[Trade]:
         """Return this device's unfinished trades, oldest first.
@@ -165,14 +167,14 @@ class TradeService:
         These include disputes, outstanding loans, returns that need action, and rescheduled
         handovers.
         """
-        return self._open.all(self._is_put_off)
+        return self._open.all(self._is_rescheduled)
 
     def is_open(self, trade: Trade) -> bool:
         """Return whether a trade of any of the user's devices is unfinished.
 
         The criteria are the same as for `open_trades`.
         """
-        return self._open.is_open(trade, self._is_put_off)
+        return self._open.is_open(trade, self._is_rescheduled)
 
     def is_open_with(self, author: bytes) -> bool:
         """Return whether this device is bound by an open trade to which `author` is a party."""
@@ -188,18 +190,21 @@ class TradeService:
         Returns None if no goods can currently be received, for example before the trade is
         CONFIRMED. Each giver has a separate code, and this is the code for the first one.
         """
-        return next((words for leg in trade.legs if (words := self.code_for(trade, leg))), None)
+        return next(
+            (handover_code for leg in trade.legs if (handover_code := self.code_for(trade, leg))),
+            None,
+        )
 
     def code_for(self, trade: Trade, leg: Leg) -> str | None:
         """Return the handover code for the giver of `leg`, or None if it cannot be received now."""
-        return self._codes_in(trade).code_for(trade, leg)
+        return self._handovers_for_codes(trade).code_for(trade, leg)
 
     def return_code(self, trade: Trade, *, also_kept: bool = False) -> str | None:
         """Return the code to tell the party who returns our goods, or None.
 
         See `Handovers.return_code` for `also_kept`.
         """
-        return self._codes_in(trade).return_code(trade, also_kept=also_kept)
+        return self._handovers_for_codes(trade).return_code(trade, also_kept=also_kept)
 
     def know_codes(self, codes: Callable[[], Mapping[bytes, bytes]]) -> None:
         """Enable showing the handover codes for the trades of the user's other devices.
@@ -207,22 +212,22 @@ class TradeService:
         `codes` returns a mapping from each device's key to the secret that its codes are derived
         from.
         """
-        self._others_codes = codes
+        self._other_device_code_keys = codes
 
-    def _codes_in(self, trade: Trade) -> Handovers:
+    def _handovers_for_codes(self, trade: Trade) -> Handovers:
         """Return the `Handovers` that has the codes of the user's device that is in `trade`."""
         if self.me not in trade.parties():
-            for device, key in self._others_codes().items():
+            for device, key in self._other_device_code_keys().items():
                 if device in trade.parties():
-                    return self._for(device, key)
-        return self._goods
+                    return self._handovers_for(device, key)
+        return self._handovers
 
-    def _receipts_in(self, trade: Trade) -> Handovers:
+    def _handovers_for_receipts(self, trade: Trade) -> Handovers:
         """Return the `Handovers` for writing receipts, for this device or a revoked own device."""
         party = receipts_for(self._chains, trade.parties())
-        return self._goods if party == self.me else self._for(party)
+        return self._handovers if party == self.me else self._handovers_for(party)
 
-    def _for(self, device: bytes, key: bytes = b"") -> Handovers:
+    def _handovers_for(self, device: bytes, key: bytes = b"") -> Handovers:
         """Return a `Handovers` for another device. It needs `key` to derive that device's codes."""
         return Handovers(self._chains, self._clock, HandoverCodes(device, key), self._steps)
 
@@ -232,7 +237,7 @@ class TradeService:
         Raises:
             RefusedError: it is not the giver's turn to hand over, or the code is wrong.
         """
-        await self._for(giver).checked(trade, code)
+        await self._handovers_for(giver).checked(trade, code)
 
     def words_for(self, trade: Trade, giver: int, holder: int) -> str:
         """Return the handover code that this device, as party `holder`, tells party `giver`."""
@@ -240,7 +245,7 @@ class TradeService:
 
     def words(self, record: Record) -> str | None:
         """Return the note attached to a trade entry, or None if this device cannot read one."""
-        return self._sealing.words(record)
+        return self._encryption.words(record)
 
     # --- the user's steps ------------------------------------------------------------
 
@@ -304,7 +309,7 @@ class TradeService:
         if given and (is_even or wanted_of(parts[0].offer, parts[-1].offer, parts[-1].amount)):
             totals = even((lot_id, parts[-1].lot))
         listers = [part.lister for part in parts]
-        ends_ms = ends_of(self._chains, parts)
+        latest_response_ms = ends_of(self._chains, parts)
 
         def draft(at_ms: int) -> list[Draft]:
             return [
@@ -313,9 +318,9 @@ class TradeService:
                     totals,
                     at_ms,
                     # Cap the response deadline at the offer's expiry and the handover deadline.
-                    max(min(at_ms + respond_within_s * 1000, ends_ms), at_ms + 1000),
+                    max(min(at_ms + respond_within_s * 1000, latest_response_ms), at_ms + 1000),
                     self._salt(16),
-                    lambda terms: self._sealing.seal(text, listers, terms) if text else None,
+                    lambda terms: self._encryption.seal(text, listers, terms) if text else None,
                     partial(check, parts),
                 )
             ]
@@ -323,7 +328,7 @@ class TradeService:
         (record,) = await self._chains.say(draft)
         return self.trade(record.entry.id)
 
-    async def _step(
+    async def _run_step(
         self,
         trade_id: bytes,
         take: Callable[[Trade], Awaitable[None]],
@@ -336,7 +341,7 @@ class TradeService:
         same state that was checked. The step is skipped if `is_taken` reports that it has been done
         already.
         """
-        async with self._writing:
+        async with self._write_lock:
             trade = self.trade(trade_id)
             if check is not None:
                 check(trade)
@@ -355,15 +360,19 @@ class TradeService:
             RefusedError: it is not this device's turn, the terms do not match the offer, or too
                 little stock is left.
         """
-        return await self._step(trade_id, self._agree, check, self.is_agreed)
+        return await self._run_step(trade_id, self._accept_or_settle, check, self.is_agreed)
 
     def is_agreed(self, trade: Trade) -> bool:
         """Return whether this device has accepted a trade that still awaits its handover."""
-        own = [leg for leg in trade.legs if leg.lister == self.me]
-        return trade.state in _AGREED and bool(own) and all(leg.reserve for leg in own)
+        own_legs = [leg for leg in trade.legs if leg.lister == self.me]
+        return (
+            trade.state in _BEFORE_HANDOVER
+            and bool(own_legs)
+            and all(leg.reserve for leg in own_legs)
+        )
 
-    async def _agree(self, trade: Trade) -> None:
-        receipts = self._receipts_in(trade)
+    async def _accept_or_settle(self, trade: Trade) -> None:
+        receipts = self._handovers_for_receipts(trade)
         if any(leg.disputed and leg.lister == receipts.party for leg in trade.legs):
             await receipts.take_less(trade)
         else:
@@ -371,8 +380,14 @@ class TradeService:
 
     def _open_with(self, taker: bytes) -> list[Trade]:
         """Return the open trades proposed by `taker` in which this device has written an entry."""
-        held = ((trade_id, self._chains.reader.record(trade_id)) for trade_id in self._open.bound())
-        return [self.trade(i) for i, record in held if record and record.entry.author == taker]
+        proposals = (
+            (trade_id, self._chains.reader.record(trade_id)) for trade_id in self._open.bound()
+        )
+        return [
+            self.trade(trade_id)
+            for trade_id, record in proposals
+            if record and record.entry.author == taker
+        ]
 
     async def handover(self, trade_id: bytes, code: str, amount: int | None) -> Trade:
         """Record a handover using the receiver's `code`. Pass `amount` if less than agreed.
@@ -381,7 +396,9 @@ class TradeService:
             RefusedError: it is not this device's turn, the code is wrong, or `amount` is more than
                 agreed.
         """
-        return await self._step(trade_id, lambda trade: self._goods.handover(trade, code, amount))
+        return await self._run_step(
+            trade_id, lambda trade: self._handovers.handover(trade, code, amount)
+        )
 
     async def give_back(self, trade_id: bytes, code: str) -> Trade:
         """Record the return of goods to the party who gave them, using that party's `code`.
@@ -389,7 +406,7 @@ class TradeService:
         Raises:
             RefusedError: this device has no goods that it can return, or the code is wrong.
         """
-        return await self._step(trade_id, lambda trade: self._goods.give_back(trade, code))
+        return await self._run_step(trade_id, lambda trade: self._handovers.give_back(trade, code))
 
     async def put_back(self, trade_id: bytes, amount: int | None) -> Trade:
         """Offer returned goods again: all of them, or only `amount` if it is given.
@@ -397,24 +414,29 @@ class TradeService:
         Raises:
             RefusedError: nothing was returned, or less than `amount`.
         """
-        return await self._step(
-            trade_id, lambda trade: self._receipts_in(trade).put_back(trade, amount, self._again)
+        return await self._run_step(
+            trade_id,
+            lambda trade: self._handovers_for_receipts(trade).put_back(trade, amount, self._relist),
         )
 
     async def receive(
         self, trade_id: bytes, amount: int | None, check: TradeCheck | None = None
     ) -> Trade:
         """Write the receipt for the goods: for all that was handed over, or for `amount`."""
-        return await self._step(
-            trade_id, lambda trade: self._receipts_in(trade).receive(trade, amount), check
+        return await self._run_step(
+            trade_id,
+            lambda trade: self._handovers_for_receipts(trade).receive(trade, amount),
+            check,
         )
 
     async def paid(
         self, trade_id: bytes, amount_minor: int | None, check: TradeCheck | None = None
     ) -> Trade:
         """Write the receipt for the payment: for the full price, or for `amount_minor`."""
-        return await self._step(
-            trade_id, lambda trade: self._receipts_in(trade).paid(trade, amount_minor), check
+        return await self._run_step(
+            trade_id,
+            lambda trade: self._handovers_for_receipts(trade).paid(trade, amount_minor),
+            check,
         )
 
     async def cancel(
@@ -427,42 +449,46 @@ class TradeService:
         Raises:
             RefusedError: the goods have been handed over, or may have been.
         """
-        return await self._step(trade_id, lambda trade: self._leave(trade, text), check)
+        return await self._run_step(trade_id, lambda trade: self._leave(trade, text), check)
 
     def may_leave(self, trade: Trade, party: bytes) -> bool:
         """Return whether `party`, one of the user's devices, could cancel the trade now."""
-        steps = self._ways_out(trade, party)[0]
+        steps = self._exit_steps(trade, party)[0]
         return bool(steps) and not self._may_hold_goods(trade, steps)
 
-    def _ways_out(self, trade: Trade, party: bytes) -> tuple[list[Step], tuple[bytes, ...] | None]:
+    def _exit_steps(
+        self, trade: Trade, party: bytes
+    ) -> tuple[list[Step], tuple[bytes, ...] | None]:
         """Return the steps with which `party` can leave a trade, and the causes to reference.
 
         The causes are None for an ordinary cancel or release, and otherwise contain the call-off
         tag.
         """
-        own = [step for step in self.steps(trade) if step.party == party]
+        own_steps = [step for step in self.steps(trade) if step.party == party]
         for kind in (EntryType.CANCEL, EntryType.RELEASE):
-            if steps := [step for step in own if step.type == kind]:
+            if steps := [step for step in own_steps if step.type == kind]:
                 return steps, None
         return ways_back(trade, party, self._clock()), (call_off_tag(trade.id, party),)
 
     def _may_hold_goods(self, trade: Trade, steps: Sequence[Step]) -> bool:
         now_ms = self._clock()
-        freed = [trade.legs[step.number - 1] for step in steps if step.type == EntryType.RELEASE]
-        return any(may_hold_goods(trade, leg, now_ms) for leg in freed)
+        released_legs = [
+            trade.legs[step.number - 1] for step in steps if step.type == EntryType.RELEASE
+        ]
+        return any(may_hold_goods(trade, leg, now_ms) for leg in released_legs)
 
     async def _leave(self, trade: Trade, text: str | None) -> None:
-        steps, because = self._ways_out(trade, self.me)
+        steps, causes = self._exit_steps(trade, self.me)
         if not steps:
             if any(entry.author == self.me for entry in trade.cancels):
                 return  # already cancelled, e.g. in another window or by pausing an offer
-            raise self._goods.out_of_turn(trade, EntryType.CANCEL)
+            raise self._handovers.out_of_turn(trade, EntryType.CANCEL)
         if self._may_hold_goods(trade, steps):
             raise RefusedError(
                 "The giver may have handed the goods to you already; its entry may be on its way.",
                 "Your room is free again once the giver lets go, or 72 h after its time.",
             )
-        await self._end(trade, steps, REASON_CHANGED_MIND, text, because)
+        await self._write_exit(trade, steps, REASON_CHANGED_MIND, text, causes)
 
     # --- automatic steps -------------------------------------------------------------
 
@@ -480,10 +506,10 @@ class TradeService:
         self._open.look()
 
     async def _advance(self, trade_id: bytes) -> None:
-        async with self._writing:
+        async with self._write_lock:
             try:
                 trade = self.trade(trade_id)
-                while await self._take_a_step(trade):
+                while await self._take_automatic_step(trade):
                     trade = self.trade(trade_id)
             except LocalError as error:
                 log.warning("trade %s: %s", trade_id.hex()[:12], error)
@@ -497,7 +523,7 @@ class TradeService:
         self._tell(trade)
         self._open.looked_at(trade, self._held_until_ms(trade))
 
-    async def _take_a_step(self, trade: Trade) -> bool:
+    async def _take_automatic_step(self, trade: Trade) -> bool:
         """Take the first step that needs no user decision, and return whether there was one."""
         for step in self.steps(trade):
             if step.party != self.me or self._must_wait(trade, step):
@@ -506,10 +532,10 @@ class TradeService:
                 await self._take(trade, step)
                 return True
             if step.type == EntryType.RESERVE and trade.taker == self.me:
-                if await self._give_in_return(trade):
+                if await self._reserve_swap_goods(trade):
                     return True
                 continue
-            if step.type == EntryType.RESERVE and self._accepts(trade):
+            if step.type == EntryType.RESERVE and self._is_preapproved(trade):
                 try:
                     await self.yes.say(trade)
                 except RefusedError as error:
@@ -518,23 +544,23 @@ class TradeService:
                 return True
             handover = trade.legs[step.number - 1].handover
             if handover is not None and self.is_gift(trade, step):
-                await self._goods.owes_nothing(trade, handover)
+                await self._handovers.owes_nothing(trade, handover)
                 return True
             if self.is_smaller_gift(trade, step):
-                await self._goods.take_less(trade, step.number)
+                await self._handovers.take_less(trade, step.number)
                 return True
         return False
 
-    async def _give_in_return(self, trade: Trade) -> bool:
+    async def _reserve_swap_goods(self, trade: Trade) -> bool:
         """Reserve our side of a swap that we proposed, and return whether an entry was written.
 
         Proposing a swap implies accepting it, and the proposer reserves last. If our goods are no
         longer available, the trade is cancelled so that the other party can release theirs.
         """
         if self.yes.refusal(trade) is not None and (
-            steps := self._goods.mine(trade, EntryType.CANCEL)
+            steps := self._handovers.mine(trade, EntryType.CANCEL)
         ):
-            await self._end(trade, steps, REASON_LAPSED, None)
+            await self._write_exit(trade, steps, REASON_LAPSED, None)
             return True
         if not all(leg.reserve for leg in trade.legs if leg.lister != self.me):
             return False
@@ -543,18 +569,18 @@ class TradeService:
 
     def _must_wait(self, trade: Trade, step: Step) -> bool:
         """Return whether a step that the protocol allows must be postponed or never taken."""
-        if step.type in _AGREEING and any(map(self._chains.is_frozen, trade.parties())):
+        if step.type in _BINDING_TYPES and any(map(self._chains.is_frozen, trade.parties())):
             return True
         match step.type:
             case EntryType.CONFIRM:
                 return binds_too_long(trade, step) or not self._may_confirm(trade)
             case EntryType.RELEASE:
                 leg = trade.legs[step.number - 1]
-                return self._is_put_off(trade) or may_hold_goods(trade, leg, self._clock())
+                return self._is_rescheduled(trade) or may_hold_goods(trade, leg, self._clock())
             case _:
                 return False
 
-    def _is_put_off(self, trade: Trade) -> bool:
+    def _is_rescheduled(self, trade: Trade) -> bool:
         """Return whether the handover was rescheduled to a deadline that has not passed yet."""
         return self._clock() <= (self._held_until_ms(trade) or 0)
 
@@ -565,18 +591,18 @@ class TradeService:
         """
         if trade.cancel is not None or any(leg.releases for leg in trade.legs):
             return None
-        put_off_ms = self._put_off(trade)
+        put_off_ms = self._rescheduled_until(trade)
         return None if put_off_ms is None else put_off_ms + HANDOVER_GRACE_S * 1000
 
-    def _accepts(self, trade: Trade) -> bool:
+    def _is_preapproved(self, trade: Trade) -> bool:
         """Return whether the user has approved this proposal in advance, e.g. by a rule or quote."""
         for leg in trade.legs:
-            offer = leg.lister == self.me and self._chains.reader.record(leg.lot)
-            if offer and is_kept_from(
-                self._chains, trade.taker, self.me, offer_of(offer), self._clock()
+            record = leg.lister == self.me and self._chains.reader.record(leg.lot)
+            if record and is_kept_from(
+                self._chains, trade.taker, self.me, offer_of(record), self._clock()
             ):
                 return False
-        return any(accepts(trade) for accepts in self._accepting)
+        return any(accepts(trade) for accepts in self._auto_accept_checks)
 
     def is_gift(self, trade: Trade, step: Step) -> bool:
         """Return whether `step` is the money receipt for a gift, for which nothing is owed."""
@@ -590,32 +616,34 @@ class TradeService:
         match step.type:
             case EntryType.CONFIRM:
                 hashes = await self._codes.hashes(trade, TAKER)
-                await self._promise(trade, confirm_entry(trade, hashes))
+                await self._append_before_deadline(trade, confirm_entry(trade, hashes))
             case EntryType.COMMIT:
-                await self._promise(trade, commit_entry(trade, trade.legs[step.number - 1]))
+                await self._append_before_deadline(
+                    trade, commit_entry(trade, trade.legs[step.number - 1])
+                )
             case EntryType.RELEASE | EntryType.CANCEL:
-                await self._end(trade, [step], REASON_LAPSED, None)
+                await self._write_exit(trade, [step], REASON_LAPSED, None)
             case _:
                 raise AssertionError(f"an automatic {step.type.name} that no desk takes")
 
-    async def _promise(self, trade: Trade, promise: Draft) -> None:
+    async def _append_before_deadline(self, trade: Trade, entry_draft: Draft) -> None:
         def draft(at_ms: int) -> list[Draft]:
             in_time(at_ms, trade.commit_by_ms or 0)
-            return [promise]
+            return [entry_draft]
 
         await self._chains.say(draft)
 
-    async def _end(
+    async def _write_exit(
         self,
         trade: Trade,
         steps: Sequence[Step],
         reason: int,
         text: str | None,
-        because: tuple[bytes, ...] | None = None,
+        causes: tuple[bytes, ...] | None = None,
     ) -> None:
         payload = None
         if text:
-            sealed = self._sealing.seal(text, trade.parties(), trade.id)
+            sealed = self._encryption.seal(text, trade.parties(), trade.id)
             payload = encode_payload(Note(sealed=sealed))
-        drafts = ending_entries(trade, steps, reason, payload, because)
+        drafts = ending_entries(trade, steps, reason, payload, causes)
         await self._chains.say(lambda _at_ms: drafts)
