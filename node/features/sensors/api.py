@@ -45,7 +45,7 @@ class SensorsFeature(NodeFeature):
 
     @route("GET /v1/sensors")
     async def every(self) -> Json:
-        """List the registered sensors with their values, the discovered sensors, and the sources."""
+        """List the registered sensors and their values, discovered sensors, and sources."""
         import msgspec
 
         return {
