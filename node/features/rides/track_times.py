@@ -119,12 +119,12 @@ def has_month_first(texts: Sequence[str]) -> bool:
     If every date is ambiguous, the order that gives the shorter time span wins, because a log does
     not have gaps of months.
     """
-    slashed = [found for text in texts if (found := _SLASHED.fullmatch(text.strip()))]
-    if not slashed or any(int(found[1]) > _NOON for found in slashed):
+    slashed = [match for text in texts if (match := _SLASHED.fullmatch(text.strip()))]
+    if not slashed or any(int(match[1]) > _NOON for match in slashed):
         return False
-    if any(int(found[2]) > _NOON for found in slashed):
+    if any(int(match[2]) > _NOON for match in slashed):
         return True
-    month_first_dates = {(int(found[3]), int(found[1]), int(found[2])) for found in slashed}
+    month_first_dates = {(int(match[3]), int(match[1]), int(match[2])) for match in slashed}
     day_first_dates = {(year, second, first) for year, first, second in month_first_dates}
 
     def spread(dates: Iterable[tuple[int, int, int]]) -> int:
