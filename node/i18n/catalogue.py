@@ -51,7 +51,7 @@ def catalogue(tag: str) -> Catalogue | None:
         return MarkedTexts(HomeLanguage("de"))
     if parts[0].lower() == ENGLISH or not parts[0].isalpha():
         return None
-    # # Imported lazily, so that commands that run in English start without gettext.
+    # Imported lazily, so that commands that run in English start without gettext.
     import gettext
 
     languages = ["_".join([parts[0].lower(), *parts[1:]]), parts[0].lower()]

@@ -267,7 +267,7 @@ class News:
                 self._moved.set()
 
     def _on_erased(self, entry: Entry) -> None:
-        """Delete notifications that may quote an erased entry, such as a name or a proposal note."""
+        """Delete notifications that may quote an erased entry, such as a name or a note."""
         self._book.forget(entry.author.hex(), entry.id.hex())
         self._moved.set()
 

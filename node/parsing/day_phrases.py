@@ -33,7 +33,7 @@ _NUMERIC_DATE: Final = re.compile(
 _ORDINAL: Final = re.compile(r"([0-9]{1,2})(?:st|nd|rd|th|er|e|\.|ten)?")
 
 
-_AMBIGUOUS_ABBREVIATION_LENGTH: Final = 2
+_SHORT: Final = 2
 """Month abbreviations of at most this many letters are too ambiguous to match after "end of"."""
 _LONG_DAYS: Final = "|".join(
     sorted(day for day in WEEKDAYS if day.endswith(("tag", "woch", "dag", "abend")))
@@ -46,7 +46,7 @@ _COMPOUND: Final = re.compile(
 
 _MONTH_END: Final = re.compile(
     r"(?<!\w)(?:the end of|end of|ende|eind|fin de|fin|finales de|fines de)\s"
-    rf"({'|'.join(sorted((name for name in MONTHS if len(name) > _AMBIGUOUS_ABBREVIATION_LENGTH), reverse=True))})(?!\w)",
+    rf"({'|'.join(sorted((name for name in MONTHS if len(name) > _SHORT), reverse=True))})(?!\w)",
     re.IGNORECASE,
 )
 
@@ -209,7 +209,7 @@ def _looks_like_time(match: re.Match[str]) -> bool:
 
 
 def _parse_relative(text: str, today: date) -> Days | None:
-    """Parse a relative date such as "this weekend", "next week" or "next friday", or return None."""
+    """Parse a relative date such as "this weekend", "next week" or "next friday", if any."""
     qualifier, _, noun = text.rpartition(" ")
     monday = today - _DAY * today.weekday()
     is_next = qualifier in NEXT

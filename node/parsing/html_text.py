@@ -70,7 +70,7 @@ _DECODE_PASSES_MAX: Final = 3
 
 
 def _strip_invisible_elements(text: str) -> str:
-    """Remove comments and invisible elements such as scripts. Unclosed ones are left as they are."""
+    """Remove comments and invisible elements such as scripts. Unclosed ones are kept."""
     segments: list[str] = []
     pos, lowered = 0, ""
     unclosed: set[str] = set()

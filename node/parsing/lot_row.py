@@ -89,7 +89,7 @@ def moving_price(lot: Json) -> str:
         time_text for time_text, _ in knots
     ):  # a schedule needs two valid times
         return ""
-    (start, first_price), *later = knots
+    (start, first), *later = knots
     try:
         unit = SYMBOL[Unit(lot["unit"])]
     except ValueError:
@@ -97,14 +97,14 @@ def moving_price(lot: Json) -> str:
     steps = ", then ".join(
         f"{price_text} {price.currency} by {time_text}" for time_text, price_text in later
     )
-    return f"{first_price} {price.currency} per {price.per_amount} {unit} falling from {start} to {steps}"
+    return f"{first} {price.currency} per {price.per_amount} {unit} falling from {start} to {steps}"
 
 
 def _format_swap(wanted: Sequence[Json]) -> str:
     try:
         return "; ".join(
-            f"{swap_option['amount']} {SYMBOL[Unit(swap_option['unit'])]} of {swap_option['category']}"
-            for swap_option in wanted
+            f"{option['amount']} {SYMBOL[Unit(option['unit'])]} of {option['category']}"
+            for option in wanted
         )
     except ValueError:
         return ""

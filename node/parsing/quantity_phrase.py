@@ -448,7 +448,6 @@ An example is "solo" in "solo hoy".
 """
 
 
-# one flag for the gap on each side
 def _trim_fragment(fragment: str, follows_gap: bool, precedes_gap: bool) -> str:  # noqa: FBT001
     """Strip dangling words and punctuation from the sides of `fragment` that border on a gap."""
     fragment, trimmed = "", fragment.strip(" ,;")

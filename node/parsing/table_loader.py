@@ -18,7 +18,7 @@ def tables(module_file: str) -> dict[str, str]:
     Args:
         module_file: the module's `__file__`.
     """
-    # faster
+    # Use the built-in `open` rather than pathlib, for speed.
     with open(f"{module_file.removesuffix('.py')}.txt", encoding="utf-8") as file:  # noqa: PTH123
         _, *sections = file.read().split("\n[")
     return {section.partition("]")[0]: section.partition("\n")[2] for section in sections}

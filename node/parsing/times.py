@@ -59,7 +59,6 @@ _RANGE_HINT: Final = (
 
 def local_zone() -> tzinfo:
     """Return the machine's time zone, or its current UTC offset if the zone cannot be loaded."""
-
     # /etc/localtime is a link into the tz database or a copy of one of its files: see localtime(5).
     name = os.environ.get("TZ") or "/etc/localtime"
     return zone_named(name) or datetime.now(UTC).astimezone().tzinfo or UTC

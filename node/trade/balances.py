@@ -20,7 +20,7 @@ GetRecord = Callable[[bytes], Record | None]
 COUNTED: Final = frozenset(
     {TradeState.IN_CUSTODY, TradeState.DELIVERED, TradeState.SETTLED, TradeState.RETURNED}
 )
-"""Trade states in which goods have changed hands without a dispute, so the trade is counted."""
+"""Trade states that count in balances and totals: goods have changed hands without a dispute."""
 _AWAITING_GOODS: Final = frozenset({TradeState.CONFIRMED, TradeState.IN_CUSTODY})
 """Trade states in which committed goods may still be handed over, making their payment due."""
 

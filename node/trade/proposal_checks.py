@@ -214,7 +214,7 @@ def _checked_offer(
 
 
 def _agree(trade: Trade, me: bytes, terms: Terms, asked: Terms) -> bool:
-    """Return whether `terms` match `expected`: in full for our lots, apart from price for others."""
+    """Return whether `terms` equal `asked`, ignoring the prices of other sellers' lots."""
     if len(terms.lots) != len(asked.lots):
         return False
     return all(

@@ -221,7 +221,7 @@ class Quotes:
         return trade if any(leg.lister == quote.author for leg in trade.legs) else None
 
     def _is_answered(self, quote: Message) -> bool:
-        """Return whether the seller has accepted or declined the proposal that a quote refers to."""
+        """Return whether the seller has accepted or declined the proposal behind a quote."""
         earlier_trade = self.asked_before(quote)
         return earlier_trade is not None and any(
             leg.reserves or leg.declined for leg in earlier_trade.legs
@@ -322,7 +322,7 @@ class Quotes:
         """Return the quoted total price for each of our lots that a trade takes under a quote.
 
         The result is keyed by offer id. A quote is valid for one trade, but can be used again if
-        that trade's reservation lapsed without anyone cancelling it.
+        that trade's stock was released without the trade being cancelled.
         """
         at_ms = trade.propose.at_ms
         amounts = {leg.lot: leg.amount for leg in trade.legs if leg.lister == self._chains.author}

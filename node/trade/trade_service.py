@@ -595,7 +595,7 @@ class TradeService:
         return None if put_off_ms is None else put_off_ms + HANDOVER_GRACE_S * 1000
 
     def _is_preapproved(self, trade: Trade) -> bool:
-        """Return whether the user has approved this proposal in advance, e.g. by a rule or quote."""
+        """Return whether the user approved this proposal in advance, e.g. by a rule or quote."""
         for leg in trade.legs:
             record = leg.lister == self.me and self._chains.reader.record(leg.lot)
             if record and is_kept_from(
