@@ -1,4 +1,4 @@
-"""ledger, witness, policy, erase: who wrote what in which order, and who has seen it so."""
+"""The `ledger`, `witness`, `policy` and `erase` commands, for inspecting and managing chains."""
 
 from __future__ import annotations
 
@@ -215,7 +215,7 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
 
 
 def _sum(one: dict[str, Any], more: dict[str, Any]) -> dict[str, Any]:
-    """Return what two calls have deleted together, with each chain once."""
+    """Merge the responses of two prune requests, adding up the totals for each chain."""
     chains = {chain["author"]: dict(chain) for chain in one["chains"]}
     for chain in more["chains"]:
         total = chains.setdefault(chain["author"], {**chain, "entries": 0, "bytes": 0})
@@ -264,7 +264,7 @@ def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -
         return plain_freed(freed, lambda author: held_name(store, author), dry=dry)
 
 
-# witness and policy: whose chains this node cosigns, and whose cosignatures it asks for.
+# The `witness` and `policy` commands: cosigning for others, and requiring cosignatures.
 
 witness_command = CommandGroup(
     "witness", help="Cosign your neighbours' chains, so that nobody can change the past."
@@ -315,7 +315,7 @@ def witness_key(session: Session) -> None:
 
 
 def _policy_name(name: str) -> str:
-    """Return a person's name as a policy file can hold it, in one word."""
+    """Convert a display name to a single word that is valid as a witness name in a policy file."""
     word = "".join(letter if letter.isalnum() else "-" for letter in name.lower()).strip("-")
     return word if word and word != "none" else "neighbour"
 
@@ -457,7 +457,7 @@ def _lines(policy: Policy) -> list[str]:
     return formatting.facts(pairs)
 
 
-# erase: delete the text of an entry from this computer, for good.
+# The `erase` command: permanently delete an entry's payload from this node.
 
 
 @command("erase", "passby erase 7d21e09b", "passby erase 7d21e09b --yes --json")

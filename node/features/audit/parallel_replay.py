@@ -1,8 +1,8 @@
-"""Chains replayed by several processes, for an audit of a large ledger.
+"""Replays chains in worker processes to speed up the audit of a large ledger.
 
-Each process has a connection of its own, and all must see the same state while a node goes on
-writing. So all begin to read, and if anybody has written meanwhile they begin again. A chain that
-a process cannot replay is left to the audit itself, which then meets the same trouble.
+Each worker has its own database connection, and all must read the same snapshot while a running
+node keeps writing. They therefore all open a read transaction, and retry if a write happened in
+between. If a worker cannot replay a chain, the main audit replays it and reports the error.
 """
 
 from __future__ import annotations
@@ -22,30 +22,34 @@ from passby.ledger.verdicts import Head
 from passby.protocol.errors import DamagedError, LocalError
 
 AUDIT_HOLDS_MAX: Final = 100
-"""Tries to find all processes between the same two writes; each takes about a millisecond."""
+"""Maximum number of attempts to get all audit workers onto the same database snapshot.
+
+Each attempt takes about a millisecond.
+"""
 
 _End: TypeAlias = "Connection[Any, Any]"
 _Chains = list[tuple[bytes, Head]]
 
 
 class AuditProcesses:
-    """Processes that replay chains of one ledger; make them with `audit_processes`."""
+    """A pool of worker processes that replay a ledger's chains. Create it with `audit_processes`."""
 
     def __init__(self, path: Path, ends: Sequence[_End]) -> None:
         self._path = path
         self._ends = ends
 
     def replay(self, reader: SqliteReader, *, signatures: bool) -> Replayed:
-        """Hold `reader` still, and begin to replay all chains that it sees.
+        """Pin `reader` and the workers to one snapshot, and start replaying all chains.
 
-        The result gives each chain once; take them in the order of their authors.
+        Returns a function that gives an author's replayed chain once, or None if the caller must
+        replay that chain itself. Call it for the authors in sorted order.
         """
         if not self._hold_still(reader):
             return lambda _: None
         try:
             heads = sorted(reader.heads())
         except DamagedError:
-            # The audit meets it again, and says so.
+            # The main audit will hit the same error and report it.
             return lambda _: None
         shares: list[_Chains] = [[] for _ in self._ends]
         loads = [0] * len(shares)
@@ -80,7 +84,7 @@ class AuditProcesses:
 
 
 class _Arrivals:
-    """Replays as they come, kept until the audit asks for them."""
+    """Buffers the workers' replayed chains until the audit requests them."""
 
     def __init__(self, owners: dict[bytes, _End]) -> None:
         self._owners = owners
@@ -103,14 +107,14 @@ class _Arrivals:
 
 @contextmanager
 def audit_processes(path: Path, count: int) -> Iterator[AuditProcesses]:
-    """Start `count` processes for the ledger at `path`; they end with the block."""
+    """Run `count` audit workers on the ledger at `path` for the duration of the block."""
     context = multiprocessing.get_context("spawn")
     pipes = [context.Pipe() for _ in range(count)]
     workers = [context.Process(target=_work, args=(far, path), daemon=True) for _, far in pipes]
     try:
         for worker, (_, far) in zip(workers, pipes, strict=True):
             worker.start()
-            # Else the end of a process would not end its pipe.
+            # Close our copy of the worker's end, or we would not see EOF when the worker exits.
             far.close()
         yield AuditProcesses(path, [near for near, _ in pipes])
     finally:
@@ -122,8 +126,12 @@ def audit_processes(path: Path, count: int) -> Iterator[AuditProcesses]:
 
 
 def _work(end: _End, path: Path) -> None:
-    """Do what is asked for until nobody asks: None is to hold still, else chains to replay."""
-    # Ctrl-C means the audit, which ends this process.
+    """Serve requests in a worker process until the pipe closes.
+
+    A request of None pins a new snapshot. Any other request is (chains to replay, whether to verify
+    every signature).
+    """
+    # The parent process handles Ctrl-C and terminates this worker.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     with suppress(OSError, EOFError), closing(SqliteReader.open(path)) as reader:
         is_still = False
@@ -148,7 +156,7 @@ def _replay(
     try:
         chain.run(reader, head, lambda _: None)
     except LocalError:
-        # The audit meets it again, and says so.
+        # The main audit will hit the same error and report it.
         return None
     chain.close()
     return chain

@@ -1,18 +1,20 @@
-r"""Bundles: what is known of an entry, a lot, a trade or a liar, in one file for anybody.
+r"""Proof bundles: files of signed evidence about an entry, offer, trade or dishonest author.
+
+Anyone can verify a bundle offline. The format is:
 
     bundle = "passby bundle 1\n" ‖ about u8 ‖ subject b32
              ‖ uvarint runs   ‖ run x runs
              ‖ uvarint proofs ‖ (uvarint n ‖ proof[n]) x proofs
-             ‖ SHA-256 of all before
+             ‖ SHA-256 of all preceding bytes
     run    = uvarint entries ‖ (uvarint n ‖ body[n] ‖ uvarint m ‖ (salt b16 ‖ payload)[m]) x entries
              ‖ signature b64
 
-A run is linked entries of one author; the signature is the last one's and vouches for all. So
-every bit is bound: bodies by links and signature, payloads by their hashes, proofs by their own
-rules. The hash at the end tells a torn file from a lie; nothing is believed because of it.
+A run is a sequence of hash-linked entries by one author, and the signature of its last entry
+authenticates all of them. Payloads are authenticated by their hashes, and proofs by their own
+rules. The final checksum only distinguishes accidental damage from forgery, and is not evidence of
+anything.
 
-A bundle shows what it holds, not what was left out: that nothing came after, only the author's
-newer entries can say.
+A bundle cannot prove that it is complete. Only the author's newer entries can show what followed.
 """
 
 from __future__ import annotations
@@ -59,15 +61,18 @@ from passby.protocol.stock_accounting import LotStock, Reserve, StockBreach, app
 from passby.protocol.trade import TradeState, fold
 
 BUNDLE_TRADES_MAX: Final = 10_000
-"""Trades looked at for breaches of one author, the newest first: some seconds."""
+"""Maximum number of recent trades that are searched for an author's breaches.
+
+Searching this many takes a few seconds.
+"""
 
 MAGIC: Final = b"passby bundle 1\n"
 _LEAST_RUN: Final = SIGNATURE_BYTES + 2
-"""A count of runs or proofs above what could follow is refused before anything is made of it."""
+"""Lower bound on the size of a run in bytes, used to reject impossible run counts early."""
 
 
 class About(IntEnum):
-    """What a bundle is about; its subject is an entry's id, or an author's key."""
+    """Kind of a proof bundle's subject, which is an author's key for AUTHOR and otherwise an id."""
 
     ENTRY = 1
     LOT = 2
@@ -76,7 +81,10 @@ class About(IntEnum):
 
 
 class Bundle(msgspec.Struct, frozen=True):
-    """What a file holds: runs by author and seq, none overlapping, and proofs."""
+    """The contents of a proof bundle file.
+
+    `runs` are sorted by author and seq, and do not overlap. `proofs` are misbehaviour proofs.
+    """
 
     about: About
     subject: bytes
@@ -85,10 +93,10 @@ class Bundle(msgspec.Struct, frozen=True):
 
 
 class Checked(msgspec.Struct, frozen=True):
-    """What a bundle amounts to: all of it is authentic, and `report` says what it shows.
+    """Result of verifying a proof bundle: its content is authentic, and `report` has the findings.
 
-    `lots` are those whose entries are there from the offer on, as the last of them left them;
-    `state` is the trade's, for a bundle about one.
+    `lots` has the final stock of each offer whose changes the bundle contains from the start.
+    `state` is the trade's state if the bundle is about a trade.
     """
 
     bundle: Bundle
@@ -98,14 +106,14 @@ class Checked(msgspec.Struct, frozen=True):
     state: TradeState | None = None
 
 
-# --- bytes -------------------------------------------------------------------------------
+# --- encoding ----------------------------------------------------------------------------
 
 
 def encode_bundle(bundle: Bundle) -> bytes:
-    """Return the file.
+    """Serialise a proof bundle to its file format.
 
     Raises:
-        RefusedError: it would be over BUNDLE_MAX.
+        RefusedError: the file would exceed BUNDLE_MAX.
     """
     out = [MAGIC, bytes((bundle.about,)), bundle.subject, encode_uvarint(len(bundle.runs))]
     for run in bundle.runs:
@@ -129,7 +137,13 @@ def encode_bundle(bundle: Bundle) -> bytes:
 
 
 def decode_bundle(data: bytes) -> Bundle:
-    """Read a file; only its form is checked, and that payloads are those named."""
+    """Parse a proof bundle file, checking its format, checksum and payload hashes.
+
+    Signatures and hash links are not verified. `check_bundle` does that.
+
+    Raises:
+        RemoteError: the file is too large, malformed or damaged.
+    """
     if len(data) > BUNDLE_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a bundle of {len(data)} bytes")
     content, digest = data[:-HASH_BYTES], data[-HASH_BYTES:]
@@ -188,19 +202,20 @@ def _record(raw: bytes, carried: bytes) -> Record:
     return Record(entry, salt, payload)
 
 
-# --- checking ----------------------------------------------------------------------------
+# --- verification ------------------------------------------------------------------------
 
 
 def check_bundle(data: bytes, now_ms: int) -> Checked:
-    """Verify a file with no network and no database.
+    """Parse and verify a proof bundle, without using the network or a database.
+
+    Missing entries and proven misbehaviour are listed in the result's report.
 
     Args:
-        data: the file.
-        now_ms: for the state of a trade that a deadline moves; faults do not depend on it.
+        data: the contents of the file.
+        now_ms: the time at which to evaluate a trade's deadlines. Breaches do not depend on it.
 
     Raises:
-        RemoteError: anything in it is not authentic, or it is not about its subject. What it
-            shows to be missing or proven is in the report.
+        RemoteError: the bundle is not authentic, or does not contain its subject.
     """
     bundle = decode_bundle(data)
     report = Report()
@@ -243,7 +258,11 @@ def _check_runs(runs: Iterable[Sequence[Record]], report: Report) -> dict[bytes,
 
 
 def _may_follow(last: Entry, entry: Entry, *, starts: bool) -> bool:
-    """Tell whether `entry` may stand behind `last` in the file: linked, unless a run starts."""
+    """Return whether `entry` may directly follow `last` in a bundle.
+
+    Consecutive entries of a chain must be hash-linked. Any other entry must start a new run, in
+    ascending order of author and seq.
+    """
     if entry.author == last.author and entry.seq == last.seq + 1:
         return entry.body.prev == last.id
     return starts and (last.author, last.seq) < (entry.author, entry.seq)
@@ -275,9 +294,9 @@ def _check_subject(bundle: Bundle, entries: dict[bytes, Entry], proven: Iterable
 def _check_chains(
     bundle: Bundle, entries: dict[bytes, Entry], report: Report
 ) -> tuple[LotStock, ...]:
-    """Hold the entries of each chain against each other, as far as they are there."""
+    """Check the timestamps and stock arithmetic of each chain, and return the offers' stock."""
     lots: list[LotStock] = []
-    # Runs are in order, and entries were put in as they came.
+    # `entries` is already grouped by author, because the runs are sorted.
     for author, group in groupby(entries.values(), lambda entry: entry.author):
         chain = {entry.seq: entry for entry in group}
         for before, after in pairwise(chain.values()):
@@ -297,7 +316,7 @@ def _check_stock(bundle: Bundle, chain: dict[int, Entry], report: Report) -> lis
         offer = body.type == EntryType.OFFER
         lot = None if offer else lots.get(lot_seq)
         if lot is None and not offer:
-            # Of a lot that is not shown from its offer on, nothing can be said.
+            # An offer cannot be checked unless the bundle has its changes from the start.
             continue
         if lot is not None and previous > lot.last_seq and previous not in chain:
             if bundle.about is About.LOT and lot.lot_id == bundle.subject:
@@ -327,7 +346,7 @@ def _check_trades(
     told = {(verified.author, verified.rule) for verified in proven}
     state: TradeState | None = None
     behind: dict[bytes, list[Entry]] = {}
-    """The entries that name an entry first: of a propose its trade, of a lot its adjusts."""
+    """Entries grouped by their first ref: a proposal's trade steps, or an offer's adjustments."""
     for entry in entries.values():
         if entry.body.refs:
             behind.setdefault(entry.body.refs[0], []).append(entry)
@@ -357,16 +376,18 @@ def _check_trades(
     return state
 
 
-# Collect from a store what a bundle about an entry, a lot, a trade or a liar holds.
+# Building a bundle from the local ledger.
 
 
 def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
-    """Collect what `reader` holds of the subject.
+    """Build a proof bundle about `subject` from the local ledger.
 
-    With each chain's entries goes its genesis, with each chain that is proven false its proof.
+    Includes the genesis entry of each chain involved, and the misbehaviour proofs of any that is
+    frozen.
 
     Raises:
-        LocalError: the subject is not held, there is nothing to prove, or the store is damaged.
+        LocalError: the subject is not stored, nothing is proven against the author, or the database
+            is corrupt.
     """
     wanted: dict[bytes, set[int]] = {}
     proofs: list[Proof] = []
@@ -384,7 +405,7 @@ def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
             proofs = _breaches(reader, subject)
         case _:
             assert_never(about)
-    # A fork that its root has healed is held against nobody.
+    # Only frozen chains: a resolved fork does not count against its author.
     for author in sorted(wanted.keys() & reader.frozen().keys()):
         proofs += [
             proof for proof in map(prove_evidence, reader.evidence(author)) if proof is not None
@@ -409,7 +430,7 @@ def _held(reader: SqliteReader, entry_id: bytes) -> Entry:
 
 
 def _lot_entries(reader: SqliteReader, offer_id: bytes) -> Iterator[Entry]:
-    """Yield the lot's entries from the last to the offer, each naming the one before it."""
+    """Yield an offer's stock changes from newest to oldest, ending with the offer itself."""
     offer, lot = _held(reader, offer_id), reader.lot(offer_id)
     if lot is None:
         raise RefusedError(
@@ -450,14 +471,14 @@ def _trade_entries(reader: SqliteReader, propose_id: bytes) -> Iterator[Entry]:
         yield record.entry
         pruned = reader.pruned(record.entry.author).lots
         if record.entry.seq not in pruned and reader.lot(lot) is not None:
-            # Goods put back, and disputes answered, stand in adjusts that name what they answer.
+            # Include the adjustments that restock returned goods or settle a dispute in this trade.
             for entry in _lot_entries(reader, lot):
                 if entry.body.type == EntryType.ADJUST and ids & set(entry.body.refs[1:]):
                     yield entry
 
 
 def _breaches(reader: SqliteReader, author: bytes) -> list[Proof]:
-    """Return proofs of what the author broke in trades, the newest of them first."""
+    """Return proofs of the author's trade breaches, starting with the newest trade."""
     found: list[Proof] = []
 
     def element(entry: Entry) -> Element:
@@ -500,7 +521,7 @@ def _runs(reader: SqliteReader, author: bytes, seqs: set[int]) -> Iterator[tuple
 
 
 def _stripped(run: Sequence[Record]) -> tuple[Record, ...]:
-    """Return the records with no signature but the last one's, as the file has them."""
+    """Blank out all signatures of a run except the last, as in the bundle file format."""
     inner = (
         Record(
             Entry(

@@ -1,4 +1,4 @@
-"""proof: a file about an entry, a lot, a trade or a broken rule, which anybody can check."""
+"""The `proof` command, which exports a proof bundle, and helpers for reading and showing one."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def proof_command(session: Session, *, identity: str, path: Path, alone: bool, f
     connection = open_reader(database)
     try:
         with faults(database):
-            # One snapshot: the running node may go on writing.
+            # Read from one snapshot, because a running node may keep writing.
             connection.execute("BEGIN")
         reader = SqliteReader(database, connection)
         about, subject = _subject(session, reader, identity, alone=alone)
@@ -79,7 +79,7 @@ def proof_command(session: Session, *, identity: str, path: Path, alone: bool, f
 
 def _lines(answer: dict[str, Any]) -> list[str]:
     entries = formatting.count(answer["entries"], "entry", "entries")
-    # Most trades have none: only somebody who broke a rule is proven to have done so.
+    # Mention proofs only if there are any. Most bundles involve no misbehaviour.
     proofs = _(
         ", {count} of a broken rule", count=formatting.count(answer["proofs"], "proof")
     ) * bool(answer["proofs"])
@@ -123,7 +123,11 @@ def _subject(
 
 
 def read_bundle(path: Path) -> Checked:
-    """Read and verify a bundle, with no network and no database."""
+    """Read and verify a proof bundle file, without using the network or a database.
+
+    Raises:
+        LocalError: the file is unreadable, damaged or not authentic.
+    """
     from passby.node.features.audit.proof_bundle import check_bundle
     from passby.protocol.limits import BUNDLE_MAX
 
@@ -135,7 +139,7 @@ def read_bundle(path: Path) -> Checked:
     try:
         return check_bundle(data, formatting.now_ms())
     except RemoteError as error:
-        # The exit code of an audit that finds a damaged file.
+        # Exit code 2, which in an audit means corrupt data.
         raise LocalError(
             _("{path} proves nothing: {detail}.", path=path, detail=error.detail),
             "The file is damaged or was changed. Ask for it again.",
@@ -144,7 +148,7 @@ def read_bundle(path: Path) -> Checked:
 
 
 def plain(checked: Checked) -> dict[str, Any]:
-    """Return what a bundle is about, for JSON."""
+    """Return a verified bundle's subject, trade state, stock and proven misbehaviour as JSON."""
     return {
         "about": checked.bundle.about.name.lower(),
         "subject": checked.bundle.subject.hex(),
@@ -166,7 +170,7 @@ def plain(checked: Checked) -> dict[str, Any]:
 
 
 def lines(checked: Checked) -> list[str]:
-    """Return what a bundle is about, for people."""
+    """Return text lines that describe a verified bundle's subject and the stock of its offers."""
     about = checked.bundle.about.name.lower()
     state = f", {clean(str(checked.state))}" if checked.state else ""
     return [

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def template(name: str) -> Template:
-    """Return the template of a file that people keep."""
+    """Return the Jinja template `name` for a self-contained HTML report."""
     return _environment().get_template(name)
 
 
@@ -21,7 +21,7 @@ def _environment() -> Environment:
     from passby.node.cli.framework import clean
     from passby.node.web.http_base import make_environment
 
-    # Names and texts in a ledger are written by strangers: none may hide, or turn what follows.
+    # Ledger text is untrusted, so remove characters that hide text or change its direction.
     return make_environment().overlay(
         finalize=lambda value: value if isinstance(value, Markup) else clean(str(value))
     )

@@ -1,7 +1,7 @@
-"""autostart: the node starts with the computer, and again after it fails.
+"""The `autostart` command, which starts the node at boot or login and restarts it after a crash.
 
-systemd looks after it: that of the person who types it, or with --system that of the machine. On
-macOS launchd does, see `units`.
+On Linux it installs a systemd user unit, or a system unit with --system. On macOS it installs a
+launchd agent. `units` generates both.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from passby.protocol.errors import LocalError, RefusedError
 from passby.protocol.i18n import gettext as _
 
 MANAGER_WITHIN_S: Final = 30
-"""systemd waits until the node is ready, or until it has stopped."""
+"""Timeout in seconds for `systemctl`, which blocks until the node is ready or has stopped."""
 
 
 @command(
@@ -69,7 +69,7 @@ def autostart_command(session: Session, *, what: str, system: bool) -> None:
 
 
 def start_with_computer(session: Session) -> bool:
-    """Have the node of this home start with the computer, as it runs already; tell if it does."""
+    """Enable autostart for a node that is already running, and return whether that succeeded."""
     if session.home.path == SYSTEM_HOME:
         return True
     if _is_mac():
@@ -92,7 +92,10 @@ def start_with_computer(session: Session) -> bool:
 
 
 def has_unit(session: Session) -> bool:
-    """Tell whether the node of this home starts with the computer by a unit of ours."""
+    """Return whether passby has installed a systemd unit or launchd agent for this node.
+
+    Always true on Linux for the system node's data directory.
+    """
     if _is_mac():
         return LaunchAgent(session.home).path.exists()
     name = unit_name(session.home.path, default_path())
@@ -104,7 +107,7 @@ def _is_mac() -> bool:
 
 
 def _by_launchd(session: Session, what: str) -> None:
-    """Do what `_do` does, on a Mac."""
+    """Run an autostart action ("show", "on", "off" or "print") with launchd on macOS."""
     home, agent = session.home, LaunchAgent(session.home)
     if what == "print":
         session.out({"name": agent.path.name, "unit": agent.text()}, agent.text().splitlines)
@@ -116,7 +119,7 @@ def _by_launchd(session: Session, what: str) -> None:
     elif what == "off":
         agent.remove()
     there = agent.path.exists()
-    # launchd does not wait until a node has started.
+    # launchd returns before the node has started, so there may be no pid yet.
     active = agent.is_loaded() and (what == "on" or home.daemon_pid() is not None)
     answer = {"unit": str(agent.path), "there": there, "enabled": there, "active": active}
     facts = [("unit", str(agent.path)), ("its log", str(home.log_path))]
@@ -131,13 +134,13 @@ def _started_by_hand(session: Session) -> LocalError:
 
 
 def _memory_max(home: Home) -> int:
-    """Return what a node may take, with its guests."""
+    """Return the service's memory limit in bytes, which is higher if the node hosts guests."""
     takes_guests = home.config_path.exists() and home.config().guests != "off"
     return HOST_MEMORY_MAX if takes_guests else DAEMON_MEMORY_MAX
 
 
 def _of_the_machine(session: Session, what: str) -> None:
-    """Do the same for the machine's own node."""
+    """Run an autostart action for the system-wide node, which has its own system unit."""
     memory_max = _memory_max(Home(SYSTEM_HOME))
     text = system_unit_text(Path(sys.executable), _systemd_version(), memory_max=memory_max)
     if what == "on":
@@ -162,14 +165,14 @@ def _of_the_machine(session: Session, what: str) -> None:
 def _do(
     session: Session, what: str, path: Path, text: str, whose: tuple[str, ...] = ("--user",)
 ) -> None:
-    """Show or change how a unit starts.
+    """Run an autostart action on a systemd unit and print the result.
 
     Args:
-        session: prints.
+        session: the CLI session, used for output.
         what: "show", "on", "off" or "print".
-        path: where the unit is, or will be.
-        text: what stands in it.
-        whose: how systemctl is told whose systemd it is.
+        path: the location of the unit file, which may not exist yet.
+        text: the contents of the unit file.
+        whose: the systemctl options that select the manager: `--user`, or none for the system.
     """
     name = path.name
     match what:
@@ -182,7 +185,7 @@ def _do(
                 raise _started_by_hand(session)
             path.parent.mkdir(parents=True, exist_ok=True)
             replace_private(path, text.encode())
-            path.chmod(0o644)  # it holds no secret, and systemd warns of one that only root reads
+            path.chmod(0o644)  # no secrets, and systemd warns about units that only root can read
             _run_systemctl(session, whose, "daemon-reload")
             _run_systemctl(session, whose, "enable", "--now", name)
         case "off":
@@ -222,14 +225,14 @@ def _lines(
 
 
 def _units_folder() -> Path:
-    """Return the folder of a user's own systemd units (systemd.unit(5))."""
+    """Return the directory for the user's systemd units (systemd.unit(5))."""
     from platformdirs import user_config_path
 
     return user_config_path("systemd") / "user"
 
 
 def _run_systemctl(session: Session, whose: tuple[str, ...], *words: str) -> None:
-    """Give systemd a command."""
+    """Run `systemctl`, raising `LocalError` if it fails or systemd is unavailable."""
     try:
         done = _systemctl(*whose, *words)
     except (OSError, subprocess.TimeoutExpired) as error:
@@ -246,9 +249,9 @@ def _run_systemctl(session: Session, whose: tuple[str, ...], *words: str) -> Non
 
 
 def _systemd_version() -> int:
-    """Return which systemd is here, 0 for none."""
+    """Return the installed systemd version, or 0 if it cannot be determined."""
     try:
-        words = _systemctl("--version").stdout.split()  # "systemd 252 (252.38-1)", and more
+        words = _systemctl("--version").stdout.split()  # starts with "systemd 252 (252.38-1)"
     except (OSError, subprocess.TimeoutExpired):
         return 0
     return int(words[1]) if len(words) > 1 and words[1].isdigit() else 0
@@ -262,8 +265,8 @@ def _is(state: str, name: str, whose: tuple[str, ...]) -> bool:
 
 
 def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(  # noqa: S603 - our own words
-        ["systemctl", *words],  # noqa: S607 - wherever the system keeps it
+    return subprocess.run(  # noqa: S603 - no untrusted arguments
+        ["systemctl", *words],  # noqa: S607 - looked up on PATH
         capture_output=True,
         text=True,
         check=False,

@@ -1,6 +1,7 @@
-"""The units and agents under which a node starts with the machine and comes back by itself.
+"""Generates the systemd units and the launchd agent that start and restart the node.
 
-Its words are those of systemd.service(5), systemd.exec(5) and systemd.resource-control(5).
+The directives are documented in systemd.service(5), systemd.exec(5) and
+systemd.resource-control(5).
 """
 
 from __future__ import annotations
@@ -18,36 +19,40 @@ from passby.node.home.data_directory import Home, default_path
 from passby.protocol.errors import Exit, LocalError
 from passby.protocol.i18n import gettext as _
 
-# How a daemon is kept up, and what it may use, each with its reason.
-#
-# Sizes are bytes, times carry their unit in the name.
+# Restart policy and resource limits of the daemon. Sizes are in bytes.
 
 DAEMON_MEMORY_MAX: Final = 1024**3
-"""Given to the service manager: three times what a node with a million lots takes."""
+"""Memory limit of the service in bytes: three times the use of a node with a million listings."""
 HOST_MEMORY_MAX: Final = 4 * 1024**3
-"""The same with guests: fifty take 2 GiB, and some have a busy day."""
+"""Memory limit in bytes for a node that hosts guests. Fifty take 2 GiB, and more when busy."""
 
 
 DAEMON_FILES_MAX: Final = 4096
-"""Given to the service manager: every connection and stream that the other bounds allow."""
+"""Open file limit of the service, enough for all connections and streams that a node allows."""
 
 WATCHDOG_S: Final = 120
-"""A node that does not answer for so long is stopped and started again."""
+"""Seconds without a watchdog ping after which systemd restarts the node."""
 STARTS_AN_HOUR_MAX: Final = 60
-"""Where systemd knows no growing pauses, a node that cannot start is given up after a quarter of an
-hour. With them it starts some twenty times an hour, and goes on for ever."""
+"""Maximum number of starts per hour before systemd gives up on the node.
+
+Without restart backoff, a node that cannot start reaches this limit in 15 minutes. With backoff, it
+starts about 20 times an hour and is retried for ever.
+"""
 _KNOWS_STEPS: Final = 254
-"""The first systemd with RestartSteps; Debian 12 has 252."""
+"""First systemd version that supports RestartSteps (restart backoff). Debian 12 has 252."""
 _UNITS: Final = Path(__file__).parent / "data"
-"""What all units have, and what those of a user and of the machine have besides."""
+"""Directory of unit templates: a common part, and additions for user and system units."""
 SYSTEM_HOME: Final = Path("/var/lib/passby")
-"""The home of the machine's own node."""
+"""Data directory of the node that runs as a system service."""
 _NO_RESTART: Final = (Exit.USAGE, Exit.BAD_CONFIG)
-"""Exit codes after which another start would fail in the same way."""
+"""Exit codes after which the node is not restarted, because it would fail in the same way."""
 
 
 def unit_name(home: Path, default: Path) -> str:
-    """Return the unit's name: a home beside the default one has a name of its own."""
+    """Return the systemd unit name for a data directory.
+
+    Any directory other than `default` gets a name with a hash of its path.
+    """
     if home == default:
         return "passby.service"
     return f"passby-{hashlib.sha256(str(home).encode()).hexdigest()[:8]}.service"
@@ -56,36 +61,38 @@ def unit_name(home: Path, default: Path) -> str:
 def unit_text(
     python: Path, home: Path, version: int = 0, *, memory_max: int = DAEMON_MEMORY_MAX
 ) -> str:
-    """Return the unit of the daemon of `home`, for a user's own service manager.
+    """Return the text of a systemd user unit that runs the node.
 
-    It holds nothing that needs a namespace, which not every system lets its users make.
+    The unit uses no options that need namespaces, because some systems do not let users create
+    them.
 
     Args:
-        python: the interpreter that has passby.
-        home: the home folder.
-        version: of systemd; an older one is told nothing that it does not know.
-        memory_max: bytes for all processes: HOST_MEMORY_MAX for a node that takes guests.
+        python: the interpreter in which passby is installed.
+        home: the data directory.
+        version: the systemd version. Directives that it does not support are left out.
+        memory_max: the memory limit in bytes for all processes. Use HOST_MEMORY_MAX for a node that
+            hosts guests.
     """
     return _unit("user", python, home, version, memory_max)
 
 
 def system_unit_text(python: Path, version: int = 0, *, memory_max: int = DAEMON_MEMORY_MAX) -> str:
-    """Return the unit of a daemon that belongs to the machine, and to no person who logs in.
+    """Return the text of a systemd system unit, which runs the node without any user logged in.
 
-    Its user is made when it starts, and may write SYSTEM_HOME and nothing else.
+    The service runs as a dynamically created user that can write only to SYSTEM_HOME.
 
     Args:
-        python: the interpreter that has passby; every user must be able to run it.
-        version: of systemd.
-        memory_max: as for `unit_text`.
+        python: the interpreter in which passby is installed, which every user must be able to run.
+        version: the systemd version.
+        memory_max: the memory limit in bytes, as for `unit_text`.
     """
     return _unit("system", python, SYSTEM_HOME, version, memory_max)
 
 
 def _unit(kind: str, python: Path, home: Path, version: int, memory_max: int) -> str:
-    """Return a unit: how the node starts, and when it does so again; then what only its kind has.
+    """Fill in the common unit template and append the part for `kind` ("user" or "system").
 
-    If a guest's node takes too much memory, that one ends, and not all of them.
+    If a guest's node uses too much memory, only that process is killed, not the whole service.
     """
     start = [str(python), "-P", "-m", "passby.node.cli", "up", "--json", "--home", str(home)]
     again = (
@@ -108,36 +115,37 @@ def _unit(kind: str, python: Path, home: Path, version: int, memory_max: int) ->
 
 
 def _literal(text: str) -> str:
-    """Double what systemd would replace."""
+    """Escape `%`, which systemd would expand as a specifier."""
     return text.replace("%", "%%")
 
 
 def _quoted(text: str) -> str:
-    """Return `text` as one word of a unit's line. For the program it is all: no `$` is read there.
+    """Quote `text` as one word of a unit's command line, without escaping `$`.
 
-    systemd.service(5), "Command lines": variables stand for arguments, "$$" for one dollar sign in
-    them, and "the first argument (i.e. the program to execute) may not be a variable".
+    That is sufficient for the program path. According to systemd.service(5), "Command lines",
+    variables and "$$" are expanded in arguments, but "the first argument (i.e. the program to
+    execute) may not be a variable".
     """
     text = _literal(text).replace("\\", "\\\\").replace('"', '\\"')
     return f'"{text}"'
 
 
 def _word(text: str) -> str:
-    """Return `text` as an argument, whatever is in it."""
+    """Quote `text` as an argument in a unit's command line, also escaping `$`."""
     return _quoted(text.replace("$", "$$"))
 
 
-# The agent by which macOS starts a node when its person logs in, and again after it fails.
+# The launchd agent, which starts the node at login on macOS and restarts it after a crash.
 #
-# Its words are those of launchd.plist(5) and launchctl(1).
+# See launchd.plist(5) and launchctl(1).
 
 AGAIN_AFTER_S: Final = 60
-"""launchd never gives up, and each start that fails writes to the log."""
+"""Minimum seconds between starts by launchd, which retries for ever and logs each failure."""
 STOP_WITHIN_S: Final = 30
 
 
 class LaunchAgent:
-    """That of one home."""
+    """The macOS launchd agent that runs the node of one data directory."""
 
     def __init__(self, home: Home) -> None:
         self._home = home
@@ -147,13 +155,13 @@ class LaunchAgent:
         self.path = Path.home() / "Library" / "LaunchAgents" / f"{self._label}.plist"
 
     def text(self) -> str:
-        """Return what stands in its file."""
+        """Return the contents of the agent's plist file."""
         start = [sys.executable, "-P", "-m", "passby.node.cli", "up", "--json"]
         told = {
             "Label": self._label,
             "ProgramArguments": [*start, "--home", str(self._home.path)],
             "RunAtLoad": True,
-            # After `passby down` it stays down.
+            # Do not restart after `passby down`.
             "KeepAlive": {"SuccessfulExit": False},
             "EnvironmentVariables": {"PASSBY_STARTED_BY": "launchd"},
             "ThrottleInterval": AGAIN_AFTER_S,
@@ -166,24 +174,24 @@ class LaunchAgent:
         return plistlib.dumps(told).decode()
 
     def write(self) -> None:
-        """Have the node start from the next login on."""
+        """Install the plist file, so that the node starts from the next login on."""
         self.path.parent.mkdir(parents=True, exist_ok=True)
         replace_private(self.path, self.text().encode())
 
     def is_loaded(self) -> bool:
-        """Tell whether launchd looks after the node now."""
+        """Return whether launchd currently manages the node."""
         return _launchctl("print", self._service) is None
 
     def start(self) -> None:
-        """Have the node run now and from each login on; one that runs is left running."""
+        """Install the agent and start the node now, unless it is already running."""
         self.write()
         if self._home.daemon_pid() is None:
-            self._unload()  # launchd reads the file only when it loads it
+            self._unload()  # launchd reads the plist only when loading it
             _do("enable", self._service)
             _do("bootstrap", self._domain, str(self.path))
 
     def remove(self) -> None:
-        """Stop the node if launchd has started it, and start it no more."""
+        """Uninstall the agent, stopping the node if launchd started it."""
         self._unload()
         self.path.unlink(missing_ok=True)
 
@@ -202,10 +210,10 @@ def _do(*words: str) -> None:
 
 
 def _launchctl(*words: str) -> str | None:
-    """Give launchd a command; return why it failed, None if it did not."""
+    """Run `launchctl` and return its error message, or None on success."""
     try:
-        done = subprocess.run(  # noqa: S603 - our own words
-            ["launchctl", *words],  # noqa: S607 - wherever the system keeps it
+        done = subprocess.run(  # noqa: S603 - no untrusted arguments
+            ["launchctl", *words],  # noqa: S607 - looked up on PATH
             capture_output=True,
             text=True,
             check=False,
