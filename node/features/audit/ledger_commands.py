@@ -36,7 +36,7 @@ ledger_command.examples = ("passby ledger log --limit 5", "passby ledger heads")
 )
 def ledger_log(session: Session, *, author: str | None, limit: int, before: int | None) -> None:
     """List the entries of one person's chain, the newest first."""
-    answer = session.get("/v1/ledger/log", author=author, limit=limit, before=before)
+    response = session.get("/v1/ledger/log", author=author, limit=limit, before=before)
 
     def lines() -> list[str]:
         rows = [
@@ -46,35 +46,35 @@ def ledger_log(session: Session, *, author: str | None, limit: int, before: int 
                 str(entry["seq"]),
                 clean(entry["type_name"]),
                 formatting.short(entry["id"]),
-                _subject(entry),
+                _entry_summary(entry),
             ]
-            for entry in answer["entries"]
+            for entry in response["entries"]
         ]
         return formatting.table(
             ["when", "author", ">number", "type", "id", "about"], rows, squeeze=5
         )
 
-    session.out_each(answer["entries"], lines)
+    session.out_each(response["entries"], lines)
 
 
-def _subject(entry: dict[str, Any]) -> str:
+def _entry_summary(entry: dict[str, Any]) -> str:
     match entry.get("payload"):
         case {"name": str(name)}:
             return clean(name)
         case _ if entry.get("refs"):
-            return "-> " + " ".join(_reference(ref) for ref in entry["refs"])
+            return "-> " + " ".join(_format_ref(ref) for ref in entry["refs"])
         case _:
             return ""
 
 
-def _reference(ref: Any) -> str:
+def _format_ref(ref: Any) -> str:
     return formatting.short(ref if isinstance(ref, str) else str(ref.get("id", ref)))
 
 
 @ledger_command.add("heads", "passby ledger heads")
 def ledger_heads(session: Session) -> None:
     """List all chains here, and the last entry of each."""
-    answer = session.get("/v1/ledger/heads")
+    response = session.get("/v1/ledger/heads")
 
     def lines() -> list[str]:
         rows = [
@@ -88,44 +88,48 @@ def ledger_heads(session: Session) -> None:
                 if head.get("frozen_from") is None
                 else _("forked at #{frozen_from}", frozen_from=head["frozen_from"]),
             ]
-            for head in answer["heads"]
+            for head in response["heads"]
         ]
         return formatting.table(["name", "author", ">entries", "last", "when", ""], rows, squeeze=0)
 
-    session.out_each(answer["heads"], lines)
+    session.out_each(response["heads"], lines)
 
 
 @ledger_command.add("show", "passby ledger show 7d21e09b")
 @click.argument("entry")
 def ledger_show(session: Session, *, entry: str) -> None:
     """Show all of one entry."""
-    found = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
+    details = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
 
     def lines() -> list[str]:
-        plain = {key: value for key, value in found.items() if key not in {"payload", "raw"}}
-        payload = found.get("payload") or {}
-        author = formatting.who(found.get("author_name"), found["author"])
-        at = formatting.moment(found["at_ms"])
+        fields = {key: value for key, value in details.items() if key not in {"payload", "raw"}}
+        payload = details.get("payload") or {}
+        author = formatting.who(details.get("author_name"), details["author"])
+        timestamp = formatting.moment(details["at_ms"])
         return [
             _(
                 "{type_name} #{seq} by {author}, {at}",
-                type_name=clean(found["type_name"]),
-                seq=found["seq"],
+                type_name=clean(details["type_name"]),
+                seq=details["seq"],
                 author=author,
-                at=at,
+                at=timestamp,
             ),
             *formatting.facts(
-                [(key, _plain(value)) for key, value in plain.items() if value not in (None, [])]
+                [
+                    (key, _format_value(value))
+                    for key, value in fields.items()
+                    if value not in (None, [])
+                ]
             ),
             *formatting.facts(
-                [(f"payload.{key}", _plain(value)) for key, value in payload.items()]
+                [(f"payload.{key}", _format_value(value)) for key, value in payload.items()]
             ),
         ]
 
-    session.out(found, lines)
+    session.out(details, lines)
 
 
-def _plain(value: Any) -> str:
+def _format_value(value: Any) -> str:
     return clean(value if isinstance(value, str) else json.dumps(value, ensure_ascii=False))
 
 
@@ -179,16 +183,16 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
     own entries stay, and those of people you follow; so do open offers and trades, disputes and
     proofs.
     """
-    keep_days = _days(older_than)
+    keep_days = _parse_days(older_than)
     if session.home.daemon_pid() is None:
-        answer = _prune_stopped_node(session, keep_days, dry=dry_run)
+        response = _prune_stopped_node(session, keep_days, dry=dry_run)
     else:
         body = {"keep_days": keep_days, "dry_run": dry_run}
-        answer = session.post("/v1/ledger/prune", body)
-        while answer["more"] and not dry_run:
-            more = session.post("/v1/ledger/prune", body)
-            answer = _sum(answer, more)
-            if not more["entries"]:
+        response = session.post("/v1/ledger/prune", body)
+        while response["more"] and not dry_run:
+            batch = session.post("/v1/ledger/prune", body)
+            response = _merge_prune_results(response, batch)
+            if not batch["entries"]:
                 break
 
     def lines() -> list[str]:
@@ -198,46 +202,51 @@ def ledger_prune(session: Session, *, older_than: str | None, dry_run: bool) -> 
                 f"{chain['entries']:,}",
                 f"{chain['bytes']:,}",
             ]
-            for chain in answer["chains"]
+            for chain in response["chains"]
         ]
-        entries = formatting.count(answer["entries"], "entry", "entries")
+        entries = formatting.count(response["entries"], "entry", "entries")
         if not rows:
             return [
                 _("There is nothing to delete: all is too new, or too few witnesses cosigned it.")
             ]
-        end = _("would be deleted") if dry_run else _("deleted; new entries use the space")
+        outcome = _("would be deleted") if dry_run else _("deleted; new entries use the space")
         return [
             *formatting.table([_("chain of"), ">entries", ">bytes"], rows, squeeze=0),
-            _("{entries}, {bytes:,} bytes {end}.", entries=entries, bytes=answer["bytes"], end=end),
+            _(
+                "{entries}, {bytes:,} bytes {end}.",
+                entries=entries,
+                bytes=response["bytes"],
+                end=outcome,
+            ),
         ]
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
-def _sum(one: dict[str, Any], more: dict[str, Any]) -> dict[str, Any]:
+def _merge_prune_results(total_so_far: dict[str, Any], batch: dict[str, Any]) -> dict[str, Any]:
     """Merge the responses of two prune requests, adding up the totals for each chain."""
-    chains = {chain["author"]: dict(chain) for chain in one["chains"]}
-    for chain in more["chains"]:
+    chains = {chain["author"]: dict(chain) for chain in total_so_far["chains"]}
+    for chain in batch["chains"]:
         total = chains.setdefault(chain["author"], {**chain, "entries": 0, "bytes": 0})
         for key in ("entries", "bytes"):
             total[key] += chain[key]
     return {
-        **more,
-        "entries": one["entries"] + more["entries"],
-        "bytes": one["bytes"] + more["bytes"],
+        **batch,
+        "entries": total_so_far["entries"] + batch["entries"],
+        "bytes": total_so_far["bytes"] + batch["bytes"],
         "chains": sorted(chains.values(), key=lambda chain: -int(chain["bytes"])),
     }
 
 
-def _days(typed: str | None) -> int | None:
-    if typed is None:
+def _parse_days(text: str | None) -> int | None:
+    if text is None:
         return None
-    found = re.fullmatch(r"\s*([1-9][0-9]{0,4})\s*(?:d|days?)?\s*", typed)
-    if found is None:
+    parsed = re.fullmatch(r"\s*([1-9][0-9]{0,4})\s*(?:d|days?)?\s*", text)
+    if parsed is None:
         raise UsageError(
-            _("{typed!r} is not a number of days.", typed=typed), "Write it like this: 90d"
+            _("{typed!r} is not a number of days.", typed=text), "Write it like this: 90d"
         )
-    return int(found[1])
+    return int(parsed[1])
 
 
 def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -> dict[str, Any]:
@@ -258,9 +267,16 @@ def _prune_stopped_node(session: Session, keep_days: int | None, *, dry: bool) -
         Upgrade(home.path).run()
         store = stack.enter_context(closing(SqliteStore(home.database_path)))
         certificate = Certificate.parse(home.certificate)
-        own = {certificate.device, *(one.key for one in store.devices(certificate.root))}
-        kept = own | bound(store, own, now_ms) | set(FollowedAuthors(home.followed_path).authors())
-        freed = prune_alone(store, kept, policy, before_ms, now_ms, dry=dry)
+        own_devices = {
+            certificate.device,
+            *(device.key for device in store.devices(certificate.root)),
+        }
+        exempt_authors = (
+            own_devices
+            | bound(store, own_devices, now_ms)
+            | set(FollowedAuthors(home.followed_path).authors())
+        )
+        freed = prune_alone(store, exempt_authors, policy, before_ms, now_ms, dry=dry)
         return plain_freed(freed, lambda author: held_name(store, author), dry=dry)
 
 
@@ -275,16 +291,16 @@ witness_command.examples = ("passby witness key", "passby witness list", "passby
 @witness_command.add("on", "passby witness on")
 def witness_on(session: Session) -> None:
     """Cosign the checkpoints of your neighbours' chains, from now on."""
-    _switch(session, on=True)
+    _set_witnessing(session, on=True)
 
 
 @witness_command.add("off", "passby witness off")
 def witness_off(session: Session) -> None:
     """Cosign no longer. Your node remembers what it has cosigned."""
-    _switch(session, on=False)
+    _set_witnessing(session, on=False)
 
 
-def _switch(session: Session, *, on: bool) -> None:
+def _set_witnessing(session: Session, *, on: bool) -> None:
     change(session, "witness", "true" if on else "false")
     if session.home.daemon_pid() is not None:
         session.post("/v1/witness", {"on": on})
@@ -323,8 +339,8 @@ def _policy_name(name: str) -> str:
 @witness_command.add("list", "passby witness list")
 def witness_list(session: Session) -> None:
     """List what your node has cosigned, and who else is a witness."""
-    answer = session.get("/v1/witnesses")
-    on = session.line("witness on")
+    response = session.get("/v1/witnesses")
+    enable_command = session.line("witness on")
 
     def lines() -> list[str]:
         rows = [
@@ -334,27 +350,29 @@ def witness_list(session: Session) -> None:
                 f"{chain['size']:,}",
                 formatting.moment(chain["at_ms"]),
             ]
-            for chain in answer["cosigned"]
+            for chain in response["cosigned"]
         ]
-        found = (
+        output = (
             formatting.table([_("chain of"), "key", ">entries", "last"], rows, squeeze=0)
             if rows
             else [_("Your node has cosigned nothing yet.")]
         )
-        if not answer["on"]:
-            found.append(_("It cosigns nobody's checkpoints now. To change that: {on}", on=on))
+        if not response["on"]:
+            output.append(
+                _("It cosigns nobody's checkpoints now. To change that: {on}", on=enable_command)
+            )
         witnesses = [
-            [clean(one["policy_name"] or "-"), clean(one["peer"]), clean(one["vkey"])]
-            for one in answer["witnesses"]
+            [clean(witness["policy_name"] or "-"), clean(witness["peer"]), clean(witness["vkey"])]
+            for witness in response["witnesses"]
         ]
         if witnesses:
             table = formatting.table(
                 ["witness in your policy", "peer", "key"], witnesses, squeeze=2
             )
-            found += ["", *table]
-        return found
+            output += ["", *table]
+        return output
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 policy_command = CommandGroup(
@@ -370,11 +388,11 @@ def policy_show(session: Session) -> None:
     You also see in which file you can change that.
     """
     path = session.home.policy_path
-    policy = _read(path, missing=True)
+    policy = _load_policy(path, missing=True)
     session.out(
-        {"file": str(path), **_plain_policy(policy)},
+        {"file": str(path), **_policy_json(policy)},
         lambda: (
-            _lines(policy)
+            _policy_lines(policy)
             if policy.witnesses
             else [
                 _("Your trades need nobody's cosignature."),
@@ -393,25 +411,37 @@ def policy_check(session: Session, *, file: Path | None) -> None:
     from passby.ledger.witness_policy import readable
 
     path = file or session.home.policy_path
-    policy = _read(path, missing=False)
+    policy = _load_policy(path, missing=False)
     running = session.home.daemon_pid() is not None
-    found = session.get("/v1/witnesses") if running else None
-    here = {found["vkey"]: _("this node")} if found and found["on"] else {}
-    here |= {one["vkey"]: one["peer"] for one in found["witnesses"]} if found else {}
-    reach = {readable(name): here.get(str(key)) for name, key in policy.witnesses.items()}
-    answer = {"file": str(path), **_plain_policy(policy), "reachable": reach if running else None}
+    witnesses = session.get("/v1/witnesses") if running else None
+    peer_by_key = {witnesses["vkey"]: _("this node")} if witnesses and witnesses["on"] else {}
+    peer_by_key |= (
+        {witness["vkey"]: witness["peer"] for witness in witnesses["witnesses"]}
+        if witnesses
+        else {}
+    )
+    reachable = {
+        readable(name): peer_by_key.get(str(key)) for name, key in policy.witnesses.items()
+    }
+    result = {
+        "file": str(path),
+        **_policy_json(policy),
+        "reachable": reachable if running else None,
+    }
 
     def lines() -> list[str]:
-        found = [_("{path} is in order.", path=path), *_lines(policy)]
+        output = [_("{path} is in order.", path=path), *_policy_lines(policy)]
         if not running:
-            return [*found, _("Your node is not running, so it does not know who is connected.")]
-        rows = [[clean(name), clean(peer or _("not connected"))] for name, peer in reach.items()]
-        return [*found, *(formatting.table(["witness", "peer"], rows) if rows else [])]
+            return [*output, _("Your node is not running, so it does not know who is connected.")]
+        rows = [
+            [clean(name), clean(peer or _("not connected"))] for name, peer in reachable.items()
+        ]
+        return [*output, *(formatting.table(["witness", "peer"], rows) if rows else [])]
 
-    session.out(answer, lines)
+    session.out(result, lines)
 
 
-def _read(path: Path, *, missing: bool) -> Policy:
+def _load_policy(path: Path, *, missing: bool) -> Policy:
     from passby.ledger.witness_policy import NO_POLICY, parse_policy
     from passby.node.trust.policy_file import read_policy
 
@@ -426,22 +456,25 @@ def _read(path: Path, *, missing: bool) -> Policy:
         ) from None
 
 
-def _plain_policy(policy: Policy) -> dict[str, Any]:
+def _policy_json(policy: Policy) -> dict[str, Any]:
     from passby.ledger.witness_policy import readable
 
     return {
         "quorum": readable(policy.quorum),
         "witnesses": {readable(name): str(key) for name, key in policy.witnesses.items()},
         "groups": {
-            readable(name): {"k": group.k, "members": [readable(one) for one in group.members]}
+            readable(name): {
+                "k": group.k,
+                "members": [readable(member) for member in group.members],
+            }
             for name, group in policy.groups.items()
         },
     }
 
 
-def _lines(policy: Policy) -> list[str]:
-    plain = _plain_policy(policy)
-    pairs = [("quorum", clean(plain["quorum"]))]
+def _policy_lines(policy: Policy) -> list[str]:
+    policy_json = _policy_json(policy)
+    pairs = [("quorum", clean(policy_json["quorum"]))]
     pairs += [
         (
             clean(name),
@@ -451,9 +484,9 @@ def _lines(policy: Policy) -> list[str]:
                 names=", ".join(map(clean, group["members"])),
             ),
         )
-        for name, group in plain["groups"].items()
+        for name, group in policy_json["groups"].items()
     ]
-    pairs += [(clean(name), clean(key)) for name, key in plain["witnesses"].items()]
+    pairs += [(clean(name), clean(key)) for name, key in policy_json["witnesses"].items()]
     return formatting.facts(pairs)
 
 
@@ -470,28 +503,28 @@ def erase_command(session: Session, *, entry: str, yes: bool) -> int:
     from others again nor gives it to them. Its place in the chain stays, so the ledger can still be
     checked. You cannot delete copies that others hold.
     """
-    found = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
-    if not yes and not _is_confirmed(session, found):
+    details = session.get(f"/v1/ledger/entries/{session.identity(entry)}")
+    if not yes and not _is_confirmed(session, details):
         return Exit.REFUSED
-    answer = session.post(f"/v1/ledger/entries/{found['id']}/erase")
+    response = session.post(f"/v1/ledger/entries/{details['id']}/erase")
     session.out(
-        answer,
+        response,
         lambda: [
             _(
                 "The text of entry {id} is deleted here, for good.",
-                id=formatting.short(answer["id"]),
+                id=formatting.short(response["id"]),
             ),
-            *([_("Others who got it before may still have it.")] if answer["own"] else []),
+            *([_("Others who got it before may still have it.")] if response["own"] else []),
         ],
     )
     return Exit.DONE
 
 
-def _is_confirmed(session: Session, found: dict[str, Any]) -> bool:
-    what = f"{clean(found['type_name'])} #{found['seq']}"
+def _is_confirmed(session: Session, entry: dict[str, Any]) -> bool:
+    label = f"{clean(entry['type_name'])} #{entry['seq']}"
     if not session.can_ask:
         raise UsageError(
-            _("This would delete what {what} says. You cannot undo that.", what=what),
+            _("This would delete what {what} says. You cannot undo that.", what=label),
             "If you are sure, add --yes",
         )
-    return click.confirm(_("Delete what {what} says, for good?", what=what))
+    return click.confirm(_("Delete what {what} says, for good?", what=label))

@@ -27,16 +27,16 @@ AUDIT_HOLDS_MAX: Final = 100
 Each attempt takes about a millisecond.
 """
 
-_End: TypeAlias = "Connection[Any, Any]"
+_Pipe: TypeAlias = "Connection[Any, Any]"
 _Chains = list[tuple[bytes, Head]]
 
 
 class AuditProcesses:
     """A pool of worker processes that replay a ledger's chains. Create it with `audit_processes`."""
 
-    def __init__(self, path: Path, ends: Sequence[_End]) -> None:
+    def __init__(self, path: Path, ends: Sequence[_Pipe]) -> None:
         self._path = path
-        self._ends = ends
+        self._pipes = ends
 
     def replay(self, reader: SqliteReader, *, signatures: bool) -> Replayed:
         """Pin `reader` and the workers to one snapshot, and start replaying all chains.
@@ -44,65 +44,65 @@ class AuditProcesses:
         Returns a function that gives an author's replayed chain once, or None if the caller must
         replay that chain itself. Call it for the authors in sorted order.
         """
-        if not self._hold_still(reader):
+        if not self._pin_shared_snapshot(reader):
             return lambda _: None
         try:
             heads = sorted(reader.heads())
         except DamagedError:
             # The main audit will hit the same error and report it.
             return lambda _: None
-        shares: list[_Chains] = [[] for _ in self._ends]
+        shares: list[_Chains] = [[] for _ in self._pipes]
         loads = [0] * len(shares)
-        owners: dict[bytes, _End] = {}
+        pipe_by_author: dict[bytes, _Pipe] = {}
         for author, head in heads:
-            least = loads.index(min(loads))
-            shares[least].append((author, head))
-            loads[least] += head.seq
-            owners[author] = self._ends[least]
-        for end, share in zip(self._ends, shares, strict=True):
+            least_loaded = loads.index(min(loads))
+            shares[least_loaded].append((author, head))
+            loads[least_loaded] += head.seq
+            pipe_by_author[author] = self._pipes[least_loaded]
+        for pipe, share in zip(self._pipes, shares, strict=True):
             with suppress(OSError):
-                end.send((share, signatures))
-        return _Arrivals(owners).take
+                pipe.send((share, signatures))
+        return _ReplayResults(pipe_by_author).take
 
-    def _hold_still(self, reader: SqliteReader) -> bool:
-        with closing(SqliteReader.open(self._path)) as watch:
+    def _pin_shared_snapshot(self, reader: SqliteReader) -> bool:
+        with closing(SqliteReader.open(self._path)) as monitor:
             for _ in range(AUDIT_HOLDS_MAX):
-                before = watch.version()
+                version = monitor.version()
                 reader.hold_still()
                 try:
-                    for end in self._ends:
-                        end.send(None)
-                    for end in self._ends:
-                        end.recv()
+                    for pipe in self._pipes:
+                        pipe.send(None)
+                    for pipe in self._pipes:
+                        pipe.recv()
                 except (OSError, EOFError):
                     return False
-                if watch.version() == before:
+                if monitor.version() == version:
                     return True
                 reader.let_go()
         reader.hold_still()
         return False
 
 
-class _Arrivals:
+class _ReplayResults:
     """Buffers the workers' replayed chains until the audit requests them."""
 
-    def __init__(self, owners: dict[bytes, _End]) -> None:
-        self._owners = owners
+    def __init__(self, owners: dict[bytes, _Pipe]) -> None:
+        self._pipe_by_author = owners
         self._open = set(owners.values())
-        self._here: dict[bytes, ChainAudit | None] = {}
+        self._buffered: dict[bytes, ChainAudit | None] = {}
 
     def take(self, author: bytes) -> ChainAudit | None:
-        owner = self._owners.get(author)
-        while author not in self._here and owner in self._open:
-            for end in wait(list(self._open)):
-                assert isinstance(end, Connection)
+        author_pipe = self._pipe_by_author.get(author)
+        while author not in self._buffered and author_pipe in self._open:
+            for pipe in wait(list(self._open)):
+                assert isinstance(pipe, Connection)
                 try:
-                    found, chain = end.recv()
+                    replayed_author, chain = pipe.recv()
                 except (OSError, EOFError):
-                    self._open.discard(end)
+                    self._open.discard(pipe)
                 else:
-                    self._here[found] = chain
-        return self._here.pop(author, None)
+                    self._buffered[replayed_author] = chain
+        return self._buffered.pop(author, None)
 
 
 @contextmanager
@@ -110,22 +110,25 @@ def audit_processes(path: Path, count: int) -> Iterator[AuditProcesses]:
     """Run `count` audit workers on the ledger at `path` for the duration of the block."""
     context = multiprocessing.get_context("spawn")
     pipes = [context.Pipe() for _ in range(count)]
-    workers = [context.Process(target=_work, args=(far, path), daemon=True) for _, far in pipes]
+    workers = [
+        context.Process(target=_worker_main, args=(child_end, path), daemon=True)
+        for _, child_end in pipes
+    ]
     try:
-        for worker, (_, far) in zip(workers, pipes, strict=True):
+        for worker, (_, child_end) in zip(workers, pipes, strict=True):
             worker.start()
             # Close our copy of the worker's end, or we would not see EOF when the worker exits.
-            far.close()
-        yield AuditProcesses(path, [near for near, _ in pipes])
+            child_end.close()
+        yield AuditProcesses(path, [parent_end for parent_end, _ in pipes])
     finally:
-        for worker, (near, _) in zip(workers, pipes, strict=True):
-            near.close()
+        for worker, (parent_end, _) in zip(workers, pipes, strict=True):
+            parent_end.close()
             if worker.pid is not None:
                 worker.terminate()
                 worker.join()
 
 
-def _work(end: _End, path: Path) -> None:
+def _worker_main(pipe: _Pipe, path: Path) -> None:
     """Serve requests in a worker process until the pipe closes.
 
     A request of None pins a new snapshot. Any other request is (chains to replay, whether to verify
@@ -134,19 +137,19 @@ def _work(end: _End, path: Path) -> None:
     # The parent process handles Ctrl-C and terminates this worker.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     with suppress(OSError, EOFError), closing(SqliteReader.open(path)) as reader:
-        is_still = False
+        has_snapshot = False
         while True:
-            asked = end.recv()
-            if asked is None:
-                if is_still:
+            request = pipe.recv()
+            if request is None:
+                if has_snapshot:
                     reader.let_go()
                 reader.hold_still()
-                is_still = True
-                end.send(None)
+                has_snapshot = True
+                pipe.send(None)
                 continue
-            chains, signatures = asked
+            chains, signatures = request
             for author, head in chains:
-                end.send((author, _replay(reader, author, head, signatures=signatures)))
+                pipe.send((author, _replay(reader, author, head, signatures=signatures)))
 
 
 def _replay(

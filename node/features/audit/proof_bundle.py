@@ -67,7 +67,7 @@ Searching this many takes a few seconds.
 """
 
 MAGIC: Final = b"passby bundle 1\n"
-_LEAST_RUN: Final = SIGNATURE_BYTES + 2
+_RUN_BYTES_MIN: Final = SIGNATURE_BYTES + 2
 """Lower bound on the size of a run in bytes, used to reject impossible run counts early."""
 
 
@@ -115,19 +115,24 @@ def encode_bundle(bundle: Bundle) -> bytes:
     Raises:
         RefusedError: the file would exceed BUNDLE_MAX.
     """
-    out = [MAGIC, bytes((bundle.about,)), bundle.subject, encode_uvarint(len(bundle.runs))]
+    parts = [MAGIC, bytes((bundle.about,)), bundle.subject, encode_uvarint(len(bundle.runs))]
     for run in bundle.runs:
-        out.append(encode_uvarint(len(run)))
+        parts.append(encode_uvarint(len(run)))
         for record in run:
             body = record.entry.raw[SIGNATURE_BYTES:]
-            carried = (record.salt or b"") + record.payload if record.payload else b""
-            out += (encode_uvarint(len(body)), body, encode_uvarint(len(carried)), carried)
-        out.append(run[-1].entry.raw[:SIGNATURE_BYTES])
-    out.append(encode_uvarint(len(bundle.proofs)))
+            salted_payload = (record.salt or b"") + record.payload if record.payload else b""
+            parts += (
+                encode_uvarint(len(body)),
+                body,
+                encode_uvarint(len(salted_payload)),
+                salted_payload,
+            )
+        parts.append(run[-1].entry.raw[:SIGNATURE_BYTES])
+    parts.append(encode_uvarint(len(bundle.proofs)))
     for proof in bundle.proofs:
         data = encode_proof(proof)
-        out += (encode_uvarint(len(data)), data)
-    content = b"".join(out)
+        parts += (encode_uvarint(len(data)), data)
+    content = b"".join(parts)
     if len(content) + HASH_BYTES > BUNDLE_MAX:
         raise RefusedError(
             _("A bundle of {number} bytes is more than anybody reads.", number=len(content)),
@@ -157,7 +162,7 @@ def decode_bundle(data: bytes) -> Bundle:
     except (IndexError, ValueError):
         raise RemoteError(Code.MALFORMED, "a bundle about nothing known") from None
     subject, offset = read_bytes(content, offset, HASH_BYTES)
-    count, offset = read_uvarint(content, offset, len(content) // _LEAST_RUN)
+    count, offset = read_uvarint(content, offset, len(content) // _RUN_BYTES_MIN)
     runs: list[tuple[Record, ...]] = []
     for __ in range(count):
         run, offset = _read_run(content, offset)
@@ -177,25 +182,26 @@ def _read_run(data: bytes, offset: int) -> tuple[tuple[Record, ...], int]:
     count, offset = read_uvarint(data, offset, RUN_MAX)
     if not count:
         raise RemoteError(Code.MALFORMED, "a run of nothing")
-    read: list[tuple[bytes, bytes]] = []
+    parsed: list[tuple[bytes, bytes]] = []
     for __ in range(count):
         body, offset = read_body(data, offset)
         length, offset = read_uvarint(data, offset, SALT_BYTES + PAYLOAD_MAX)
-        carried, offset = read_bytes(data, offset, length)
-        read.append((body, carried))
+        salted_payload, offset = read_bytes(data, offset, length)
+        parsed.append((body, salted_payload))
     signature, offset = read_bytes(data, offset, SIGNATURE_BYTES)
     signatures = [NO_SIGNATURE] * (count - 1) + [signature]
     run = (
-        _record(at + body, carried) for at, (body, carried) in zip(signatures, read, strict=True)
+        _parse_record(entry_signature + body, salted_payload)
+        for entry_signature, (body, salted_payload) in zip(signatures, parsed, strict=True)
     )
     return tuple(run), offset
 
 
-def _record(raw: bytes, carried: bytes) -> Record:
+def _parse_record(raw: bytes, salted_payload: bytes) -> Record:
     entry = parse_entry(raw)
-    if not carried:
+    if not salted_payload:
         return Record(entry)
-    salt, payload = carried[:SALT_BYTES], carried[SALT_BYTES:]
+    salt, payload = salted_payload[:SALT_BYTES], salted_payload[SALT_BYTES:]
     body = entry.body
     if len(payload) != body.payload_len or payload_hash(salt, payload) != body.payload_hash:
         raise RemoteError(Code.BAD_PAYLOAD, "a payload that its entry does not name")
@@ -235,20 +241,20 @@ def check_bundle(data: bytes, now_ms: int) -> Checked:
 def _check_runs(runs: Iterable[Sequence[Record]], report: Report) -> dict[bytes, Entry]:
     entries: dict[bytes, Entry] = {}
     authors: set[bytes] = set()
-    last: Entry | None = None
+    previous: Entry | None = None
     for run in runs:
         for record in run:
             entry = record.entry
             check_shape(entry.body)
-            if last is not None and not _may_follow(last, entry, starts=record is run[0]):
+            if previous is not None and not _may_follow(previous, entry, starts=record is run[0]):
                 raise RemoteError(Code.BAD_LINK, "entries that are not linked or out of order")
             if record.payload is None and entry.body.payload_hash is not None:
                 report.erased += 1
-            elif record.payload is not None and not _shows_what_it_names(record.payload, entry):
+            elif record.payload is not None and not _payload_matches_facts(record.payload, entry):
                 rule = "a payload that is not what the entry's facts commit to"
                 report.add(Finding(Severity.PROVEN, rule, entry.author, (entry.seq,), (entry.id,)))
             entries[entry.id] = entry
-            last = entry
+            previous = entry
         check_signature(run[-1].entry)
         authors.add(run[-1].entry.author)
         report.signatures += 1
@@ -257,18 +263,18 @@ def _check_runs(runs: Iterable[Sequence[Record]], report: Report) -> dict[bytes,
     return entries
 
 
-def _may_follow(last: Entry, entry: Entry, *, starts: bool) -> bool:
+def _may_follow(previous: Entry, entry: Entry, *, starts: bool) -> bool:
     """Return whether `entry` may directly follow `last` in a bundle.
 
     Consecutive entries of a chain must be hash-linked. Any other entry must start a new run, in
     ascending order of author and seq.
     """
-    if entry.author == last.author and entry.seq == last.seq + 1:
-        return entry.body.prev == last.id
-    return starts and (last.author, last.seq) < (entry.author, entry.seq)
+    if entry.author == previous.author and entry.seq == previous.seq + 1:
+        return entry.body.prev == previous.id
+    return starts and (previous.author, previous.seq) < (entry.author, entry.seq)
 
 
-def _shows_what_it_names(payload: bytes, entry: Entry) -> bool:
+def _payload_matches_facts(payload: bytes, entry: Entry) -> bool:
     if entry.body.type == EntryType.GENESIS:
         return opens(payload, entry)
     return entry.body.type != EntryType.PROPOSE or agrees(payload, entry)
@@ -278,16 +284,16 @@ def _check_subject(bundle: Bundle, entries: dict[bytes, Entry], proven: Iterable
     entry = entries.get(bundle.subject)
     match bundle.about:
         case About.ENTRY:
-            fits = entry is not None
+            has_subject = entry is not None
         case About.LOT:
-            fits = entry is not None and entry.body.type == EntryType.OFFER
+            has_subject = entry is not None and entry.body.type == EntryType.OFFER
         case About.TRADE:
-            fits = entry is not None and entry.body.type == EntryType.PROPOSE
+            has_subject = entry is not None and entry.body.type == EntryType.PROPOSE
         case About.AUTHOR:
-            fits = any(verified.author == bundle.subject for verified in proven)
+            has_subject = any(verified.author == bundle.subject for verified in proven)
         case _:
             assert_never(bundle.about)
-    if not fits:
+    if not has_subject:
         raise RemoteError(Code.BAD_FIELD, "a bundle without what it is about")
 
 
@@ -299,9 +305,9 @@ def _check_chains(
     # `entries` is already grouped by author, because the runs are sorted.
     for author, group in groupby(entries.values(), lambda entry: entry.author):
         chain = {entry.seq: entry for entry in group}
-        for before, after in pairwise(chain.values()):
-            if after.seq == before.seq + 1 and after.at_ms < before.at_ms:
-                seqs = (before.seq, after.seq)
+        for earlier, later in pairwise(chain.values()):
+            if later.seq == earlier.seq + 1 and later.at_ms < earlier.at_ms:
+                seqs = (earlier.seq, later.seq)
                 report.add(Finding(Severity.PROVEN, str(ChainRule.TIME), author, seqs))
         lots += _check_stock(bundle, chain, report)
     return tuple(lots)
@@ -313,9 +319,9 @@ def _check_stock(bundle: Bundle, chain: dict[int, Entry], report: Report) -> lis
     for entry in filter(carries_stock, chain.values()):
         body = entry.body
         lot_seq, previous, reserve_seq = body.stock[:3]
-        offer = body.type == EntryType.OFFER
-        lot = None if offer else lots.get(lot_seq)
-        if lot is None and not offer:
+        is_offer = body.type == EntryType.OFFER
+        lot = None if is_offer else lots.get(lot_seq)
+        if lot is None and not is_offer:
             # An offer cannot be checked unless the bundle has its changes from the start.
             continue
         if lot is not None and previous > lot.last_seq and previous not in chain:
@@ -343,36 +349,36 @@ def _check_trades(
     report: Report,
     now_ms: int,
 ) -> TradeState | None:
-    told = {(verified.author, verified.rule) for verified in proven}
+    already_proven = {(verified.author, verified.rule) for verified in proven}
     state: TradeState | None = None
-    behind: dict[bytes, list[Entry]] = {}
+    by_first_ref: dict[bytes, list[Entry]] = {}
     """Entries grouped by their first ref: a proposal's trade steps, or an offer's adjustments."""
     for entry in entries.values():
         if entry.body.refs:
-            behind.setdefault(entry.body.refs[0], []).append(entry)
+            by_first_ref.setdefault(entry.body.refs[0], []).append(entry)
     for propose in entries.values():
         if propose.body.type != EntryType.PROPOSE:
             continue
-        about = bundle.about is About.TRADE and propose.id == bundle.subject
-        named = [*behind.get(propose.id, ())]
+        is_subject = bundle.about is About.TRADE and propose.id == bundle.subject
+        related = [*by_first_ref.get(propose.id, ())]
         for lot in propose.body.refs:
-            named += [entries[lot]] if lot in entries else []
-            named += behind.get(lot, ())
-        trade = fold(propose, named, now_ms)
+            related += [entries[lot]] if lot in entries else []
+            related += by_first_ref.get(lot, ())
+        trade = fold(propose, related, now_ms)
         report.trades += 1
         for fault in trade.faults:
-            if (fault.accused, fault.rule) not in told:
+            if (fault.accused, fault.rule) not in already_proven:
                 report.add(
                     Finding(Severity.PROVEN, fault.rule, fault.accused, entries=fault.evidence)
                 )
-        if about:
+        if is_subject:
             state = trade.state
-            lacking = [leg.lot for leg in trade.legs if leg.offer is None]
-            lacking += sorted(trade.unshown)
-            report.missing += len(lacking)
-            for at in lacking:
+            missing_ids = [leg.lot for leg in trade.legs if leg.offer is None]
+            missing_ids += sorted(trade.unshown)
+            report.missing += len(missing_ids)
+            for missing_id in missing_ids:
                 text = "an offer or cause that the trade names is not there"
-                report.add(Finding(Severity.INCOMPLETE, text, entries=(propose.id, at)))
+                report.add(Finding(Severity.INCOMPLETE, text, entries=(propose.id, missing_id)))
     return state
 
 
@@ -393,16 +399,16 @@ def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
     proofs: list[Proof] = []
     match about:
         case About.ENTRY:
-            _want(wanted, _held(reader, subject))
+            _include(wanted, _require_entry(reader, subject))
         case About.LOT:
             for entry in _lot_entries(reader, subject):
-                _want(wanted, entry)
+                _include(wanted, entry)
         case About.TRADE:
             for entry in _trade_entries(reader, subject):
-                _want(wanted, entry)
+                _include(wanted, entry)
         case About.AUTHOR:
             wanted[subject] = set()
-            proofs = _breaches(reader, subject)
+            proofs = _breach_proofs(reader, subject)
         case _:
             assert_never(about)
     # Only frozen chains: a resolved fork does not count against its author.
@@ -412,15 +418,17 @@ def gather(reader: SqliteReader, about: About, subject: bytes) -> Bundle:
         ]
     if about is About.AUTHOR and not proofs:
         raise RefusedError("Nothing is proven against this author.", "passby audit looks for more.")
-    runs = [run for author in sorted(wanted) for run in _runs(reader, author, wanted[author])]
+    runs = [
+        run for author in sorted(wanted) for run in _signed_runs(reader, author, wanted[author])
+    ]
     return Bundle(about, subject, tuple(runs), tuple(proofs[:BUNDLE_PROOFS_MAX]))
 
 
-def _want(wanted: dict[bytes, set[int]], entry: Entry) -> None:
+def _include(wanted: dict[bytes, set[int]], entry: Entry) -> None:
     wanted.setdefault(entry.author, set()).add(entry.seq)
 
 
-def _held(reader: SqliteReader, entry_id: bytes) -> Entry:
+def _require_entry(reader: SqliteReader, entry_id: bytes) -> Entry:
     record = reader.record(entry_id)
     if record is None:
         raise RefusedError(
@@ -431,30 +439,30 @@ def _held(reader: SqliteReader, entry_id: bytes) -> Entry:
 
 def _lot_entries(reader: SqliteReader, offer_id: bytes) -> Iterator[Entry]:
     """Yield an offer's stock changes from newest to oldest, ending with the offer itself."""
-    offer, lot = _held(reader, offer_id), reader.lot(offer_id)
+    offer, lot = _require_entry(reader, offer_id), reader.lot(offer_id)
     if lot is None:
         raise RefusedError(
             _("{offer_id} is no offer.", offer_id=offer_id.hex()[:8]), "Give the id of an offer."
         )
-    at = lot.last_seq
-    while at > offer.seq:
-        record = reader.record_at(offer.author, at)
-        if record is None and block_of(at) in reader.pruned(offer.author).blocks:
+    seq = lot.last_seq
+    while seq > offer.seq:
+        record = reader.record_at(offer.author, seq)
+        if record is None and block_of(seq) in reader.pruned(offer.author).blocks:
             raise RefusedError(
                 "Some entries about this offer were deleted here to save room.",
                 "Their author holds them all.",
             )
-        if record is None or not carries_stock(record.entry) or record.entry.body.stock[1] >= at:
+        if record is None or not carries_stock(record.entry) or record.entry.body.stock[1] >= seq:
             raise DamagedError(
                 "Not all entries about this offer are here.", "passby doctor shows what is wrong."
             )
         yield record.entry
-        at = record.entry.body.stock[1]
+        seq = record.entry.body.stock[1]
     yield offer
 
 
 def _trade_entries(reader: SqliteReader, propose_id: bytes) -> Iterator[Entry]:
-    propose = _held(reader, propose_id)
+    propose = _require_entry(reader, propose_id)
     if propose.body.type != EntryType.PROPOSE:
         raise RefusedError(
             _("{propose_id} is no trade.", propose_id=propose_id.hex()[:8]),
@@ -477,37 +485,39 @@ def _trade_entries(reader: SqliteReader, propose_id: bytes) -> Iterator[Entry]:
                     yield entry
 
 
-def _breaches(reader: SqliteReader, author: bytes) -> list[Proof]:
+def _breach_proofs(reader: SqliteReader, author: bytes) -> list[Proof]:
     """Return proofs of the author's trade breaches, starting with the newest trade."""
-    found: list[Proof] = []
+    proofs: list[Proof] = []
 
     def element(entry: Entry) -> Element:
         run = reader.run(entry.author, entry.seq, entry.seq, CREDIT_MAX)
         return tuple(record.entry for record in run) or (entry,)
 
     for propose_id in reader.trades(0)[:BUNDLE_TRADES_MAX]:
-        known = {record.entry.id: record.entry for record in reader.trade(propose_id)}
-        propose = known.get(propose_id)
-        if propose is None or author not in {entry.author for entry in known.values()}:
+        entries_by_id = {record.entry.id: record.entry for record in reader.trade(propose_id)}
+        propose = entries_by_id.get(propose_id)
+        if propose is None or author not in {entry.author for entry in entries_by_id.values()}:
             continue
         offers = (reader.record(lot) for lot in propose.body.refs)
-        known |= {offer.entry.id: offer.entry for offer in offers if offer is not None}
-        for fault in fold(propose, known.values(), 0).faults:
+        entries_by_id |= {offer.entry.id: offer.entry for offer in offers if offer is not None}
+        for fault in fold(propose, entries_by_id.values(), 0).faults:
             if fault.accused == author:
-                proof = prove_fault(fault, propose, known.values(), element)
-                found += [proof] if proof is not None else []
-        if len(found) >= BUNDLE_PROOFS_MAX:
+                proof = prove_fault(fault, propose, entries_by_id.values(), element)
+                proofs += [proof] if proof is not None else []
+        if len(proofs) >= BUNDLE_PROOFS_MAX:
             break
-    return found
+    return proofs
 
 
-def _runs(reader: SqliteReader, author: bytes, seqs: set[int]) -> Iterator[tuple[Record, ...]]:
+def _signed_runs(
+    reader: SqliteReader, author: bytes, seqs: set[int]
+) -> Iterator[tuple[Record, ...]]:
     if reader.record_at(author, 1) is not None:
         seqs.add(1)
-    covered = 0
-    for __, group in groupby(enumerate(sorted(seqs)), lambda at: at[1] - at[0]):
-        places = [seq for _, seq in group]
-        first, last = max(places[0], covered + 1), places[-1]
+    covered_seq = 0
+    for __, group in groupby(enumerate(sorted(seqs)), lambda pair: pair[1] - pair[0]):
+        consecutive = [seq for _, seq in group]
+        first, last = max(consecutive[0], covered_seq + 1), consecutive[-1]
         while first <= last:
             run = reader.run(author, first, last, CREDIT_MAX)
             if not run:
@@ -515,12 +525,12 @@ def _runs(reader: SqliteReader, author: bytes, seqs: set[int]) -> Iterator[tuple
                     "An entry is not held with what vouches for it.",
                     "passby doctor shows what is wrong.",
                 )
-            yield _stripped(run)
-            covered = run[-1].entry.seq
-            first = covered + 1
+            yield _strip_inner_signatures(run)
+            covered_seq = run[-1].entry.seq
+            first = covered_seq + 1
 
 
-def _stripped(run: Sequence[Record]) -> tuple[Record, ...]:
+def _strip_inner_signatures(run: Sequence[Record]) -> tuple[Record, ...]:
     """Blank out all signatures of a run except the last, as in the bundle file format."""
     inner = (
         Record(

@@ -53,7 +53,7 @@ def proof_command(session: Session, *, identity: str, path: Path, alone: bool, f
             # Read from one snapshot, because a running node may keep writing.
             connection.execute("BEGIN")
         reader = SqliteReader(database, connection)
-        about, subject = _subject(session, reader, identity, alone=alone)
+        about, subject = _resolve_subject(session, reader, identity, alone=alone)
         bundle = gather(reader, about, subject)
     finally:
         connection.close()
@@ -66,7 +66,7 @@ def proof_command(session: Session, *, identity: str, path: Path, alone: bool, f
             _("{path} exists already.", path=path), "Choose another name, or add --force."
         ) from None
     entries = sum(len(run) for run in bundle.runs)
-    answer = {
+    result = {
         "file": str(path),
         "about": about.name.lower(),
         "subject": subject.hex(),
@@ -74,30 +74,30 @@ def proof_command(session: Session, *, identity: str, path: Path, alone: bool, f
         "proofs": len(bundle.proofs),
         "bytes": len(data),
     }
-    session.out(answer, lambda: _lines(answer))
+    session.out(result, lambda: _summary_lines(result))
 
 
-def _lines(answer: dict[str, Any]) -> list[str]:
-    entries = formatting.count(answer["entries"], "entry", "entries")
+def _summary_lines(result: dict[str, Any]) -> list[str]:
+    entries = formatting.count(result["entries"], "entry", "entries")
     # Mention proofs only if there are any. Most bundles involve no misbehaviour.
     proofs = _(
-        ", {count} of a broken rule", count=formatting.count(answer["proofs"], "proof")
-    ) * bool(answer["proofs"])
-    subject = f"{_(answer['about'])} {formatting.short(answer['subject'])}"
+        ", {count} of a broken rule", count=formatting.count(result["proofs"], "proof")
+    ) * bool(result["proofs"])
+    subject = f"{_(result['about'])} {formatting.short(result['subject'])}"
     return [
         _(
             "{file}: {subject}, {entries}{proofs}, {bytes:,} bytes.",
-            file=answer["file"],
+            file=result["file"],
             subject=subject,
             entries=entries,
             proofs=proofs,
-            bytes=answer["bytes"],
+            bytes=result["bytes"],
         ),
-        _("Anybody can check it: passby audit --bundle {file}", file=answer["file"]),
+        _("Anybody can check it: passby audit --bundle {file}", file=result["file"]),
     ]
 
 
-def _subject(
+def _resolve_subject(
     session: Session, reader: SqliteReader, text: str, *, alone: bool
 ) -> tuple[About, bytes]:
     from passby.node.features.audit.proof_bundle import About
@@ -163,8 +163,13 @@ def plain(checked: Checked) -> dict[str, Any]:
             for lot in checked.lots
         ],
         "proven": [
-            {"author": at.author.hex(), "seq": at.seq, "kind": at.kind.name, "rule": at.rule}
-            for at in checked.proven
+            {
+                "author": proof.author.hex(),
+                "seq": proof.seq,
+                "kind": proof.kind.name,
+                "rule": proof.rule,
+            }
+            for proof in checked.proven
         ],
     }
 

@@ -54,18 +54,18 @@ def autostart_command(session: Session, *, what: str, system: bool) -> None:
     systemd does this, or launchd on a Mac. `print` shows the unit, for you to install.
     """
     if system:
-        _of_the_machine(session, what)
+        _manage_system_unit(session, what)
         return
     home = session.home
     home.config()
     if _is_mac():
-        _by_launchd(session, what)
+        _manage_launchd(session, what)
         return
     name = unit_name(home.path, default_path())
     text = unit_text(
         Path(sys.executable), home.path, _systemd_version(), memory_max=_memory_max(home)
     )
-    _do(session, what, _units_folder() / name, text)
+    _manage_unit(session, what, _user_units_dir() / name, text)
 
 
 def start_with_computer(session: Session) -> bool:
@@ -75,7 +75,7 @@ def start_with_computer(session: Session) -> bool:
     if _is_mac():
         LaunchAgent(session.home).write()
         return True
-    path = _units_folder() / unit_name(session.home.path, default_path())
+    path = _user_units_dir() / unit_name(session.home.path, default_path())
     try:
         _run_systemctl(session, ("--user",), "show-environment")
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -99,34 +99,41 @@ def has_unit(session: Session) -> bool:
     if _is_mac():
         return LaunchAgent(session.home).path.exists()
     name = unit_name(session.home.path, default_path())
-    return session.home.path == SYSTEM_HOME or (_units_folder() / name).exists()
+    return session.home.path == SYSTEM_HOME or (_user_units_dir() / name).exists()
 
 
 def _is_mac() -> bool:
     return sys.platform == "darwin"
 
 
-def _by_launchd(session: Session, what: str) -> None:
+def _manage_launchd(session: Session, action: str) -> None:
     """Run an autostart action ("show", "on", "off" or "print") with launchd on macOS."""
     home, agent = session.home, LaunchAgent(session.home)
-    if what == "print":
+    if action == "print":
         session.out({"name": agent.path.name, "unit": agent.text()}, agent.text().splitlines)
         return
-    if what == "on":
+    if action == "on":
         if home.daemon_pid() is not None and not agent.is_loaded():
-            raise _started_by_hand(session)
+            raise _already_running_error(session)
         agent.start()
-    elif what == "off":
+    elif action == "off":
         agent.remove()
-    there = agent.path.exists()
+    is_installed = agent.path.exists()
     # launchd returns before the node has started, so there may be no pid yet.
-    active = agent.is_loaded() and (what == "on" or home.daemon_pid() is not None)
-    answer = {"unit": str(agent.path), "there": there, "enabled": there, "active": active}
+    active = agent.is_loaded() and (action == "on" or home.daemon_pid() is not None)
+    result = {
+        "unit": str(agent.path),
+        "there": is_installed,
+        "enabled": is_installed,
+        "active": active,
+    }
     facts = [("unit", str(agent.path)), ("its log", str(home.log_path))]
-    session.out(answer, lambda: _lines(session, facts, "", enabled=there, active=active))
+    session.out(
+        result, lambda: _status_lines(session, facts, "", enabled=is_installed, active=active)
+    )
 
 
-def _started_by_hand(session: Session) -> LocalError:
+def _already_running_error(session: Session) -> LocalError:
     return LocalError(
         "Your node is running already: you started it by hand.",
         _("Stop it first: {command}", command=session.line("down")),
@@ -139,11 +146,11 @@ def _memory_max(home: Home) -> int:
     return HOST_MEMORY_MAX if takes_guests else DAEMON_MEMORY_MAX
 
 
-def _of_the_machine(session: Session, what: str) -> None:
+def _manage_system_unit(session: Session, action: str) -> None:
     """Run an autostart action for the system-wide node, which has its own system unit."""
     memory_max = _memory_max(Home(SYSTEM_HOME))
     text = system_unit_text(Path(sys.executable), _systemd_version(), memory_max=memory_max)
-    if what == "on":
+    if action == "on":
         if os.geteuid() != 0:
             raise RefusedError(
                 "Only root can start a node with the machine.",
@@ -159,11 +166,11 @@ def _of_the_machine(session: Session, what: str) -> None:
                 _("No other user can run the Python of this passby, {path}.", path=sys.executable),
                 "Install passby for the whole machine, by its Debian package or below /opt.",
             )
-    _do(session, what, Path("/etc/systemd/system/passby.service"), text, ())
+    _manage_unit(session, action, Path("/etc/systemd/system/passby.service"), text, ())
 
 
-def _do(
-    session: Session, what: str, path: Path, text: str, whose: tuple[str, ...] = ("--user",)
+def _manage_unit(
+    session: Session, action: str, path: Path, text: str, scope_flags: tuple[str, ...] = ("--user",)
 ) -> None:
     """Run an autostart action on a systemd unit and print the result.
 
@@ -175,44 +182,50 @@ def _do(
         whose: the systemctl options that select the manager: `--user`, or none for the system.
     """
     name = path.name
-    match what:
+    match action:
         case "print":
             session.out({"name": name, "unit": text}, lambda: [text.rstrip("\n")])
             return
         case "on":
-            _run_systemctl(session, whose, "show-environment")
-            if whose and session.home.daemon_pid() is not None and not _is("active", name, whose):
-                raise _started_by_hand(session)
+            _run_systemctl(session, scope_flags, "show-environment")
+            if (
+                scope_flags
+                and session.home.daemon_pid() is not None
+                and not _unit_is("active", name, scope_flags)
+            ):
+                raise _already_running_error(session)
             path.parent.mkdir(parents=True, exist_ok=True)
             replace_private(path, text.encode())
             path.chmod(0o644)  # no secrets, and systemd warns about units that only root can read
-            _run_systemctl(session, whose, "daemon-reload")
-            _run_systemctl(session, whose, "enable", "--now", name)
+            _run_systemctl(session, scope_flags, "daemon-reload")
+            _run_systemctl(session, scope_flags, "enable", "--now", name)
         case "off":
-            _run_systemctl(session, whose, "show-environment")
-            _run_systemctl(session, whose, "disable", "--now", name)
+            _run_systemctl(session, scope_flags, "show-environment")
+            _run_systemctl(session, scope_flags, "disable", "--now", name)
             path.unlink(missing_ok=True)
-            _run_systemctl(session, whose, "daemon-reload")
+            _run_systemctl(session, scope_flags, "daemon-reload")
         case _:
             pass
-    enabled, active = _is("enabled", name, whose), _is("active", name, whose)
-    answer = {"unit": str(path), "there": path.exists(), "enabled": enabled, "active": active}
+    enabled, active = _unit_is("enabled", name, scope_flags), _unit_is("active", name, scope_flags)
+    result = {"unit": str(path), "there": path.exists(), "enabled": enabled, "active": active}
     facts = [
         ("unit", str(path)),
-        ("its log", " ".join(("journalctl", *whose, "-u", path.name))),
-        *([("start before you log in", "loginctl enable-linger")] if whose else []),
+        ("its log", " ".join(("journalctl", *scope_flags, "-u", path.name))),
+        *([("start before you log in", "loginctl enable-linger")] if scope_flags else []),
     ]
-    system = "" if whose else " --system"
-    session.out(answer, lambda: _lines(session, facts, system, enabled=enabled, active=active))
+    system_flag = "" if scope_flags else " --system"
+    session.out(
+        result, lambda: _status_lines(session, facts, system_flag, enabled=enabled, active=active)
+    )
 
 
-def _lines(
-    session: Session, facts: list[tuple[str, str]], system: str, *, enabled: bool, active: bool
+def _status_lines(
+    session: Session, facts: list[tuple[str, str]], system_flag: str, *, enabled: bool, active: bool
 ) -> list[str]:
     if not enabled:
         return [
             _("Your node does not start by itself."),
-            *formatting.facts([("change that", session.line(f"autostart on{system}"))]),
+            *formatting.facts([("change that", session.line(f"autostart on{system_flag}"))]),
         ]
     return [
         _(
@@ -220,31 +233,40 @@ def _lines(
             if active
             else "Your node starts with this computer, but does not run now."
         ),
-        *formatting.facts([*facts, ("change that", session.line(f"autostart off{system}"))]),
+        *formatting.facts([*facts, ("change that", session.line(f"autostart off{system_flag}"))]),
     ]
 
 
-def _units_folder() -> Path:
+def _user_units_dir() -> Path:
     """Return the directory for the user's systemd units (systemd.unit(5))."""
     from platformdirs import user_config_path
 
     return user_config_path("systemd") / "user"
 
 
-def _run_systemctl(session: Session, whose: tuple[str, ...], *words: str) -> None:
+def _run_systemctl(session: Session, scope_flags: tuple[str, ...], *args: str) -> None:
     """Run `systemctl`, raising `LocalError` if it fails or systemd is unavailable."""
     try:
-        done = _systemctl(*whose, *words)
+        process = _systemctl(*scope_flags, *args)
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise _no_systemd(session, str(error)) from None
-    if done.returncode != 0:
-        said = done.stderr.strip().splitlines()
-        if words == ("show-environment",):
-            raise _no_systemd(session, said[-1] if said else _("it does not answer"))
-        why = said[-1] if said else done.returncode
+        raise _no_systemd_error(session, str(error)) from None
+    if process.returncode != 0:
+        error_lines = process.stderr.strip().splitlines()
+        if args == ("show-environment",):
+            raise _no_systemd_error(
+                session, error_lines[-1] if error_lines else _("it does not answer")
+            )
+        reason = error_lines[-1] if error_lines else process.returncode
         raise LocalError(
-            _("`systemctl {words}` failed: {why}.", words=" ".join((*whose, *words)), why=why),
-            _("Its log says more: {command}", command=" ".join(("journalctl", *whose, "-n 50"))),
+            _(
+                "`systemctl {words}` failed: {why}.",
+                words=" ".join((*scope_flags, *args)),
+                why=reason,
+            ),
+            _(
+                "Its log says more: {command}",
+                command=" ".join(("journalctl", *scope_flags, "-n 50")),
+            ),
         )
 
 
@@ -257,16 +279,16 @@ def _systemd_version() -> int:
     return int(words[1]) if len(words) > 1 and words[1].isdigit() else 0
 
 
-def _is(state: str, name: str, whose: tuple[str, ...]) -> bool:
+def _unit_is(state: str, name: str, scope_flags: tuple[str, ...]) -> bool:
     try:
-        return _systemctl(*whose, f"is-{state}", "--quiet", name).returncode == 0
+        return _systemctl(*scope_flags, f"is-{state}", "--quiet", name).returncode == 0
     except (OSError, subprocess.TimeoutExpired):
         return False
 
 
-def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
+def _systemctl(*args: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(  # noqa: S603 - no untrusted arguments
-        ["systemctl", *words],  # noqa: S607 - looked up on PATH
+        ["systemctl", *args],  # noqa: S607 - looked up on PATH
         capture_output=True,
         text=True,
         check=False,
@@ -275,9 +297,9 @@ def _systemctl(*words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def _no_systemd(session: Session, why: str) -> LocalError:
+def _no_systemd_error(session: Session, reason: str) -> LocalError:
     return LocalError(
-        _("You have no systemd of your own here: {why}.", why=why),
+        _("You have no systemd of your own here: {why}.", why=reason),
         _(
             "`{show}` shows a unit that you can install. Or start your node by hand: {start}",
             show=session.line("autostart print"),

@@ -38,9 +38,9 @@ STARTS_AN_HOUR_MAX: Final = 60
 Without restart backoff, a node that cannot start reaches this limit in 15 minutes. With backoff, it
 starts about 20 times an hour and is retried for ever.
 """
-_KNOWS_STEPS: Final = 254
+_RESTART_STEPS_VERSION: Final = 254
 """First systemd version that supports RestartSteps (restart backoff). Debian 12 has 252."""
-_UNITS: Final = Path(__file__).parent / "data"
+_TEMPLATE_DIR: Final = Path(__file__).parent / "data"
 """Directory of unit templates: a common part, and additions for user and system units."""
 SYSTEM_HOME: Final = Path("/var/lib/passby")
 """Data directory of the node that runs as a system service."""
@@ -94,27 +94,29 @@ def _unit(kind: str, python: Path, home: Path, version: int, memory_max: int) ->
 
     If a guest's node uses too much memory, only that process is killed, not the whole service.
     """
-    start = [str(python), "-P", "-m", "passby.node.cli", "up", "--json", "--home", str(home)]
-    again = (
+    argv = [str(python), "-P", "-m", "passby.node.cli", "up", "--json", "--home", str(home)]
+    restart_policy = (
         "RestartSec=2\nRestartSteps=8\nRestartMaxDelaySec=300"
-        if version >= _KNOWS_STEPS
+        if version >= _RESTART_STEPS_VERSION
         else "RestartSec=15"
     )
-    said = {
-        "home": _literal(str(home)),
+    values = {
+        "home": _escape_specifiers(str(home)),
         "starts": STARTS_AN_HOUR_MAX,
-        "start": " ".join([_quoted(start[0]), *map(_word, start[1:])]),
-        "again": again,
+        "start": " ".join([_quoted(argv[0]), *map(_word, argv[1:])]),
+        "again": restart_policy,
         "no_restart": " ".join(str(int(code)) for code in _NO_RESTART),
         "watchdog_s": WATCHDOG_S,
         "memory_max": memory_max,
         "files_max": DAEMON_FILES_MAX,
     }
-    every, own = ((_UNITS / f"{one}.service").read_text("utf-8") for one in ("every", kind))
-    return every.format_map(said) + own
+    common, specific = (
+        (_TEMPLATE_DIR / f"{name}.service").read_text("utf-8") for name in ("every", kind)
+    )
+    return common.format_map(values) + specific
 
 
-def _literal(text: str) -> str:
+def _escape_specifiers(text: str) -> str:
     """Escape `%`, which systemd would expand as a specifier."""
     return text.replace("%", "%%")
 
@@ -126,7 +128,7 @@ def _quoted(text: str) -> str:
     variables and "$$" are expanded in arguments, but "the first argument (i.e. the program to
     execute) may not be a variable".
     """
-    text = _literal(text).replace("\\", "\\\\").replace('"', '\\"')
+    text = _escape_specifiers(text).replace("\\", "\\\\").replace('"', '\\"')
     return f'"{text}"'
 
 
@@ -156,10 +158,10 @@ class LaunchAgent:
 
     def text(self) -> str:
         """Return the contents of the agent's plist file."""
-        start = [sys.executable, "-P", "-m", "passby.node.cli", "up", "--json"]
-        told = {
+        argv = [sys.executable, "-P", "-m", "passby.node.cli", "up", "--json"]
+        plist = {
             "Label": self._label,
-            "ProgramArguments": [*start, "--home", str(self._home.path)],
+            "ProgramArguments": [*argv, "--home", str(self._home.path)],
             "RunAtLoad": True,
             # Do not restart after `passby down`.
             "KeepAlive": {"SuccessfulExit": False},
@@ -171,7 +173,7 @@ class LaunchAgent:
             "Umask": 0o077,
             "SoftResourceLimits": {"NumberOfFiles": DAEMON_FILES_MAX},
         }
-        return plistlib.dumps(told).decode()
+        return plistlib.dumps(plist).decode()
 
     def write(self) -> None:
         """Install the plist file, so that the node starts from the next login on."""
@@ -187,8 +189,8 @@ class LaunchAgent:
         self.write()
         if self._home.daemon_pid() is None:
             self._unload()  # launchd reads the plist only when loading it
-            _do("enable", self._service)
-            _do("bootstrap", self._domain, str(self.path))
+            _run_launchctl("enable", self._service)
+            _run_launchctl("bootstrap", self._domain, str(self.path))
 
     def remove(self) -> None:
         """Uninstall the agent, stopping the node if launchd started it."""
@@ -197,23 +199,23 @@ class LaunchAgent:
 
     def _unload(self) -> None:
         if self.is_loaded():
-            _do("bootout", self._service)
+            _run_launchctl("bootout", self._service)
 
 
-def _do(*words: str) -> None:
-    why = _launchctl(*words)
-    if why is not None:
+def _run_launchctl(*args: str) -> None:
+    error = _launchctl(*args)
+    if error is not None:
         raise LocalError(
-            _("`launchctl {words}` failed: {why}.", words=" ".join(words), why=why),
+            _("`launchctl {words}` failed: {why}.", words=" ".join(args), why=error),
             "Log in at this Mac’s own screen, and try again.",
         )
 
 
-def _launchctl(*words: str) -> str | None:
+def _launchctl(*args: str) -> str | None:
     """Run `launchctl` and return its error message, or None on success."""
     try:
-        done = subprocess.run(  # noqa: S603 - no untrusted arguments
-            ["launchctl", *words],  # noqa: S607 - looked up on PATH
+        process = subprocess.run(  # noqa: S603 - no untrusted arguments
+            ["launchctl", *args],  # noqa: S607 - looked up on PATH
             capture_output=True,
             text=True,
             check=False,
@@ -222,6 +224,6 @@ def _launchctl(*words: str) -> str | None:
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         return str(error)
-    if done.returncode == 0:
+    if process.returncode == 0:
         return None
-    return done.stderr.strip().partition("\n")[0] or str(done.returncode)
+    return process.stderr.strip().partition("\n")[0] or str(process.returncode)
