@@ -1,7 +1,7 @@
-"""The street: what a node does for it, and what people say against offers.
+"""API routes for running a community node, and for reporting and taking down offers.
 
-Since when the node serves its street, `street.json` says; `taken-down.json` has the offers that it
-shows no more.
+`street.json` records since when the node has provided community services. `taken-down.json` lists
+the offers that the node hides.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ _REASONS: Final = {
 _NAMED: Final = {why: name for name, why in _REASONS.items()}
 _LotId = Annotated[str, Meta(max_length=64)]
 _Words = Annotated[str, Meta(max_length=500)]
-"""A few sentences."""
+"""Free text of a few sentences in an API request."""
 
 
 class CommunityNodeFeature(NodeFeature):
-    """Relay, mailbox and witness for the people of a street, as one thing; and a monitor."""
+    """Switches the relay, mailbox and witness services together, and serves metrics."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.home.atomic_files import PrivateFile
@@ -61,7 +61,7 @@ class CommunityNodeFeature(NodeFeature):
 
     @route("GET /v1/street")
     async def show(self) -> Json:
-        """Return whom this node serves, with what, and what that costs."""
+        """Return the users of this node's community services, and the disk and traffic used."""
         from passby.node.messages.message_store import MAIL_OWNERS_MAX
         from passby.node.trust.limits import WITNESS_CHAINS_MAX
 
@@ -95,14 +95,15 @@ class CommunityNodeFeature(NodeFeature):
         }
 
     @route("POST /v1/street")
-    async def turn(self, on: bool) -> Json:  # noqa: FBT001  # a question of the API
-        """Serve the street from now on, or nobody any more.
+    async def turn(self, on: bool) -> Json:  # noqa: FBT001 - a field of the API request
+        """Turn the community services (relay, mailbox and witness) on or off.
 
-        Whoever is served no more is hung up on: their nodes come again, learn of it, and look for
-        others. What is held for them stays until they fetch it.
+        Peers that are no longer served are disconnected. When they reconnect, they learn of the
+        change and look for another provider. Data stored for them is kept until they fetch it.
 
         Returns:
-            as `show`, with `reach`, whether strangers reach this node, and `told`, who was served.
+            the response of `show`, plus `reach` (whether the node is publicly reachable) and `told`
+            (the people who were served until now, when turning off).
         """
         own = self._service.own_home
         told = [] if on else (await self.show())["people"]
@@ -120,7 +121,7 @@ class CommunityNodeFeature(NodeFeature):
 
 
 class OfferReportsFeature(NodeFeature):
-    """What people say against offers, and which of these this node shows no more."""
+    """Handles users' reports about offers, and the offers that this node has taken down."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.community_node.offer_reports import TakenDown
@@ -141,7 +142,7 @@ class OfferReportsFeature(NodeFeature):
 
     @route("GET /v1/flags")
     async def show(self, lot: str | None = None) -> Json:
-        """Return what people say against one offer, or against all that are open or taken down."""
+        """Return the reports about the offer `lot`, or about all open or taken-down offers."""
         from passby.node.features.community_node.offer_reports import flags_of
         from passby.node.idle_scheduling import in_pieces
 
@@ -199,9 +200,9 @@ class OfferReportsFeature(NodeFeature):
         why: Literal["unsafe", "forbidden", "fraud", "nothing"],
         text: _Words = "",
     ) -> Json:
-        """Say for all to read what is wrong with an offer, and return what is said of it now.
+        """Publish a report about an offer, and return all current reports about it.
 
-        `nothing` takes back what was said before.
+        The reason `nothing` retracts the user's earlier report.
         """
         from passby.node.features.community_node.offer_reports import flag
 
@@ -210,9 +211,9 @@ class OfferReportsFeature(NodeFeature):
 
     @route("POST /v1/taken-down")
     async def take_down(self, lot: _LotId, why: _Words = "") -> Json:
-        """Take an offer off this node's pages and its guests', and tell its owner why.
+        """Hide an offer from this node's web UI and its guests, and send the reason to its owner.
 
-        Without `why`, show it again.
+        An empty `why` restores the offer.
         """
         from passby.ledger.lot_views import said_in
         from passby.node.features.community_node.offer_reports import TakenDownOffer

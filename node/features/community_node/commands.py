@@ -1,4 +1,4 @@
-"""street: your node serves the people around you; report: offers that people warn of."""
+"""The `street` commands for running a community node, and `report` for moderating offers."""
 
 from __future__ import annotations
 
@@ -168,7 +168,7 @@ def report_command(
 
 
 def _taken_down(session: Session, words: tuple[str, ...]) -> str:
-    """Return the id of an offer that was taken down, by its name or the beginning of its id."""
+    """Return the id of the taken-down offer that matches a name or an id prefix."""
     text = folded(" ".join(words))
     found = [
         one["id"]

@@ -1,6 +1,6 @@
-"""Figures about a node for a monitor, in OpenMetrics; nothing in them is about a person.
+"""Monitoring endpoints: OpenMetrics at /metrics, and the health checks /livez and /readyz.
 
-They are read at /metrics, beside /livez and /readyz; off by default. Source of the form:
+They are off by default and expose no personal data. The format is specified at
 https://prometheus.io/docs/specs/om/open_metrics_spec/
 """
 
@@ -34,7 +34,7 @@ log = logging.getLogger(__name__)
 async def show_metrics(
     address: str, service: Service, stop: Callable[[], Awaitable[None]] = trio.sleep_forever
 ) -> None:
-    """Answer at an address, or the next free port, until `stop` returns."""
+    """Serve the monitoring endpoints at `address`, or the next free port, until `stop` returns."""
     port = listen(address)
     if port is None:
         log.warning("no port from %s on is free, so there are no metrics", address)
@@ -50,7 +50,7 @@ async def show_metrics(
 
 
 def metrics_app(service: Service) -> Starlette:
-    """Return what answers a monitor."""
+    """Return the ASGI app that serves /metrics, /livez and /readyz."""
 
     async def metrics(_: Request) -> Response:
         node = service.participant
@@ -80,22 +80,22 @@ def metrics_app(service: Service) -> Starlette:
 CONTENT_TYPE: Final = CONTENT_TYPE_LATEST
 
 
-@dataclass(eq=False)  # the library keeps it by its identity
+@dataclass(eq=False)  # the Prometheus registry hashes collectors by identity
 class Monitored:
-    """What is counted."""
+    """A snapshot of the node's metrics, which acts as a Prometheus collector."""
 
     version: str
     peers: int
     open_trades: int
     entries_received: int
-    """Since the start."""
+    """Number of ledger entries received from peers since the node started."""
     pushes: Mapping[str, int]
-    """By result, since the start."""
+    """Number of push notifications since the node started, by result."""
     last_backup_ms: int
-    """Unix milliseconds; 0 for none."""
+    """Time of the newest off-site backup in Unix milliseconds, or 0 if there is none."""
 
     def collect(self) -> Iterator[Metric]:
-        """Yield each figure; the library asks for them."""
+        """Yield the metric families. Called by the Prometheus registry."""
         yield InfoMetricFamily("passby_build", "What runs here", {"version": self.version})
         yield GaugeMetricFamily("passby_peers", "Neighbours connected now", self.peers)
         yield GaugeMetricFamily("passby_open_trades", "Own trades under way", self.open_trades)
@@ -114,8 +114,9 @@ class Monitored:
 
 
 def openmetrics(figures: Monitored) -> bytes:
-    """Return the figures as a monitor reads them."""
+    """Render the metrics in the OpenMetrics text format."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(figures)
-    made: bytes = generate_latest(registry)  # type: ignore[no-untyped-call]  # its own lapse
+    # the library lacks annotations here
+    made: bytes = generate_latest(registry)  # type: ignore[no-untyped-call]
     return made

@@ -1,8 +1,8 @@
-"""What people say against an offer, for all to read; and offers that this node shows no more.
+"""Public reports (flags) about offers, and the list of offers that this node has taken down.
 
-Each reader decides for itself. What is taken down stays in its owner's ledger: this node neither
-shows it nor tells its guests of it. A guest, whose home lies in `guests/` of its host's, sees
-nothing that the host has taken down.
+Each node decides for itself how to act on reports. An offer that is taken down stays in its owner's
+chain, but this node hides it from its user and its guests. A guest's node, whose data directory is
+in the host's `guests/`, reads the host's list.
 """
 
 from __future__ import annotations
@@ -27,22 +27,25 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.payloads import Note, decode_payload, encode_payload
 
 TAKEN_DOWN_MAX: Final = 1000
-"""Offers that one node has taken down: more is work for several people. The oldest make room."""
+"""Maximum number of taken-down offers that a node remembers. The oldest are dropped.
+
+Any more would take several moderators.
+"""
 TAKEN_DOWN_LOOK_S: Final = 5
-"""How often a guest's node looks at what its host has taken down."""
+"""Seconds between a guest node's polls of its host's list of taken-down offers."""
 FLAG_TEXT_MAX: Final = 500
-"""Characters of what somebody says to a flag: a few sentences."""
+"""Maximum number of characters in the text of a report about an offer: a few sentences."""
 
 
 class OfferFlag(NamedTuple):
-    """One person's word against an offer.
+    """One person's report about an offer.
 
     Attributes:
-        author: whose.
-        why: the reason.
-        text: their words, "" for none.
-        at_ms: when, Unix milliseconds.
-        is_known: whether this node's person knows them, or somebody trusted does.
+        author: the reporter's device key.
+        why: the reason for the report.
+        text: the reporter's comment, or "".
+        at_ms: the time of the report, in Unix milliseconds.
+        is_known: whether the reporter is the user or is in the user's web of trust.
     """
 
     author: bytes
@@ -53,14 +56,18 @@ class OfferFlag(NamedTuple):
 
 
 def flags_of(node: Participant, lot: bytes) -> list[OfferFlag]:
-    """Return what stands against an offer, by its first id; first what people say who are known."""
+    """Return the current reports about an offer, given the id of its original version.
+
+    Reports from the web of trust come first, each group newest first. Retracted reports, and those
+    by blocked people or the offer's author, are left out.
+    """
     last: dict[bytes, list[Record]] = {}
     reader = node.chains.reader
     read = reader.flags(lot)
     for record in read:
         last.setdefault(record.entry.author, []).append(record)
     if len(read) >= FLAGS_READ_MAX:
-        # Whoever offers it can make up so many names, to hide what neighbours say behind them.
+        # The seller could use fake identities to push real reports beyond the read limit.
         for author in node.circle.members():
             if said := reader.noted(EntryType.FLAG, lot, author):
                 last[author] = said
@@ -75,7 +82,10 @@ def flags_of(node: Participant, lot: bytes) -> list[OfferFlag]:
 
 
 _COUNTED = 4
-"""Flags of one author about one offer that count (PROTOCOL, section 4)."""
+"""Number of an author's first reports about one offer that count. The last of them applies.
+
+See "Reputation entries" in docs/reference/protocol/entries.md.
+"""
 
 
 def _read(node: Participant, record: Record) -> OfferFlag:
@@ -97,7 +107,12 @@ def _read(node: Participant, record: Record) -> OfferFlag:
 
 
 async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> None:
-    """Say something against another's offer, or take that back."""
+    """Publish a report about another person's offer, or retract one with TAKEN_BACK.
+
+    Raises:
+        RefusedError: the entry is not an offer, is the user's own, or has been reported too often
+            by this device.
+    """
     entry = offer.entry
     if entry.body.type != EntryType.OFFER:
         raise RefusedError("Only an offer can be reported.", "`passby book` lists them.")
@@ -111,21 +126,21 @@ async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> 
     await node.say([Draft(EntryType.FLAG, (lot,), (int(why),), payload)])
 
 
-# --- offers that are taken down ---
+# --- taken-down offers ---
 
 NAME: Final = "taken-down.json"
-"""Which, in the home."""
+"""Name of the file in the data directory that lists the taken-down offers."""
 
 
 class TakenDownOffer(msgspec.Struct, frozen=True):
-    """An offer that was taken down.
+    """An offer that this node's operator has hidden.
 
     Attributes:
-        lot: its first id, hex.
-        entry: its id as it was then, hex.
-        name: what it is called.
-        why: what its owner was told.
-        at_ms: when, Unix milliseconds.
+        lot: the id of the offer's original version, in hex.
+        entry: the id of the version that was taken down, in hex.
+        name: the offer's title.
+        why: the reason that was sent to its owner.
+        at_ms: the time of the takedown, in Unix milliseconds.
     """
 
     lot: HexText
@@ -136,13 +151,16 @@ class TakenDownOffer(msgspec.Struct, frozen=True):
 
 
 def is_taken_down(home: Path, named: str) -> bool:
-    """Tell whether the owner of a home has taken an offer down, by how its first id begins."""
+    """Return whether the node in the data directory `home` has taken down an offer.
+
+    `named` is a hex prefix of the id of the offer's original version.
+    """
     kept = PrivateFile(home / NAME, tuple[TakenDownOffer, ...], ()).read()
     return any(one.lot.startswith(named) for one in kept)
 
 
 class TakenDown:
-    """The list, kept in a file; and what the market leaves out for it."""
+    """The persistent list of taken-down offers, which it also hides from the node's market."""
 
     def __init__(self, home: Path, node: Participant) -> None:
         self._file = PrivateFile[tuple[TakenDownOffer, ...]](
@@ -155,28 +173,28 @@ class TakenDown:
         self._renew(frozenset())
 
     def all(self) -> tuple[TakenDownOffer, ...]:
-        """Return what this node has taken down, the latest last."""
+        """Return the offers that this node has taken down, oldest takedown first."""
         return self._file.read()
 
     def get(self, lot: bytes) -> TakenDownOffer | None:
-        """Return what is known of an offer that was taken down here, by its first id."""
+        """Return the takedown of the offer with the original id `lot`, or None."""
         return next((one for one in self.all() if one.lot == lot.hex()), None)
 
     def add(self, offer: TakenDownOffer) -> None:
-        """Take an offer down.
+        """Take an offer down, saving the list and hiding the offer.
 
         Raises:
-            LocalError: the disk; it stays.
+            LocalError: the list cannot be saved. The offer stays visible.
         """
         others = [one for one in self.all() if one.lot != offer.lot]
         self._file.write((*others[1 - TAKEN_DOWN_MAX :], offer))
         self._renew(self._by_host)
 
     def put_back(self, offer: TakenDownOffer) -> None:
-        """Show an offer again.
+        """Restore an offer that was taken down.
 
         Raises:
-            LocalError: the disk; it stays away.
+            LocalError: the list cannot be saved. The offer stays hidden.
         """
         self._file.write(tuple(one for one in self.all() if one != offer))
         self._renew(self._by_host)
@@ -190,10 +208,11 @@ class TakenDown:
             market.take_off(newest_id(node.chains, market, lot))
         for lot in before - now:
             if (record := node.chains.reader.record(lot)) is not None:
-                market.shun([record.entry.author])  # which shows what may be shown
+                # re-evaluates which of the author's offers are visible
+                market.shun([record.entry.author])
 
     async def follow_host(self) -> None:
-        """Follow what the host takes down, if this is a guest."""
+        """On a guest's node, poll the host's takedown list for ever and apply its changes."""
         if self._host_path is None:
             return
         seen = 0
@@ -210,10 +229,10 @@ class TakenDown:
 
 
 def tell_flag(book: NoticeStore, node: Participant, record: Record, *, serves_street: bool) -> None:
-    """Note that somebody warns of an offer, if that concerns this person.
+    """Notify the user of a new report about an offer, if it is relevant to them.
 
-    It concerns whoever serves a street, and whoever has asked for the thing; and only if the one
-    who warns is known here, since anybody can make up names.
+    It is relevant if the user runs a community node or has an open trade for the offer. The
+    reporter must be in the web of trust, because anyone can create identities.
     """
     lot = record.entry.body.refs[0]
     flag = next((one for one in flags_of(node, lot) if one.author == record.entry.author), None)
@@ -251,5 +270,5 @@ def tell_flag(book: NoticeStore, node: Participant, record: Record, *, serves_st
 
 
 def is_flag(record: Record) -> bool:
-    """Tell whether an entry warns of an offer."""
+    """Return whether `record` is a FLAG entry, that is, a report about an offer."""
     return record.entry.body.type == EntryType.FLAG

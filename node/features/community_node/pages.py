@@ -1,4 +1,4 @@
-"""What this node does for its street: whom it serves, and the offers that people warn of."""
+"""Web pages for running a community node, and for reporting and taking down offers."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from passby.protocol.i18n import gettext as _
 
 
 async def street(visit: RequestContext) -> Response:
-    """Show it."""
+    """Render the community node page, with its users and the reported offers."""
     return await _shown(visit)
 
 
 async def step(visit: RequestContext) -> Response:
-    """Serve the street or stop that; take an offer down or show it again."""
+    """Handle a form that toggles the community services, or takes down or restores an offer."""
     form = visit.form
     reach: dict[str, Any] | None = None
     match visit.part("step"):
@@ -40,7 +40,7 @@ async def step(visit: RequestContext) -> Response:
 
 
 async def report(visit: RequestContext) -> Response:
-    """Warn of an offer, from its page."""
+    """Handle the form that reports an offer, and redirect back to the offer's page."""
     body = {
         "lot": visit.part("id"),
         "why": visit.form.get("why", ""),
@@ -51,7 +51,7 @@ async def report(visit: RequestContext) -> Response:
 
 
 def reasons() -> dict[str, str]:
-    """Return what can be wrong with an offer, by what the API calls it."""
+    """Return the translated label of each reason for reporting an offer, by its API name."""
     return {
         "unsafe": _("Somebody could get hurt"),
         "forbidden": _("It is not allowed"),
@@ -60,21 +60,21 @@ def reasons() -> dict[str, str]:
 
 
 async def _warnings(visit: RequestContext, lot: dict[str, Any]) -> Markup:
-    """Say who warns of an offer whom this person knows: anybody can make up names."""
+    """Render the reports about an offer, only from the web of trust since identities are free."""
     (found,) = (await visit.node.feature(OfferReportsFeature).show(lot["id"]))["offers"]
     flags = [one for one in found["flags"] if one["known"]]
     return visit.piece("warnings", flags=flags, reasons=reasons())
 
 
 async def _report(visit: RequestContext, thing: ThingView) -> Markup:
-    """Let a neighbour warn of an offer."""
+    """Render the form for reporting an offer. Requests get no form."""
     if thing.is_wanted:
         return Markup()
     return visit.piece("warn", visit=visit, thing=thing, reasons=reasons())
 
 
 async def _row(visit: RequestContext) -> Markup:
-    """Lead to the page of the street; a guest's node serves none."""
+    """Render the link to the community node page, except for guests, who cannot run one."""
     if visit.is_hosted:
         return Markup()
     return visit.piece("street_row", serves_street=visit.node.feature(CommunityNodeFeature).is_on)

@@ -1,4 +1,4 @@
-"""Reports, which are read without passby: audits, receipts, and a copy of everything one has."""
+"""API route that exports all of the user's data in a form that is readable without passby."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ if TYPE_CHECKING:
 
 
 class DataExportFeature(NodeFeature):
-    """Gives all that the person has, for a copy of it."""
+    """Provides the user's data for `passby export everything`."""
 
     def __init__(self, node: Service) -> None:
         self._node = node
 
     @route("GET /v1/everything")
     async def everything(self) -> Response:
-        """Return a line `{kind, record}` for each thing that you have; nothing secret."""
+        """Stream all of the user's data, except secrets, as JSON lines of `{kind, record}`."""
         import msgspec
         from starlette.responses import StreamingResponse
 

@@ -1,13 +1,13 @@
-"""A copy of everything one has, as files that are read without passby.
+"""Writes an export of all the user's data as files that are readable without passby.
 
-    index.html        where a person begins
-    everything.txt    all of it as text
-    pages/            the same as pages, COPY_PAGE_MAX entries each
-    receipts/         a page for each trade that is finished
-    tables/           a CSV file for each kind, for spreadsheets; photos/ has what they name
-    data/             a JSON file for each kind, with every field, for programs
+    index.html        the start page
+    everything.txt    all records as plain text
+    pages/            all records as HTML, COPY_PAGE_MAX per page
+    receipts/         an HTML receipt for each completed trade
+    tables/           a CSV file for each kind of record, and the photos that they reference
+    data/             a JSON file for each kind of record, with all fields
 
-Each record is written as it comes; no more than a page of each kind is held.
+Records are written as they arrive, so at most one page of each kind is held in memory.
 """
 
 from __future__ import annotations
@@ -48,7 +48,10 @@ from passby.protocol.errors import RefusedError, UsageError
 from passby.protocol.i18n import gettext as _
 
 COPY_PAGE_MAX: Final = 200
-"""Entries on one page: what a phone still scrolls, and a browser finds."""
+"""Maximum number of records on one HTML page of a data export.
+
+Small enough to scroll on a phone and to search in a browser.
+"""
 _WORDS: Final = frozenset({"thing", "brand"})
 LEFT_OUT: Final = (
     "Nothing secret is in this copy: not your 24 words, no keys, and no hand-over codes. It does"
@@ -57,13 +60,14 @@ LEFT_OUT: Final = (
 
 
 def write_everything(session: Session, target: Path | None) -> None:
-    """Write all that the person has into a new folder, or a new zip file.
+    """Export all of the user's data to a new directory or zip file.
 
-    Either all of it is there in the end, or nothing.
+    The export is atomic: it appears complete or not at all.
 
     Args:
-        session: whose node is asked.
-        target: what to make; a folder in the home, named for today, if None.
+        session: the CLI session, connected to the node to export from.
+        target: the directory or .zip file to create. None creates a directory named after today's
+            date in the data directory.
     """
     path = _place(session, target)
     with writing(path):
@@ -93,7 +97,7 @@ def write_everything(session: Session, target: Path | None) -> None:
 
 
 def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None:
-    """Put photos where the tables name them, as far as the node still has them."""
+    """Save the photos that the tables reference, skipping any that the node no longer has."""
     for picture in pictures:
         file = tables / photo_name(picture)
         with suppress(RefusedError):
@@ -103,7 +107,7 @@ def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None
 
 
 def _place(session: Session, target: Path | None) -> Path:
-    """Return what to make; where somebody only happens to stand, nothing unless they say so."""
+    """Return the path to export to, asking before it writes into the working directory."""
     name = time.strftime("passby-%Y-%m-%d")
     if target is None:
         places = (
@@ -124,7 +128,7 @@ def _place(session: Session, target: Path | None) -> Path:
 
 @contextmanager
 def _beside(path: Path) -> Iterator[Path]:
-    """Give a private folder on the disk of `path`; what is still there afterwards is removed."""
+    """Yield a private temporary directory next to `path`, and remove it afterwards if it remains."""
     path.parent.mkdir(parents=True, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix=f".{path.name}.", dir=path.parent))
     try:
@@ -134,7 +138,7 @@ def _beside(path: Path) -> Iterator[Path]:
 
 
 def _pack(folder: Path, path: Path) -> None:
-    """Write the files of a folder into a zip file that only its owner can read."""
+    """Zip the files in `folder` to `path`, readable only by the owner."""
     from zipfile import ZIP_DEFLATED, ZipFile
 
     packed = folder / "packed.zip"
@@ -149,7 +153,7 @@ def _pack(folder: Path, path: Path) -> None:
 
 
 class CopyFiles:
-    """Writes records into a folder as they come; the index once all are there."""
+    """Context manager that writes exported records to a directory, and the index on exit."""
 
     def __init__(self, folder: Path, words: CopyWords, whose: str, now_ms: int) -> None:
         self._folder = folder
@@ -168,9 +172,9 @@ class CopyFiles:
         self._full_pages: Counter[str] = Counter()
         self._in_text = ""
         self.counts: Counter[str] = Counter()
-        """How many records of each kind were written."""
+        """Number of records written so far, by kind."""
         self.pictures: set[str] = set()
-        """The photos of things and of open offers."""
+        """References to the photos of the exported items and open offers."""
 
     def __enter__(self) -> Self:
         with self._open as opening:
@@ -184,7 +188,7 @@ class CopyFiles:
         self._text = self._file("everything.txt")
         self._text.write(f"{clean(self._about)}\n\n{LEFT_OUT}\n")
         for kind, columns in COLUMNS.items():
-            # With the mark at its beginning a spreadsheet reads it as Unicode.
+            # The byte order mark makes spreadsheets read the file as UTF-8.
             table = self._tables[kind] = csv.writer(
                 self._file(f"tables/{kind}.csv", "utf-8-sig"), quoting=csv.QUOTE_ALL
             )
@@ -199,7 +203,7 @@ class CopyFiles:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        """Finish the files, if all has gone well; close them in any case."""
+        """Finish the files and write the index unless an error occurred. Always close the files."""
         with self._open:
             if error is not None:
                 return
@@ -219,9 +223,9 @@ class CopyFiles:
         (self._folder / name).write_text(page, encoding="utf-8")
 
     def add(self, kind: str, record: dict[str, Any]) -> None:
-        """Write one record, and what it says of other kinds."""
+        """Write one record in all formats, including a trade's receipt and payments."""
         if kind not in KINDS:
-            return  # a newer node may know more kinds
+            return  # a newer node may export more kinds
         rows = list(self._words.rows(kind, record))
         for table, row in rows:
             self._tables[table].writerow(
@@ -240,7 +244,7 @@ class CopyFiles:
             self._add("money", deal, self._words.entry("money", deal, row))
 
     def _add(self, kind: str, record: dict[str, Any], entry: CopyEntry) -> None:
-        """Write a record for programs, and keep it for the next page."""
+        """Append a record to its JSON file and buffer it for the next HTML page."""
         self._data[kind].write(",\n" if self.counts[kind] else "\n")
         self._data[kind].write(json.dumps(record, ensure_ascii=False))
         self.counts[kind] += 1
@@ -275,5 +279,5 @@ class CopyFiles:
 
 
 def _plain(text: str) -> str:
-    """Return text of several lines with each line behind the same margin."""
+    """Sanitise multi-line text and indent its continuation lines."""
     return "\n      ".join(clean(line) for line in text.splitlines())

@@ -1,6 +1,6 @@
-"""What people read of everything they have: each record as an entry of a page, and as table rows.
+"""Formats the records of a data export as entries for pages and as rows for tables.
 
-A record is what `GET /v1/everything` gives. Times are on the wall clock of the person.
+The records come from `GET /v1/everything`. Times are shown in the user's time zone.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _TABLES: Final = tables(__file__)
 
 Record = dict[str, Any]
 Row = dict[str, Cell]
-"""Column -> its cell."""
+"""One row of an exported table, as a mapping from column name to cell value."""
 KINDS: Final = lines_of(_TABLES["kinds"])
 COLUMNS: Final = {
     table: tuple(titles.split(", ")) for table, titles in lines_of(_TABLES["columns"]).items()
@@ -33,13 +33,13 @@ COLUMNS: Final = {
 
 
 class CopyEntry(NamedTuple):
-    """A record as people read it.
+    """One record of a data export, formatted for the HTML and text versions.
 
     Attributes:
-        title: what it is.
-        facts: labels and values; empty values are left out.
-        lists: further lines, each list under its heading.
-        receipt: the id of a trade that has a receipt, or "".
+        title: the heading.
+        facts: labels and their values. Empty values are not shown.
+        lists: further sections, each a heading with its lines.
+        receipt: the trade's id if the record is a trade that gets a receipt, or "".
     """
 
     title: str
@@ -50,7 +50,7 @@ class CopyEntry(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class CopyWords:
-    """How records are written for people."""
+    """Formatter for the records of a data export, with replaceable formatting functions."""
 
     amount: Callable[[int, str | None], str] = formatting.amount
     money: Callable[[int, str], str] = formatting.money
@@ -61,7 +61,7 @@ class CopyWords:
     now_ms: int = 0
 
     def entry(self, kind: str, record: Record, row: Row) -> CopyEntry:
-        """Return a record, whose first row is `row`, as an entry of a page."""
+        """Format a record as a page entry. `row` is the record's first table row from `rows`."""
         if kind == "trades":
             return self._trade(record)
         facts = {column: "" if value is None else str(value) for column, value in row.items()}
@@ -80,7 +80,7 @@ class CopyWords:
         return CopyEntry(title, told, lists)
 
     def rows(self, kind: str, record: Record) -> Iterator[tuple[str, Row]]:
-        """Yield the rows that a record has, each with the table in which it stands."""
+        """Yield (table name, row) for each table row that a record produces."""
         match kind:
             case "trades":
                 yield from self._trade_rows(record)
@@ -220,7 +220,7 @@ class CopyWords:
             "text": lot.get("text"),
             "id": lot.get("id"),
         }
-        if "remaining" in lot:  # a wish has none
+        if "remaining" in lot:  # absent in a saved search
             is_over = lot.get("closed") or lot.get("is_over") or lot.get("is_erased")
             found |= {"left": lot["remaining"], "state": "closed" if is_over else "open"}
         if "remaining" in lot and lot.get("price"):
@@ -263,7 +263,7 @@ class CopyWords:
         return _row("messages", at, author, to, said, record["about"])
 
     def _said(self, message: Record) -> str:
-        """Return a message in words, whatever kind it is."""
+        """Return a direct message of any kind as text, including its price or bank details."""
         parts = [message.get("text") or ""]
         if message.get("total_minor") is not None and message.get("currency"):
             parts.append(self.money(message["total_minor"], message["currency"]))
@@ -272,16 +272,16 @@ class CopyWords:
         return " ".join(part for part in parts if part) or str(message["kind"])
 
     def _unit(self, unit: str | None) -> str | None:
-        """Return what people call a unit: what stands behind an amount of 2."""
+        """Return the display name of a unit in its plural form, as it follows an amount of 2."""
         return self.amount(2, unit).partition(" ")[2] if unit else None
 
     def moment(self, at_ms: int | None) -> str:
-        """Return a time on the person's wall clock; "" where there is none."""
+        """Format a timestamp in the user's time zone, or return "" if it is None or out of range."""
         if at_ms is None:
             return ""
         try:
             return show_moment(at_ms, self.zone)
-        except UsageError:  # whoever signed it may have written any number
+        except UsageError:  # a signed timestamp can be any number
             return ""
 
     def _day(self, at_ms: int | None) -> str:
@@ -289,7 +289,7 @@ class CopyWords:
 
 
 def pictures_of(record: Record) -> list[str]:
-    """Return the photos of an offer or a thing; other programs may have left only file names."""
+    """Return the photo references of an offer or item, skipping imported file names."""
     named = record.get("notes", record).get("pictures", ())
     return [one for one in named if re.fullmatch(f"[0-9a-f]{{{2 * NAMED_BYTES}}}", one)]
 

@@ -1,7 +1,7 @@
-"""Everything that one has, record by record, for a copy that needs no passby to be read.
+"""Collects all of the user's data as a stream of records, for an export.
 
-Nothing secret is in it: no key, and none of the words by which goods change hands. Records are made
-one at a time, so that a long life on the market needs no more memory than a short one.
+The records contain no secrets, such as keys or handover codes. They are generated one at a time, so
+that a long trading history needs no more memory than a short one.
 """
 
 from __future__ import annotations
@@ -30,17 +30,20 @@ from passby.protocol.payloads import Offer, Request
 from passby.protocol.trade import Trade
 
 _INVITE: Final = "passby://join/"
-"""What begins so lets somebody in."""
+"""Prefix of invite links, which are left out of the export because they grant access."""
 _SECRET: Final = ("code", "return_code", "your_turn", "waiting_for", "witnesses")
-"""Fields of a trade that are secret, or true only at this moment."""
+"""Fields of a trade that are not exported, because they are secret or only valid right now."""
 _SECRET_SETTINGS: Final = ("ntfy", "notify_command")
-"""Whoever knows a topic hears what is told there. A command may hold a password."""
+"""Settings whose values are not exported.
+
+Anyone who knows the ntfy topic can read its notifications, and a command may contain a password.
+"""
 Found = tuple[str, Json]
-"""What kind of record it is, and the record."""
+"""One exported record, as (kind, JSON object)."""
 
 
 class EverythingApi:
-    """Reads all that the person has."""
+    """Reads all of the user's data from the node for an export."""
 
     def __init__(self, node: Service) -> None:
         self._node, self._home = node.participant, Home(node.home)
@@ -48,7 +51,7 @@ class EverythingApi:
         self._kept = node.own_records
 
     async def records(self) -> AsyncIterator[Found]:
-        """Yield each record with its kind; those of one kind come together."""
+        """Yield (kind, record) for all of the user's data, grouped by kind."""
         met: set[bytes] = set()
         about: defaultdict[bytes, list[StoredMessage]] = defaultdict(list)
         for held in self._messages():
@@ -89,7 +92,7 @@ class EverythingApi:
                 yield "settings", {"name": path.name, "value": text, "meaning": "a file of yours"}
 
     async def _lots(self, side: str) -> AsyncIterator[Json]:
-        """Yield every offer or request that a device of the person has ever signed."""
+        """Yield every listing of one side ("offer" or "request") from all the user's devices."""
         chains = self._node.chains
         for author in sorted(self._node.circle.own):
             seq = 1
@@ -150,7 +153,7 @@ class EverythingApi:
         }
 
     def _message(self, held: StoredMessage) -> Json:
-        """Return a message; a price in it with its currency, which is that of the lot."""
+        """Return a message as JSON, adding the listing's currency to a price that has none."""
         shown = self._talking.shown(held)
         if "total_minor" in shown and "currency" not in shown:
             lot = bytes.fromhex(shown.get("lot") or shown["about"])
@@ -159,7 +162,7 @@ class EverythingApi:
         return shown
 
     def _messages(self) -> Iterator[StoredMessage]:
-        """Yield what people have written to each other, the oldest first."""
+        """Yield the messages exchanged with other people, oldest first."""
         held = (
             one
             for one in self._node.messenger.every()
@@ -182,7 +185,7 @@ class EverythingApi:
 
 
 def _payload(said: Offer | Request) -> Json:
-    """Return what a lot says, with the names that the API has for it."""
+    """Return a listing's payload as JSON, in the same form as the API uses."""
     found: Json = plain(msgspec.to_builtins(said, builtin_types=(bytes,)))
     found["price"] = dict(
         zip(("minor", "per_amount", "currency", "knots"), found["price"], strict=True)
