@@ -31,9 +31,9 @@ _REASONS: Final = {
     "fraud": FlagReason.FRAUD,
     "nothing": FlagReason.TAKEN_BACK,
 }
-_NAMED: Final = {why: name for name, why in _REASONS.items()}
+_REASON_NAMES: Final = {why: name for name, why in _REASONS.items()}
 _LotId = Annotated[str, Meta(max_length=64)]
-_Words = Annotated[str, Meta(max_length=500)]
+_ShortText = Annotated[str, Meta(max_length=500)]
 """Free text of a few sentences in an API request."""
 
 
@@ -46,18 +46,18 @@ class CommunityNodeFeature(NodeFeature):
 
         self._service, self._node = node, node.participant
         self._mailbox = node.feature(MailboxFeature).server
-        self._since = PrivateFile(Home(node.home).street_path, int, 0)
+        self._since_file = PrivateFile(Home(node.home).street_path, int, 0)
         if node.config().metrics != "off":
-            node.tasks["the figures for a monitor"] = self._show_metrics
+            node.tasks["the figures for a monitor"] = self._serve_metrics
 
-    async def _show_metrics(self) -> None:
+    async def _serve_metrics(self) -> None:
         from passby.node.features.community_node.metrics import show_metrics
 
         await show_metrics(self._service.config().metrics, self._service)
 
     @property
     def is_on(self) -> bool:
-        return self._since.read() > 0
+        return self._since_file.read() > 0
 
     @route("GET /v1/street")
     async def show(self) -> Json:
@@ -67,30 +67,33 @@ class CommunityNodeFeature(NodeFeature):
 
         node, relayed = self._node, self._service.relay_use()
         mail, backups = self._mailbox.room.all(), self._service.others_backups.all()
-        ways: dict[str, set[bytes]] = {
-            "relay": {one for peer in relayed.peers if (one := node.peer_identities.of(peer))},
+        users_by_service: dict[str, set[bytes]] = {
+            "relay": {
+                author for peer in relayed.peers if (author := node.peer_identities.of(peer))
+            },
             "mailbox": self._mailbox.users(),
             "witness": set(node.own_witness.served()),
-            "backup": {held.device for held in backups},
+            "backup": {backup.device for backup in backups},
         }
-        served = set().union(*ways.values()) - node.circle.own - {node.chains.author}
+        served = set().union(*users_by_service.values()) - node.circle.own - {node.chains.author}
         return {
             "on": self.is_on,
-            "since_ms": self._since.read() or None,
+            "since_ms": self._since_file.read() or None,
             "people": [
                 {
-                    "author": one.hex(),
-                    "name": node.names.of(one),
-                    **{way: one in users for way, users in ways.items()},
+                    "author": author.hex(),
+                    "name": node.names.of(author),
+                    **{service: author in users for service, users in users_by_service.items()},
                 }
-                for one in sorted(served)
+                for author in sorted(served)
             ],
             "most": {
                 "relay": relayed.most,
                 "mailbox": MAIL_OWNERS_MAX,
                 "witness": WITNESS_CHAINS_MAX,
             },
-            "disk_bytes": sum(one.size for one in mail) + sum(one.size for one in backups),
+            "disk_bytes": sum(message.size for message in mail)
+            + sum(backup.size for backup in backups),
             "relayed_bytes": relayed.bytes,
         }
 
@@ -105,19 +108,19 @@ class CommunityNodeFeature(NodeFeature):
             the response of `show`, plus `reach` (whether the node is publicly reachable) and `told`
             (the people who were served until now, when turning off).
         """
-        own = self._service.own_home
-        told = [] if on else (await self.show())["people"]
+        admin = self._service.own_home
+        previously_served = [] if on else (await self.show())["people"]
         if not on:
-            own.change("relay_for", "nobody")
+            admin.change("relay_for", "nobody")
         elif self._service.config().relay_for == "nobody":
-            own.change("relay_for", "circle")
-        own.change("witness", "true" if on else "false")
+            admin.change("relay_for", "circle")
+        admin.change("witness", "true" if on else "false")
         self._mailbox.serve_all(on=on)
-        self._since.write((self._since.read() or self._node.clock()) if on else 0)
+        self._since_file.write((self._since_file.read() or self._node.clock()) if on else 0)
         await self._service.serve_anew()
-        ok, text, mend = await self._service.peering.reach() if on else (True, "", "")
-        reach = {"ok": ok, "text": text, "mend": "" if ok else mend}
-        return {**await self.show(), "reach": reach, "told": told}
+        is_reachable, text, advice = await self._service.peering.reach() if on else (True, "", "")
+        reach = {"ok": is_reachable, "text": text, "mend": "" if is_reachable else advice}
+        return {**await self.show(), "reach": reach, "told": previously_served}
 
 
 class OfferReportsFeature(NodeFeature):
@@ -130,15 +133,17 @@ class OfferReportsFeature(NodeFeature):
         self._language = node.spoken
         self._taken_down = TakenDown(node.home, self._node)
         node.tasks["what the host has taken down"] = self._taken_down.follow_host
-        self._node.chains.on_records(self._see)
+        self._node.chains.on_records(self._notify_of_reports)
 
-    def _see(self, records: Sequence[Record]) -> None:
+    def _notify_of_reports(self, records: Sequence[Record]) -> None:
         from passby.node.features.community_node.offer_reports import is_flag, tell_flag
 
         for record in filter(is_flag, records):
-            serves = self._service.feature(CommunityNodeFeature).is_on
+            is_community_node = self._service.feature(CommunityNodeFeature).is_on
             with use_catalogue(self._language):
-                tell_flag(self._service.notices, self._node, record, serves_street=serves)
+                tell_flag(
+                    self._service.notices, self._node, record, serves_street=is_community_node
+                )
 
     @route("GET /v1/flags")
     async def show(self, lot: str | None = None) -> Json:
@@ -147,50 +152,58 @@ class OfferReportsFeature(NodeFeature):
         from passby.node.idle_scheduling import in_pieces
 
         node = self._node
-        taken = {bytes.fromhex(one.lot): one for one in self._taken_down.all()}
+        taken_down = {bytes.fromhex(takedown.lot): takedown for takedown in self._taken_down.all()}
         if lot:
-            firsts = [_first(self._record(lot))]
+            original_ids = [_original_id(self._find_lot(lot))]
         else:
-            offers = [one.id for one in node.market.offers]
-            held = await in_pieces(map(node.chains.reader.record, offers))
-            firsts = list(dict.fromkeys([*taken, *(_first(one) for one in held if one)]))
-        found = await in_pieces((first, flags_of(node, first)) for first in firsts)
+            offers = [offer.id for offer in node.market.offers]
+            records = await in_pieces(map(node.chains.reader.record, offers))
+            original_ids = list(
+                dict.fromkeys(
+                    [*taken_down, *(_original_id(record) for record in records if record)]
+                )
+            )
+        flags_by_offer = await in_pieces(
+            (original_id, flags_of(node, original_id)) for original_id in original_ids
+        )
         return {
             "offers": [
-                self._offer(first, said, taken.get(first))
-                for first, said in found
-                if said or first in taken or lot is not None
+                self._offer_json(original_id, flags, taken_down.get(original_id))
+                for original_id, flags in flags_by_offer
+                if flags or original_id in taken_down or lot is not None
             ]
         }
 
-    def _record(self, lot: str) -> Record:
+    def _find_lot(self, lot: str) -> Record:
         from passby.node.api.ledger import find_lot
 
         return find_lot(self._node, lot)
 
-    def _offer(self, first: bytes, said: list[OfferFlag], taken: TakenDownOffer | None) -> Json:
+    def _offer_json(
+        self, original_id: bytes, flags: list[OfferFlag], takedown: TakenDownOffer | None
+    ) -> Json:
         from passby.ledger.lot_views import said_in
 
         node = self._node
-        record = node.chains.reader.record(first)
+        record = node.chains.reader.record(original_id)
         offer = said_in(record)
         return {
-            "id": first.hex(),
-            "name": offer.name if offer else taken.name if taken else None,
+            "id": original_id.hex(),
+            "name": offer.name if offer else takedown.name if takedown else None,
             "author": record.entry.author.hex() if record else None,
             "author_name": node.names.of(record.entry.author) if record else None,
             "flags": [
                 {
-                    "author": one.author.hex(),
-                    "name": node.names.of(one.author),
-                    "known": one.is_known,
-                    "why": _NAMED[one.why],
-                    "text": one.text,
-                    "at_ms": one.at_ms,
+                    "author": flag.author.hex(),
+                    "name": node.names.of(flag.author),
+                    "known": flag.is_known,
+                    "why": _REASON_NAMES[flag.why],
+                    "text": flag.text,
+                    "at_ms": flag.at_ms,
                 }
-                for one in said
+                for flag in flags
             ],
-            "taken_down": {"why": taken.why, "at_ms": taken.at_ms} if taken else None,
+            "taken_down": {"why": takedown.why, "at_ms": takedown.at_ms} if takedown else None,
         }
 
     @route("POST /v1/flags")
@@ -198,7 +211,7 @@ class OfferReportsFeature(NodeFeature):
         self,
         lot: _LotId,
         why: Literal["unsafe", "forbidden", "fraud", "nothing"],
-        text: _Words = "",
+        text: _ShortText = "",
     ) -> Json:
         """Publish a report about an offer, and return all current reports about it.
 
@@ -206,11 +219,11 @@ class OfferReportsFeature(NodeFeature):
         """
         from passby.node.features.community_node.offer_reports import flag
 
-        await flag(self._node, self._record(lot), _REASONS[why], text.strip())
+        await flag(self._node, self._find_lot(lot), _REASONS[why], text.strip())
         return await self.show(lot)
 
     @route("POST /v1/taken-down")
-    async def take_down(self, lot: _LotId, why: _Words = "") -> Json:
+    async def take_down(self, lot: _LotId, why: _ShortText = "") -> Json:
         """Hide an offer from this node's web UI and its guests, and send the reason to its owner.
 
         An empty `why` restores the offer.
@@ -218,23 +231,25 @@ class OfferReportsFeature(NodeFeature):
         from passby.ledger.lot_views import said_in
         from passby.node.features.community_node.offer_reports import TakenDownOffer
 
-        record = self._record(lot)
-        entry, first, why = record.entry, _first(record), why.strip()
-        taken = self._taken_down.get(first)
+        record = self._find_lot(lot)
+        entry, original_id, why = record.entry, _original_id(record), why.strip()
+        takedown = self._taken_down.get(original_id)
         if why:
             if entry.author in self._node.circle.own | {self._node.chains.author}:
                 raise RefusedError("This is your own.", "`passby close` takes it off.")
-            said, now_ms = said_in(record), self._node.clock()
-            name = said.name if said else ""
-            self._taken_down.add(TakenDownOffer(first.hex(), entry.id.hex(), name, why, now_ms))
+            listing, now_ms = said_in(record), self._node.clock()
+            name = listing.name if listing else ""
+            self._taken_down.add(
+                TakenDownOffer(original_id.hex(), entry.id.hex(), name, why, now_ms)
+            )
             text = _("I no longer show “{name}” on my node: {why}", name=name, why=why)
-        elif taken is None:
+        elif takedown is None:
             raise RefusedError(
                 "You have not taken this down.", "`passby report` lists what you have."
             )
         else:
-            self._taken_down.put_back(taken)
-            text = _("I show “{name}” on my node again.", name=taken.name)
+            self._taken_down.put_back(takedown)
+            text = _("I show “{name}” on my node again.", name=takedown.name)
         note = ""
         try:
             await self._service.threads.ask(entry.id.hex(), text)
@@ -243,7 +258,7 @@ class OfferReportsFeature(NodeFeature):
         return {**await self.show(lot), "told": not note, "note": note}
 
 
-def _first(record: Record) -> bytes:
+def _original_id(record: Record) -> bytes:
     from passby.node.market.offer_entries import first_of
 
     return first_of(record) or record.entry.id

@@ -26,45 +26,45 @@ def street_on(session: Session) -> None:
     Your node starts with the computer. It keeps messages and backups for neighbours who are away,
     lets those be reached whose router lets nobody in, and witnesses their chains.
     """
-    answer = session.call(CommunityNodeFeature.turn, on=True)
-    answer["autostart"] = start_with_computer(session)
+    response = session.call(CommunityNodeFeature.turn, on=True)
+    response["autostart"] = start_with_computer(session)
 
     def lines() -> list[str]:
-        reach = answer["reach"]
-        found = [
+        reach = response["reach"]
+        output = [
             _("Your node serves your street."),
             *formatting.facts([("reach", clean(reach["text"]))]),
         ]
         if reach["mend"]:
-            found.append(clean(session.addressed(reach["mend"])))
-        if not answer["autostart"]:
-            found.append(
+            output.append(clean(session.addressed(reach["mend"])))
+        if not response["autostart"]:
+            output.append(
                 _(
                     "It does not start with this computer: {command}",
                     command=session.line("autostart on"),
                 )
             )
-        return [*found, *_served(answer)]
+        return [*output, *_usage_lines(response)]
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
 @street_command.add("status", "passby street status", "passby street status --json")
 def street_status(session: Session) -> None:
     """Show whom your node serves, and what that costs."""
-    answer = session.call(CommunityNodeFeature.show)
+    response = session.call(CommunityNodeFeature.show)
     session.out(
-        answer,
+        response,
         lambda: [
             _(
                 "Your node serves your street since {time}.",
-                time=formatting.moment(answer["since_ms"]),
+                time=formatting.moment(response["since_ms"]),
             )
-            if answer["on"]
+            if response["on"]
             else _(
                 "Your node does not serve your street: {command}", command=session.line("street on")
             ),
-            *_served(answer),
+            *_usage_lines(response),
         ],
     )
 
@@ -76,44 +76,49 @@ def street_off(session: Session) -> None:
     The nodes of those you served learn of it at once, or when they come back, and look for others.
     What you hold for them stays until they have fetched it.
     """
-    answer = session.call(CommunityNodeFeature.turn, on=False)
+    response = session.call(CommunityNodeFeature.turn, on=False)
 
     def lines() -> list[str]:
-        told = [one["name"] or formatting.short(one["author"]) for one in answer["told"]]
-        found = [_("Your node serves nobody any more.")]
-        if told:
-            found.append(_("Told: {names}", names=clean(", ".join(told))))
-        return found
+        names = [
+            person["name"] or formatting.short(person["author"]) for person in response["told"]
+        ]
+        output = [_("Your node serves nobody any more.")]
+        if names:
+            output.append(_("Told: {names}", names=clean(", ".join(names))))
+        return output
 
-    session.out(answer, lines)
+    session.out(response, lines)
 
 
-def _served(answer: dict[str, Any]) -> list[str]:
-    people, most = answer["people"], answer["most"]
-    ways = ("mailbox", "backup", "relay", "witness")
+def _usage_lines(response: dict[str, Any]) -> list[str]:
+    people, limits = response["people"], response["most"]
+    services = ("mailbox", "backup", "relay", "witness")
     rows = [
         [
-            clean(one["name"] or "-"),
-            formatting.short(one["author"]),
-            *("x" if one[way] else "" for way in ways),
+            clean(person["name"] or "-"),
+            formatting.short(person["author"]),
+            *("x" if person[service] else "" for service in services),
         ]
-        for one in people
+        for person in people
     ]
-    costs = formatting.facts(
+    usage = formatting.facts(
         [
             ("people", str(len(people))),
-            ("disk", _("{number:.1f} MB", number=answer["disk_bytes"] / 1e6)),
-            ("relayed", _("{number:.1f} MB", number=answer["relayed_bytes"] / 1e6)),
+            ("disk", _("{number:.1f} MB", number=response["disk_bytes"] / 1e6)),
+            ("relayed", _("{number:.1f} MB", number=response["relayed_bytes"] / 1e6)),
             (
                 "at most",
-                _("{mailbox} mailboxes, {relay} relayed, {witness} witnessed", **most),
+                _("{mailbox} mailboxes, {relay} relayed, {witness} witnessed", **limits),
             ),
         ]
     )
-    return [*costs, *(formatting.table(["for", "device", *ways], rows, squeeze=0) if rows else [])]
+    return [
+        *usage,
+        *(formatting.table(["for", "device", *services], rows, squeeze=0) if rows else []),
+    ]
 
 
-_WHY: Final = {
+_REASON_LABELS: Final = {
     "unsafe": lambda: _("unsafe"),
     "forbidden": lambda: _("not allowed"),
     "fraud": lambda: _("a fraud"),
@@ -152,55 +157,57 @@ def report_command(
             "passby report ladder a rung is broken --unsafe",
         )
     if not words:
-        answer = session.call(OfferReportsFeature.show)
-        session.out(answer, lambda: _lines(answer) or [_("Nothing is reported.")])
-        if any(not one["taken_down"] for one in answer["offers"]):
+        response = session.call(OfferReportsFeature.show)
+        session.out(response, lambda: _report_lines(response) or [_("Nothing is reported.")])
+        if any(not offer["taken_down"] for offer in response["offers"]):
             command = session.line('report WHICH --take-down "WHY"')
             session.note(_("Show one no more on your node: {command}", command=command))
         return
     if why is not None:
         lot, text = spoken_of(session, "ask", words)
-        answer = session.call(OfferReportsFeature.flag, lot, why, text)
+        response = session.call(OfferReportsFeature.flag, lot, why, text)
     else:
         lot = _taken_down(session, words) if put_back else which(session, "ask", words)
-        answer = session.call(OfferReportsFeature.take_down, lot, take_down or "")
-    session.out(answer, lambda: _lines(answer) or [_("You say nothing against it any more.")])
+        response = session.call(OfferReportsFeature.take_down, lot, take_down or "")
+    session.out(
+        response, lambda: _report_lines(response) or [_("You say nothing against it any more.")]
+    )
 
 
 def _taken_down(session: Session, words: tuple[str, ...]) -> str:
     """Return the id of the taken-down offer that matches a name or an id prefix."""
     text = folded(" ".join(words))
-    found = [
-        one["id"]
-        for one in session.call(OfferReportsFeature.show)["offers"]
-        if one["taken_down"] and (one["id"].startswith(text) or text in folded(one["name"]))
+    matches = [
+        offer["id"]
+        for offer in session.call(OfferReportsFeature.show)["offers"]
+        if offer["taken_down"] and (offer["id"].startswith(text) or text in folded(offer["name"]))
     ]
-    if len(found) != 1:
+    if len(matches) != 1:
         raise RefusedError(
-            _("{number} offers that you took down are called so.", number=len(found)),
+            _("{number} offers that you took down are called so.", number=len(matches)),
             "`passby report` lists them.",
         )
-    return str(found[0])
+    return str(matches[0])
 
 
-def _lines(answer: dict[str, Any]) -> list[str]:
-    found = []
-    for one in answer["offers"]:
-        whose = clean(one["author_name"] or "?")
-        if not one["flags"] and not one["taken_down"]:
+def _report_lines(response: dict[str, Any]) -> list[str]:
+    lines = []
+    for offer in response["offers"]:
+        owner = clean(offer["author_name"] or "?")
+        if not offer["flags"] and not offer["taken_down"]:
             continue
-        found.append(
-            _("{thing} of {whose}", thing=clean(one["name"] or "?"), whose=whose)
-            + f"  {formatting.short(one['id'])}"
+        lines.append(
+            _("{thing} of {whose}", thing=clean(offer["name"] or "?"), whose=owner)
+            + f"  {formatting.short(offer['id'])}"
         )
-        if one["taken_down"]:
-            found.append("  " + _("taken down: {why}", why=clean(one["taken_down"]["why"])))
-        for flag in one["flags"]:
-            who = clean(flag["name"] or formatting.short(flag["author"]))
+        if offer["taken_down"]:
+            lines.append("  " + _("taken down: {why}", why=clean(offer["taken_down"]["why"])))
+        for flag in offer["flags"]:
+            reporter = clean(flag["name"] or formatting.short(flag["author"]))
             if not flag["known"]:
-                who = _("{who} (a stranger)", who=who)
-            said = f"  {who}: {_WHY[flag['why']]()}"
-            found.append(f"{said}: {clean(flag['text'])}" if flag["text"] else said)
-    if answer.get("note"):
-        found.append(_("Its owner could not be told: {why}", why=clean(answer["note"])))
-    return found
+                reporter = _("{who} (a stranger)", who=reporter)
+            line = f"  {reporter}: {_REASON_LABELS[flag['why']]()}"
+            lines.append(f"{line}: {clean(flag['text'])}" if flag["text"] else line)
+    if response.get("note"):
+        lines.append(_("Its owner could not be told: {why}", why=clean(response["note"])))
+    return lines

@@ -35,14 +35,14 @@ async def show_metrics(
     address: str, service: Service, stop: Callable[[], Awaitable[None]] = trio.sleep_forever
 ) -> None:
     """Serve the monitoring endpoints at `address`, or the next free port, until `stop` returns."""
-    port = listen(address)
-    if port is None:
+    listener = listen(address)
+    if listener is None:
         log.warning("no port from %s on is free, so there are no metrics", address)
         return
-    log.info("metrics are at http://%s:%d/metrics", *port.getsockname())
-    with port:
+    log.info("metrics are at http://%s:%d/metrics", *listener.getsockname())
+    with listener:
         config = Config()
-        config.bind = [f"fd://{os.dup(port.fileno())}"]
+        config.bind = [f"fd://{os.dup(listener.fileno())}"]
         config.accesslog = None
         config.errorlog = logging.getLogger("hypercorn.error")
         app = cast("ASGIFramework", metrics_app(service))
@@ -54,23 +54,23 @@ def metrics_app(service: Service) -> Starlette:
 
     async def metrics(_: Request) -> Response:
         node = service.participant
-        made = [place.made_at_ms for place in service.daily_backup.places()]
-        figures = Monitored(
+        backup_times_ms = [place.made_at_ms for place in service.daily_backup.places()]
+        snapshot = Monitored(
             version=own_version(),
             peers=len(node.network.peers()),
             open_trades=len(node.desk.open_trades()),
             entries_received=node.replication.counts.received,
             pushes=service.pushes,
-            last_backup_ms=max(made, default=0),
+            last_backup_ms=max(backup_times_ms, default=0),
         )
-        return Response(openmetrics(figures), headers={"Content-Type": CONTENT_TYPE})
+        return Response(openmetrics(snapshot), headers={"Content-Type": CONTENT_TYPE})
 
     async def live(_: Request) -> Response:
         return JSONResponse({"ok": True})
 
     async def ready(_: Request) -> Response:
-        found = await service.readiness.look()
-        return JSONResponse(found, 200 if found["ok"] else 503)
+        readiness = await service.readiness.look()
+        return JSONResponse(readiness, 200 if readiness["ok"] else 503)
 
     return Starlette(
         routes=[Route("/metrics", metrics), Route("/livez", live), Route("/readyz", ready)]
@@ -118,5 +118,5 @@ def openmetrics(figures: Monitored) -> bytes:
     registry = CollectorRegistry(auto_describe=False)
     registry.register(figures)
     # the library lacks annotations here
-    made: bytes = generate_latest(registry)  # type: ignore[no-untyped-call]
-    return made
+    exposition: bytes = generate_latest(registry)  # type: ignore[no-untyped-call]
+    return exposition

@@ -61,36 +61,36 @@ def flags_of(node: Participant, lot: bytes) -> list[OfferFlag]:
     Reports from the web of trust come first, each group newest first. Retracted reports, and those
     by blocked people or the offer's author, are left out.
     """
-    last: dict[bytes, list[Record]] = {}
+    by_author: dict[bytes, list[Record]] = {}
     reader = node.chains.reader
-    read = reader.flags(lot)
-    for record in read:
-        last.setdefault(record.entry.author, []).append(record)
-    if len(read) >= FLAGS_READ_MAX:
+    flag_records = reader.flags(lot)
+    for record in flag_records:
+        by_author.setdefault(record.entry.author, []).append(record)
+    if len(flag_records) >= FLAGS_READ_MAX:
         # The seller could use fake identities to push real reports beyond the read limit.
         for author in node.circle.members():
-            if said := reader.noted(EntryType.FLAG, lot, author):
-                last[author] = said
+            if member_flags := reader.noted(EntryType.FLAG, lot, author):
+                by_author[author] = member_flags
     offer = reader.record(lot)
-    found = [
-        _read(node, records[:_COUNTED][-1])
-        for author, records in last.items()
+    flags = [
+        _parse_flag(node, records[:_FLAGS_COUNTED_MAX][-1])
+        for author, records in by_author.items()
         if not node.blocking.has(author) and (offer is None or author != offer.entry.author)
     ]
-    standing = [flag for flag in found if flag.why is not FlagReason.TAKEN_BACK]
-    return sorted(standing, key=lambda flag: (not flag.is_known, -flag.at_ms))
+    active = [flag for flag in flags if flag.why is not FlagReason.TAKEN_BACK]
+    return sorted(active, key=lambda flag: (not flag.is_known, -flag.at_ms))
 
 
-_COUNTED = 4
+_FLAGS_COUNTED_MAX = 4
 """Number of an author's first reports about one offer that count. The last of them applies.
 
 See "Reputation entries" in docs/reference/protocol/entries.md.
 """
 
 
-def _read(node: Participant, record: Record) -> OfferFlag:
+def _parse_flag(node: Participant, record: Record) -> OfferFlag:
     entry = record.entry
-    (why,) = entry.body.facts
+    (reason,) = entry.body.facts
     text = ""
     if record.payload is not None:
         try:
@@ -99,7 +99,7 @@ def _read(node: Participant, record: Record) -> OfferFlag:
             text = ""
     return OfferFlag(
         entry.author,
-        FlagReason(why) if why in set(FlagReason) else FlagReason.FORBIDDEN,
+        FlagReason(reason) if reason in set(FlagReason) else FlagReason.FORBIDDEN,
         text,
         entry.at_ms,
         entry.author in node.circle.own or node.circle.has(entry.author),
@@ -119,8 +119,8 @@ async def flag(node: Participant, offer: Record, why: FlagReason, text: str) -> 
     if entry.author in node.circle.own or entry.author == node.chains.author:
         raise RefusedError("This is your own.", "`passby close` takes it off.")
     lot = first_of(offer) or entry.id
-    said = node.chains.reader.noted(EntryType.FLAG, lot, node.chains.author)
-    if len(said) >= _COUNTED:
+    own_flags = node.chains.reader.noted(EntryType.FLAG, lot, node.chains.author)
+    if len(own_flags) >= _FLAGS_COUNTED_MAX:
         raise RefusedError("You have changed your mind about this too often.")
     payload = encode_payload(Note(text)) if text else None
     await node.say([Draft(EntryType.FLAG, (lot,), (int(why),), payload)])
@@ -155,8 +155,8 @@ def is_taken_down(home: Path, named: str) -> bool:
 
     `named` is a hex prefix of the id of the offer's original version.
     """
-    kept = PrivateFile(home / NAME, tuple[TakenDownOffer, ...], ()).read()
-    return any(one.lot.startswith(named) for one in kept)
+    takedowns = PrivateFile(home / NAME, tuple[TakenDownOffer, ...], ()).read()
+    return any(takedown.lot.startswith(named) for takedown in takedowns)
 
 
 class TakenDown:
@@ -170,7 +170,7 @@ class TakenDown:
         is_guest = home.parent.name == "guests"
         self._host_path = home.parent.parent / NAME if is_guest else None
         self._by_host: frozenset[bytes] = frozenset()
-        self._renew(frozenset())
+        self._update_market(frozenset())
 
     def all(self) -> tuple[TakenDownOffer, ...]:
         """Return the offers that this node has taken down, oldest takedown first."""
@@ -178,7 +178,7 @@ class TakenDown:
 
     def get(self, lot: bytes) -> TakenDownOffer | None:
         """Return the takedown of the offer with the original id `lot`, or None."""
-        return next((one for one in self.all() if one.lot == lot.hex()), None)
+        return next((takedown for takedown in self.all() if takedown.lot == lot.hex()), None)
 
     def add(self, offer: TakenDownOffer) -> None:
         """Take an offer down, saving the list and hiding the offer.
@@ -186,9 +186,9 @@ class TakenDown:
         Raises:
             LocalError: the list cannot be saved. The offer stays visible.
         """
-        others = [one for one in self.all() if one.lot != offer.lot]
+        others = [takedown for takedown in self.all() if takedown.lot != offer.lot]
         self._file.write((*others[1 - TAKEN_DOWN_MAX :], offer))
-        self._renew(self._by_host)
+        self._update_market(self._by_host)
 
     def put_back(self, offer: TakenDownOffer) -> None:
         """Restore an offer that was taken down.
@@ -196,17 +196,20 @@ class TakenDown:
         Raises:
             LocalError: the list cannot be saved. The offer stays hidden.
         """
-        self._file.write(tuple(one for one in self.all() if one != offer))
-        self._renew(self._by_host)
+        self._file.write(tuple(takedown for takedown in self.all() if takedown != offer))
+        self._update_market(self._by_host)
 
-    def _renew(self, by_host: frozenset[bytes]) -> None:
+    def _update_market(self, by_host: frozenset[bytes]) -> None:
         self._by_host = by_host
         node, market = self._node, self._node.market
-        before, now = market.left_out, by_host | {bytes.fromhex(one.lot) for one in self.all()}
-        market.left_out = now
-        for lot in now - before:
+        old_hidden, new_hidden = (
+            market.left_out,
+            by_host | {bytes.fromhex(takedown.lot) for takedown in self.all()},
+        )
+        market.left_out = new_hidden
+        for lot in new_hidden - old_hidden:
             market.take_off(newest_id(node.chains, market, lot))
-        for lot in before - now:
+        for lot in old_hidden - new_hidden:
             if (record := node.chains.reader.record(lot)) is not None:
                 # re-evaluates which of the author's offers are visible
                 market.shun([record.entry.author])
@@ -215,16 +218,18 @@ class TakenDown:
         """On a guest's node, poll the host's takedown list for ever and apply its changes."""
         if self._host_path is None:
             return
-        seen = 0
+        last_mtime_ns = 0
         while True:
             try:
-                changed = self._host_path.stat().st_mtime_ns
+                mtime_ns = self._host_path.stat().st_mtime_ns
             except OSError:
-                changed = 0
-            if changed != seen:
-                seen = changed
-                kept = PrivateFile(self._host_path, tuple[TakenDownOffer, ...], ()).read()
-                self._renew(frozenset(bytes.fromhex(one.lot) for one in kept))
+                mtime_ns = 0
+            if mtime_ns != last_mtime_ns:
+                last_mtime_ns = mtime_ns
+                takedowns = PrivateFile(self._host_path, tuple[TakenDownOffer, ...], ()).read()
+                self._update_market(
+                    frozenset(bytes.fromhex(takedown.lot) for takedown in takedowns)
+                )
             await trio.sleep(TAKEN_DOWN_LOOK_S)
 
 
@@ -235,7 +240,10 @@ def tell_flag(book: NoticeStore, node: Participant, record: Record, *, serves_st
     reporter must be in the web of trust, because anyone can create identities.
     """
     lot = record.entry.body.refs[0]
-    flag = next((one for one in flags_of(node, lot) if one.author == record.entry.author), None)
+    flag = next(
+        (candidate for candidate in flags_of(node, lot) if candidate.author == record.entry.author),
+        None,
+    )
     if flag is None or not flag.is_known or flag.author in node.circle.own:
         return
     if not serves_street and not any(
@@ -243,23 +251,23 @@ def tell_flag(book: NoticeStore, node: Participant, record: Record, *, serves_st
     ):
         return
     offer = node.chains.reader.record(lot)
-    told = {
+    values = {
         "who": node.names.shown(flag.author),
         "whose": node.names.shown(offer.entry.author) if offer else "?",
         "text": flag.text,
     }
     match flag.why:
         case FlagReason.UNSAFE:
-            text = _("{who} says that an offer of {whose} is unsafe: {text}", **told)
+            text = _("{who} says that an offer of {whose} is unsafe: {text}", **values)
         case FlagReason.FRAUD:
-            text = _("{who} says that an offer of {whose} is a fraud: {text}", **told)
+            text = _("{who} says that an offer of {whose} is a fraud: {text}", **values)
         case _:
-            text = _("{who} says that an offer of {whose} is not allowed: {text}", **told)
-    named = notice_id("flag", record.entry.id)
+            text = _("{who} says that an offer of {whose} is not allowed: {text}", **values)
+    notification_id = notice_id("flag", record.entry.id)
     author = flag.author.hex()
     book.add(
         Notice(
-            named,
+            notification_id,
             "flag",
             shortened(text.strip().removesuffix(":")),
             node.clock(),

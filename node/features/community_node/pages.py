@@ -17,7 +17,7 @@ from passby.protocol.i18n import gettext as _
 
 async def street(visit: RequestContext) -> Response:
     """Render the community node page, with its users and the reported offers."""
-    return await _shown(visit)
+    return await _render_page(visit)
 
 
 async def step(visit: RequestContext) -> Response:
@@ -26,17 +26,19 @@ async def step(visit: RequestContext) -> Response:
     reach: dict[str, Any] | None = None
     match visit.part("step"):
         case "serve":
-            answer = await visit.node.feature(CommunityNodeFeature).turn(form.get("on") == "yes")
-            reach = answer["reach"] if answer["on"] else None
-        case "take-down" | "put-back" as asked:
-            why = form.get("why", "").strip()
-            if asked == "take-down" and not why:
+            response = await visit.node.feature(CommunityNodeFeature).turn(form.get("on") == "yes")
+            reach = response["reach"] if response["on"] else None
+        case "take-down" | "put-back" as action:
+            reason = form.get("why", "").strip()
+            if action == "take-down" and not reason:
                 raise UsageError(_("Say why: its owner is told."))
-            body = {"lot": form.get("lot", ""), "why": why if asked == "take-down" else ""}
+            body = {"lot": form.get("lot", ""), "why": reason if action == "take-down" else ""}
             await visit.do(visit.node.feature(OfferReportsFeature).take_down, **body)
         case _:
             raise UsageError(_("There is no such page here."))
-    return await _shown(visit, reach=reach) if reach and reach["mend"] else visit.go("/street")
+    return (
+        await _render_page(visit, reach=reach) if reach and reach["mend"] else visit.go("/street")
+    )
 
 
 async def report(visit: RequestContext) -> Response:
@@ -59,37 +61,37 @@ def reasons() -> dict[str, str]:
     }
 
 
-async def _warnings(visit: RequestContext, lot: dict[str, Any]) -> Markup:
+async def _warnings_slot(visit: RequestContext, lot: dict[str, Any]) -> Markup:
     """Render the reports about an offer, only from the web of trust since identities are free."""
-    (found,) = (await visit.node.feature(OfferReportsFeature).show(lot["id"]))["offers"]
-    flags = [one for one in found["flags"] if one["known"]]
+    (offer,) = (await visit.node.feature(OfferReportsFeature).show(lot["id"]))["offers"]
+    flags = [flag for flag in offer["flags"] if flag["known"]]
     return visit.piece("warnings", flags=flags, reasons=reasons())
 
 
-async def _report(visit: RequestContext, thing: ThingView) -> Markup:
+async def _report_form_slot(visit: RequestContext, thing: ThingView) -> Markup:
     """Render the form for reporting an offer. Requests get no form."""
     if thing.is_wanted:
         return Markup()
     return visit.piece("warn", visit=visit, thing=thing, reasons=reasons())
 
 
-async def _row(visit: RequestContext) -> Markup:
+async def _settings_row_slot(visit: RequestContext) -> Markup:
     """Render the link to the community node page, except for guests, who cannot run one."""
     if visit.is_hosted:
         return Markup()
     return visit.piece("street_row", serves_street=visit.node.feature(CommunityNodeFeature).is_on)
 
 
-async def _shown(visit: RequestContext, reach: dict[str, Any] | None = None) -> Response:
-    found = await visit.node.feature(CommunityNodeFeature).show()
+async def _render_page(visit: RequestContext, reach: dict[str, Any] | None = None) -> Response:
+    status = await visit.node.feature(CommunityNodeFeature).show()
     offers = (await visit.node.feature(OfferReportsFeature).show())["offers"]
     return await visit.page(
         "street",
         here="/street",
-        street=found,
-        since=formatting.ago(found["since_ms"], visit.now_ms, visit.zone) if found["on"] else "",
-        megabytes=round((found["disk_bytes"] + found["relayed_bytes"]) / 1e6),
-        names=[one["name"] or _("a neighbour") for one in found["people"]],
+        street=status,
+        since=formatting.ago(status["since_ms"], visit.now_ms, visit.zone) if status["on"] else "",
+        megabytes=round((status["disk_bytes"] + status["relayed_bytes"]) / 1e6),
+        names=[person["name"] or _("a neighbour") for person in status["people"]],
         offers=offers,
         reasons=reasons(),
         reach=reach,
@@ -101,4 +103,8 @@ PATHS: Final[list[Path]] = [
     ("POST", "/street/{step}", step),
     ("POST", "/thing/{id}/report", report),
 ]
-SLOTS: Final[Slots] = {"offer-warnings": _warnings, "offer-end": _report, "node": _row}
+SLOTS: Final[Slots] = {
+    "offer-warnings": _warnings_slot,
+    "offer-end": _report_form_slot,
+    "node": _settings_row_slot,
+}

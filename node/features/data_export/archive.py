@@ -52,7 +52,7 @@ COPY_PAGE_MAX: Final = 200
 
 Small enough to scroll on a phone and to search in a browser.
 """
-_WORDS: Final = frozenset({"thing", "brand"})
+_TEXT_COLUMNS: Final = frozenset({"thing", "brand"})
 LEFT_OUT: Final = (
     "Nothing secret is in this copy: not your 24 words, no keys, and no hand-over codes. It does"
     " hold your messages and your address, if you told them: keep it as you keep letters."
@@ -69,7 +69,7 @@ def write_everything(session: Session, target: Path | None) -> None:
         target: the directory or .zip file to create. None creates a directory named after today's
             date in the data directory.
     """
-    path = _place(session, target)
+    path = _export_path(session, target)
     with writing(path):
         path = place_to_write(path)
     is_zip = path.suffix.lower() == ".zip"
@@ -78,22 +78,22 @@ def write_everything(session: Session, target: Path | None) -> None:
             _("{path} is there already.", path=path),
             "Name a new folder, or a new file that ends in .zip.",
         )
-    whose = session.get("/v1/id")["name"]
-    event_words = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
-    words = CopyWords(zone=local_zone(), event=event_words, now_ms=formatting.now_ms())
-    with writing(path), _beside(path) as folder:
-        with CopyFiles(folder, words, whose, formatting.now_ms()) as files:
+    user_name = session.get("/v1/id")["name"]
+    describe_event = next(command_hooks("everything"), lambda event, _unit: str(event["kind"]))
+    formatter = CopyWords(zone=local_zone(), event=describe_event, now_ms=formatting.now_ms())
+    with writing(path), _staging_dir(path) as folder:
+        with CopyFiles(folder, formatter, user_name, formatting.now_ms()) as files:
             for line in session.client.lines("/v1/everything"):
-                found = json.loads(line)
-                files.add(found["kind"], found["record"])
+                parsed = json.loads(line)
+                files.add(parsed["kind"], parsed["record"])
         _add_photos(session, folder / "tables", files.pictures)
         if is_zip:
-            _pack(folder, path)
+            _write_zip(folder, path)
         else:
             folder.replace(path)
-    answer: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
-    begin = _("Begin with index.html in {path}", path=path)
-    session.out(answer, lambda: [begin, _(LEFT_OUT)])
+    result: dict[str, Any] = {"path": str(path), "counts": dict(files.counts)}
+    start_hint = _("Begin with index.html in {path}", path=path)
+    session.out(result, lambda: [start_hint, _(LEFT_OUT)])
 
 
 def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None:
@@ -106,28 +106,30 @@ def _add_photos(session: Session, tables: Path, pictures: Iterable[str]) -> None
             file.write_bytes(photo)
 
 
-def _place(session: Session, target: Path | None) -> Path:
+def _export_path(session: Session, target: Path | None) -> Path:
     """Return the path to export to, asking before it writes into the working directory."""
     name = time.strftime("passby-%Y-%m-%d")
     if target is None:
-        places = (
-            session.path / f"{name}{more}" for more in ("", *(f"-{n}" for n in range(2, 100)))
+        candidates = (
+            session.path / f"{name}{suffix}" for suffix in ("", *(f"-{n}" for n in range(2, 100)))
         )
-        return next((place for place in places if not place.exists()), session.path / name)
+        return next(
+            (candidate for candidate in candidates if not candidate.exists()), session.path / name
+        )
     if target.is_dir() and target.resolve() == Path.cwd() and target.resolve() != session.path:
-        here = Path.cwd() / name
-        question = _("Write it into the folder where you are, as {path}?", path=here)
+        path_in_cwd = Path.cwd() / name
+        question = _("Write it into the folder where you are, as {path}?", path=path_in_cwd)
         if not session.can_ask:
             raise UsageError(
-                question, session.line(shlex.join(["export", "everything", str(here)]))
+                question, session.line(shlex.join(["export", "everything", str(path_in_cwd)]))
             )
         click.confirm(question, abort=True)
-        return here
+        return path_in_cwd
     return target
 
 
 @contextmanager
-def _beside(path: Path) -> Iterator[Path]:
+def _staging_dir(path: Path) -> Iterator[Path]:
     """Yield a private temporary directory next to `path`, and remove it afterwards if it remains."""
     path.parent.mkdir(parents=True, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix=f".{path.name}.", dir=path.parent))
@@ -137,19 +139,19 @@ def _beside(path: Path) -> Iterator[Path]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def _pack(folder: Path, path: Path) -> None:
+def _write_zip(folder: Path, path: Path) -> None:
     """Zip the files in `folder` to `path`, readable only by the owner."""
     from zipfile import ZIP_DEFLATED, ZipFile
 
-    packed = folder / "packed.zip"
-    files = sorted(one for one in folder.rglob("*") if one.is_file())
+    zip_path = folder / "packed.zip"
+    files = sorted(file for file in folder.rglob("*") if file.is_file())
     with (
-        os.fdopen(os.open(packed, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as out,
+        os.fdopen(os.open(zip_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as out,
         ZipFile(out, "w", ZIP_DEFLATED) as archive,
     ):
-        for one in files:
-            archive.write(one, Path(path.stem) / one.relative_to(folder))
-    packed.replace(path)
+        for file in files:
+            archive.write(file, Path(path.stem) / file.relative_to(folder))
+    zip_path.replace(path)
 
 
 class CopyFiles:
@@ -157,9 +159,9 @@ class CopyFiles:
 
     def __init__(self, folder: Path, words: CopyWords, whose: str, now_ms: int) -> None:
         self._folder = folder
-        self._words = words
+        self._formatter = words
         self._now_ms = now_ms
-        self._about = _(
+        self._intro = _(
             "Everything that {name} has on passby, as of {time}. Times are those of {zone}.",
             name=whose,
             time=words.moment(now_ms),
@@ -169,24 +171,24 @@ class CopyFiles:
         self._tables: dict[str, Any] = {}
         self._data: dict[str, IO[str]] = {}
         self._pages: dict[str, list[CopyEntry]] = {kind: [] for kind in KINDS}
-        self._full_pages: Counter[str] = Counter()
-        self._in_text = ""
+        self._page_counts: Counter[str] = Counter()
+        self._text_section = ""
         self.counts: Counter[str] = Counter()
         """Number of records written so far, by kind."""
         self.pictures: set[str] = set()
         """References to the photos of the exported items and open offers."""
 
     def __enter__(self) -> Self:
-        with self._open as opening:
+        with self._open as stack:
             self._make()
-            self._open = opening.pop_all()
+            self._open = stack.pop_all()
         return self
 
     def _make(self) -> None:
         for name in ("pages", "receipts", "tables", "data"):
             (self._folder / name).mkdir()
         self._text = self._file("everything.txt")
-        self._text.write(f"{clean(self._about)}\n\n{LEFT_OUT}\n")
+        self._text.write(f"{clean(self._intro)}\n\n{LEFT_OUT}\n")
         for kind, columns in COLUMNS.items():
             # The byte order mark makes spreadsheets read the file as UTF-8.
             table = self._tables[kind] = csv.writer(
@@ -211,7 +213,7 @@ class CopyFiles:
                 data.write("\n]\n")
                 self._write_page(name, is_last=True)
             index = template("report_copy_index.html").render(
-                about=self._about, counts=self.counts, kinds=KINDS, left_out=LEFT_OUT
+                about=self._intro, counts=self.counts, kinds=KINDS, left_out=LEFT_OUT
             )
             self._write("index.html", index)
 
@@ -226,22 +228,23 @@ class CopyFiles:
         """Write one record in all formats, including a trade's receipt and payments."""
         if kind not in KINDS:
             return  # a newer node may export more kinds
-        rows = list(self._words.rows(kind, record))
+        rows = list(self._formatter.rows(kind, record))
         for table, row in rows:
             self._tables[table].writerow(
-                (text_cell if column in _WORDS else cell)(value) for column, value in row.items()
+                (text_cell if column in _TEXT_COLUMNS else cell)(value)
+                for column, value in row.items()
             )
             if row.get("photo") and row.get("state") != "closed":
                 self.pictures.update(pictures_of(record))
-        entry = self._words.entry(kind, record, rows[0][1])
+        entry = self._formatter.entry(kind, record, rows[0][1])
         self._add(kind, record, entry)
         self._add_text(kind, entry)
         if entry.receipt:
-            page = receipt(record, self._now_ms, zone=self._words.zone)
+            page = receipt(record, self._now_ms, zone=self._formatter.zone)
             self._write(f"receipts/{entry.receipt[:16]}.html", page)
         deals = [row for table, row in rows if table == "money"] if kind == "trades" else []
         for deal, row in zip(record.get("deals", ()), deals, strict=True):
-            self._add("money", deal, self._words.entry("money", deal, row))
+            self._add("money", deal, self._formatter.entry("money", deal, row))
 
     def _add(self, kind: str, record: dict[str, Any], entry: CopyEntry) -> None:
         """Append a record to its JSON file and buffer it for the next HTML page."""
@@ -254,30 +257,30 @@ class CopyFiles:
 
     def _add_text(self, kind: str, entry: CopyEntry) -> None:
         write = self._text.write
-        if kind != self._in_text:
-            self._in_text = kind
+        if kind != self._text_section:
+            self._text_section = kind
             write(f"\n\n{KINDS[kind].upper()}\n")
-        write(f"\n{_plain(entry.title)}\n")
+        write(f"\n{_indent_text(entry.title)}\n")
         for label, value in entry.facts.items():
             if value:
-                write(f"  {label}: {_plain(value)}\n")
-        for head, lines in entry.lists:
-            write(f"  {head}:\n")
+                write(f"  {label}: {_indent_text(value)}\n")
+        for heading, lines in entry.lists:
+            write(f"  {heading}:\n")
             for line in lines:
-                write(f"    - {_plain(line)}\n")
+                write(f"    - {_indent_text(line)}\n")
 
     def _write_page(self, kind: str, *, is_last: bool) -> None:
         entries, self._pages[kind] = self._pages[kind], []
         if not entries:
             return
-        self._full_pages[kind] += 1
-        number = self._full_pages[kind]
+        self._page_counts[kind] += 1
+        number = self._page_counts[kind]
         page = template("report_copy_page.html").render(
             entries=entries, is_last=is_last, kind=kind, number=number, title=KINDS[kind]
         )
         self._write(f"pages/{kind}-{number}.html", page)
 
 
-def _plain(text: str) -> str:
+def _indent_text(text: str) -> str:
     """Sanitise multi-line text and indent its continuation lines."""
     return "\n      ".join(clean(line) for line in text.splitlines())

@@ -57,13 +57,13 @@ class CopyWords:
     price: Callable[[dict[str, Any], str], str] = formatting.price
     state: Callable[[Record], str] = state_words
     zone: tzinfo = UTC
-    event: Callable[[Record, str], str] = lambda event, _unit: str(event["kind"])
+    event: Callable[[Record, str], str] = lambda event, _unit_name: str(event["kind"])
     now_ms: int = 0
 
     def entry(self, kind: str, record: Record, row: Row) -> CopyEntry:
         """Format a record as a page entry. `row` is the record's first table row from `rows`."""
         if kind == "trades":
-            return self._trade(record)
+            return self._trade_entry(record)
         facts = {column: "" if value is None else str(value) for column, value in row.items()}
         if kind in ("offers", "requests") and record.get("price"):
             facts |= {"price": self.price(record["price"], record["unit"]), "cell": ""}
@@ -71,13 +71,13 @@ class CopyWords:
         lists: tuple[tuple[str, tuple[str, ...]], ...] = ()
         if kind == "belongings":
             unit = (record["product"] or {}).get("unit", "H87")
-            happened = (
+            event_lines = (
                 f"{self._day(event['at_ms'])} {self.event(event, unit)}"
                 for event in record["events"]
             )
-            lists = (("What has happened", tuple(happened)),)
-        told = {label: value for label, value in facts.items() if value != title}
-        return CopyEntry(title, told, lists)
+            lists = (("What has happened", tuple(event_lines)),)
+        other_facts = {label: value for label, value in facts.items() if value != title}
+        return CopyEntry(title, other_facts, lists)
 
     def rows(self, kind: str, record: Record) -> Iterator[tuple[str, Row]]:
         """Yield (table name, row) for each table row that a record produces."""
@@ -85,68 +85,73 @@ class CopyWords:
             case "trades":
                 yield from self._trade_rows(record)
             case "offers" | "requests":
-                yield kind, self._lot(record)
+                yield kind, self._listing_row(record)
             case "wishes":
                 lot = {**record["lot"], "at_ms": record["saved_ms"]}
-                yield kind, {column: self._lot(lot)[column] for column in COLUMNS[kind]}
+                yield kind, {column: self._listing_row(lot)[column] for column in COLUMNS[kind]}
             case "money":
-                yield kind, self._deal(record)
+                yield kind, self._money_row(record)
             case "messages":
-                yield kind, self._message(record)
+                yield kind, self._message_row(record)
             case "belongings":
-                yield kind, self._belonging(record)
+                yield kind, self._item_row(record)
             case "people":
-                known = (record[how] for how in ("traded", "vouched", "followed", "blocked"))
+                relations = (
+                    record[relation] for relation in ("traded", "vouched", "followed", "blocked")
+                )
                 name, key = record["name"] or record["author"][:12], record["author"]
-                yield kind, _row(kind, name, *("yes" if one else "" for one in known), key)
+                yield (
+                    kind,
+                    _row(kind, name, *("yes" if applies else "" for applies in relations), key),
+                )
             case "rides":
                 places = "; ".join(f"{place[0]:.5f}, {place[1]:.5f}" for place in record["places"])
                 from_, until = self.moment(record["from_ms"]), self.moment(record["until_ms"])
                 yield kind, _row(kind, from_, until, record["vehicle"], places)
             case _:
-                values = {column: _plain(record.get(column)) for column in COLUMNS[kind]}
+                values = {column: _to_cell(record.get(column)) for column in COLUMNS[kind]}
                 yield kind, dict(values)
 
-    def _trade(self, record: Record) -> CopyEntry:
+    def _trade_entry(self, record: Record) -> CopyEntry:
         legs = record["legs"]
         facts = {
             "asked": self.moment(record["at_ms"]),
             "state": self.state(record),
             "taker": record["taker_name"] or record["taker"][:12],
         }
-        said = [
+        messages = [
             _(
                 "{time} {name}: {text}",
-                time=self.moment(one["at_ms"]),
-                name=one["author_name"] or one["author"][:12],
-                text=self._said(one),
+                time=self.moment(message["at_ms"]),
+                name=message["author_name"] or message["author"][:12],
+                text=self._message_text(message),
             )
-            for one in record["talk"]
+            for message in record["talk"]
         ]
         ratings = [
             _(
                 "{name}: {stars} of 5 stars. {text}",
-                name=one["author_name"] or "?",
-                stars=one["stars"],
-                text=one["text"] or "",
+                name=rating["author_name"] or "?",
+                stars=rating["stars"],
+                text=rating["text"] or "",
             )
-            for one in record["ratings"]
+            for rating in record["ratings"]
         ]
         lists = {
-            "What was agreed": [self._leg(leg) for leg in legs],
+            "What was agreed": [self._leg_line(leg) for leg in legs],
             "Steps": [
                 f"{self.moment(step['at_ms'])} {step['words']}"
                 + (f": {step['text']}" if step["text"] else "")
                 for step in record["entries"]
             ],
-            "Messages": said,
+            "Messages": messages,
             "Ratings": ratings,
         }
         title = ", ".join(leg["name"] or "something" for leg in legs)
-        kept = tuple((head, tuple(lines)) for head, lines in lists.items() if lines)
-        return CopyEntry(title, facts, kept, record["id"] if record["fulfilled"] else "")
+        sections = tuple((heading, tuple(lines)) for heading, lines in lists.items() if lines)
+        return CopyEntry(title, facts, sections, record["id"] if record["fulfilled"] else "")
 
-    def _leg(self, leg: Record) -> str:
+    def _leg_line(self, leg: Record) -> str:
         unit = leg["unit"]
         line = _(
             "{amount} of {thing}, from {name}",
@@ -157,8 +162,8 @@ class CopyWords:
         if leg["total_minor"] is not None:
             line += f": {self.money(leg['total_minor'], leg['currency'])}"
         if leg["received_amount"] is not None:
-            came = self.amount(leg["received_amount"], leg["goods_unit"])
-            line += _("; {amount} came", amount=came)
+            received = self.amount(leg["received_amount"], leg["goods_unit"])
+            line += _("; {amount} came", amount=received)
         if leg["paid_minor"] and leg["currency"]:
             line += _("; {money} paid", money=self.money(leg["paid_minor"], leg["currency"]))
         return line
@@ -172,9 +177,9 @@ class CopyWords:
                 self.state(record),
                 leg["name"],
                 leg["amount"],
-                self._unit(leg["unit"]),
+                self._unit_name(leg["unit"]),
                 leg["received_amount"],
-                self._unit(leg["goods_unit"]),
+                self._unit_name(leg["goods_unit"]),
                 _money(leg["total_minor"], currency),
                 _money(leg["paid_minor"], currency),
                 currency,
@@ -184,13 +189,13 @@ class CopyWords:
             )
             yield "trades", row
         for step in record["entries"]:
-            at = self.moment(step["at_ms"])
-            row = _row("steps", at, step["words"], step["text"], record["id"], step["id"])
+            timestamp = self.moment(step["at_ms"])
+            row = _row("steps", timestamp, step["words"], step["text"], record["id"], step["id"])
             yield "steps", row
         for deal in record["deals"]:
-            yield "money", self._deal(deal)
+            yield "money", self._money_row(deal)
 
-    def _deal(self, deal: Record) -> Row:
+    def _money_row(self, deal: Record) -> Row:
         currency = deal["currency"]
         return _row(
             "money",
@@ -199,7 +204,7 @@ class CopyWords:
             deal["name"],
             deal["category"],
             deal["amount"],
-            self._unit(deal["unit"]),
+            self._unit_name(deal["unit"]),
             _money(deal["minor"], currency) if deal["minor"] else None,
             _money(deal["saved_minor"], currency),
             currency if deal["minor"] or deal["saved_minor"] is not None else None,
@@ -207,14 +212,14 @@ class CopyWords:
             deal["trade"],
         )
 
-    def _lot(self, lot: Record) -> Row:
+    def _listing_row(self, lot: Record) -> Row:
         unit = lot.get("unit")
-        found: Row = {
+        cells: Row = {
             "day": self._day(lot["at_ms"]),
             "thing": lot.get("name") or "(erased)",
             "kind": lot.get("category"),
             "amount": lot.get("amount"),
-            "unit": self._unit(unit),
+            "unit": self._unit_name(unit),
             "price": self.price(lot["price"], unit) if lot.get("price") and unit else None,
             "until": self.moment(lot.get("until_ms")),
             "text": lot.get("text"),
@@ -222,21 +227,21 @@ class CopyWords:
         }
         if "remaining" in lot:  # absent in a saved search
             is_over = lot.get("closed") or lot.get("is_over") or lot.get("is_erased")
-            found |= {"left": lot["remaining"], "state": "closed" if is_over else "open"}
+            cells |= {"left": lot["remaining"], "state": "closed" if is_over else "open"}
         if "remaining" in lot and lot.get("price"):
-            said = lot | {"carry_to": lot.get("carriage", {}).get("to"), "until_ms": None}
-            found |= cells_of(said, self.now_ms)
-            found["photo"] = "; ".join(map(photo_name, pictures_of(lot)))
-        return {column: found.get(column) for column in COLUMNS[f"{lot['side']}s"]}
+            listing = lot | {"carry_to": lot.get("carriage", {}).get("to"), "until_ms": None}
+            cells |= cells_of(listing, self.now_ms)
+            cells["photo"] = "; ".join(map(photo_name, pictures_of(lot)))
+        return {column: cells.get(column) for column in COLUMNS[f"{lot['side']}s"]}
 
-    def _belonging(self, record: Record) -> Row:
+    def _item_row(self, record: Record) -> Row:
         product, notes = record["product"] or {}, record["notes"]
         currency = notes.get("currency") or None
         return _row(
             "belongings",
             product.get("name") or "(erased)",
             record["amount"],
-            self._unit(product.get("unit", "H87")),
+            self._unit_name(product.get("unit", "H87")),
             " / ".join(notes.get("place", ())),
             self._day(record["best_before_ms"]),
             product.get("brand"),
@@ -255,14 +260,14 @@ class CopyWords:
             "; ".join(map(photo_name, pictures_of(record))),
         )
 
-    def _message(self, record: Record) -> Row:
+    def _message_row(self, record: Record) -> Row:
         other = record["other_name"] or record["other"][:12]
         author = record["author_name"] or record["author"][:12]
-        to = "you" if record["state"] in ("in", "done") else other
-        at, said = self.moment(record["at_ms"]), self._said(record)
-        return _row("messages", at, author, to, said, record["about"])
+        recipient = "you" if record["state"] in ("in", "done") else other
+        timestamp, text = self.moment(record["at_ms"]), self._message_text(record)
+        return _row("messages", timestamp, author, recipient, text, record["about"])
 
-    def _said(self, message: Record) -> str:
+    def _message_text(self, message: Record) -> str:
         """Return a direct message of any kind as text, including its price or bank details."""
         parts = [message.get("text") or ""]
         if message.get("total_minor") is not None and message.get("currency"):
@@ -271,7 +276,7 @@ class CopyWords:
             parts.append(_("pay to {name}, {iban}", name=message.get("name"), iban=message["iban"]))
         return " ".join(part for part in parts if part) or str(message["kind"])
 
-    def _unit(self, unit: str | None) -> str | None:
+    def _unit_name(self, unit: str | None) -> str | None:
         """Return the display name of a unit in its plural form, as it follows an amount of 2."""
         return self.amount(2, unit).partition(" ")[2] if unit else None
 
@@ -290,8 +295,10 @@ class CopyWords:
 
 def pictures_of(record: Record) -> list[str]:
     """Return the photo references of an offer or item, skipping imported file names."""
-    named = record.get("notes", record).get("pictures", ())
-    return [one for one in named if re.fullmatch(f"[0-9a-f]{{{2 * NAMED_BYTES}}}", one)]
+    pictures = record.get("notes", record).get("pictures", ())
+    return [
+        picture for picture in pictures if re.fullmatch(f"[0-9a-f]{{{2 * NAMED_BYTES}}}", picture)
+    ]
 
 
 def _row(table: str, *values: Cell) -> Row:
@@ -302,7 +309,7 @@ def _money(minor: int | None, currency: str | None) -> str | None:
     return None if minor is None or currency is None else decimal(minor, currency)
 
 
-def _plain(value: Any) -> Cell:
+def _to_cell(value: Any) -> Cell:
     match value:
         case bool():
             return "yes" if value else "no"

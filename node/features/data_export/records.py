@@ -29,9 +29,9 @@ from passby.protocol.limits import STREAM_WRITE_MAX
 from passby.protocol.payloads import Offer, Request
 from passby.protocol.trade import Trade
 
-_INVITE: Final = "passby://join/"
+_INVITE_PREFIX: Final = "passby://join/"
 """Prefix of invite links, which are left out of the export because they grant access."""
-_SECRET: Final = ("code", "return_code", "your_turn", "waiting_for", "witnesses")
+_OMITTED_TRADE_FIELDS: Final = ("code", "return_code", "your_turn", "waiting_for", "witnesses")
 """Fields of a trade that are not exported, because they are secret or only valid right now."""
 _SECRET_SETTINGS: Final = ("ntfy", "notify_command")
 """Settings whose values are not exported.
@@ -52,37 +52,37 @@ class EverythingApi:
 
     async def records(self) -> AsyncIterator[Found]:
         """Yield (kind, record) for all of the user's data, grouped by kind."""
-        met: set[bytes] = set()
-        about: defaultdict[bytes, list[StoredMessage]] = defaultdict(list)
-        for held in self._messages():
-            about[held.message.about].append(held)
+        trade_parties: set[bytes] = set()
+        messages_by_subject: defaultdict[bytes, list[StoredMessage]] = defaultdict(list)
+        for stored in self._messages():
+            messages_by_subject[stored.message.about].append(stored)
         async for trade in own_trades(self._node):
-            met |= trade.parties()
-            yield "trades", self._trade(trade, about.get(trade.id, []))
+            trade_parties |= trade.parties()
+            yield "trades", self._trade_json(trade, messages_by_subject.get(trade.id, []))
         for side in ("offer", "request"):
             async for lot in self._lots(side):
                 yield f"{side}s", lot
-        for held in self._messages():
-            yield "messages", self._message(held)
-        for person in self._people(met - self._node.circle.own):
+        for stored in self._messages():
+            yield "messages", self._message_json(stored)
+        for person in self._people(trade_parties - self._node.circle.own):
             yield "people", person
-        for kind, kept in self._kept.items():
-            told = kept()
-            if isinstance(told, AsyncIterator):
-                async for one in told:
-                    yield kind, one
+        for kind, provider in self._kept.items():
+            provided = provider()
+            if isinstance(provided, AsyncIterator):
+                async for record in provided:
+                    yield kind, record
             else:
-                for one in told:
-                    yield kind, one
-        for found in self._settings():
-            yield found
+                for record in provided:
+                    yield kind, record
+        for setting in self._settings():
+            yield setting
 
     def _settings(self) -> Iterator[Found]:
         config = self._home.config()
         for key, meaning in KEYS.items():
             value = msgspec.to_builtins(getattr(config, key))
             if isinstance(value, list):
-                value = [one for one in value if not one.startswith(_INVITE)]
+                value = [element for element in value if not element.startswith(_INVITE_PREFIX)]
             if key in _SECRET_SETTINGS and value:
                 value = "left out, since it is secret"
             yield "settings", {"name": key, "value": value, "meaning": meaning}
@@ -103,17 +103,17 @@ class EverythingApi:
                     break
                 for record in records:
                     if record.entry.body.type in PLACED_TYPES:
-                        lot = self._lot(record)
+                        lot = self._listing_json(record)
                         if lot["side"] == side:
                             yield lot
                 seq = records[-1].entry.seq + 1
 
-    def _lot(self, record: Record) -> Json:
+    def _listing_json(self, record: Record) -> Json:
         node, entry = self._node, record.entry
-        said, stock = said_in(record), node.chains.reader.lot(entry.id)
+        listing, stock = said_in(record), node.chains.reader.lot(entry.id)
         cell, until_ms = cell_until(record)
-        is_offer = stock is not None or isinstance(said, Offer)
-        payload = {} if said is None else _payload(said)
+        is_offer = stock is not None or isinstance(listing, Offer)
+        payload = {} if listing is None else _payload_json(listing)
         is_withdrawn = node.chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author)
         return {
             **payload,
@@ -122,25 +122,25 @@ class EverythingApi:
             "at_ms": entry.at_ms,
             "until_ms": until_ms,
             "device": node.names.of(entry.author),
-            "cell": cell_text(said.cell if said else cell),
+            "cell": cell_text(listing.cell if listing else cell),
             "amount": entry.body.stock[3] if entry.body.stock else payload.get("amount"),
             "remaining": stock.remaining if stock else None,
             "closed": stock.closed if stock else None,
-            "is_erased": said is None,
+            "is_erased": listing is None,
             "is_over": bool(is_withdrawn) or until_ms < node.clock(),
         }
 
-    def _trade(self, trade: Trade, messages: list[StoredMessage]) -> Json:
-        shown = shown_trade(self._node, trade, entries=True)
-        for field in _SECRET:
-            shown.pop(field, None)
-        for leg in shown["legs"]:
+    def _trade_json(self, trade: Trade, messages: list[StoredMessage]) -> Json:
+        trade_json = shown_trade(self._node, trade, entries=True)
+        for field in _OMITTED_TRADE_FIELDS:
+            trade_json.pop(field, None)
+        for leg in trade_json["legs"]:
             leg.pop("code", None)
         names = self._node.names
         return {
-            **shown,
+            **trade_json,
             "deals": self._service.deals_of(trade.id.hex()),
-            "talk": [self._message(held) for held in messages],
+            "talk": [self._message_json(stored) for stored in messages],
             "ratings": [
                 {
                     "author_name": names.of(rating.author),
@@ -152,48 +152,48 @@ class EverythingApi:
             ],
         }
 
-    def _message(self, held: StoredMessage) -> Json:
+    def _message_json(self, stored: StoredMessage) -> Json:
         """Return a message as JSON, adding the listing's currency to a price that has none."""
-        shown = self._talking.shown(held)
-        if "total_minor" in shown and "currency" not in shown:
-            lot = bytes.fromhex(shown.get("lot") or shown["about"])
-            said = said_in(self._node.chains.reader.record(lot))
-            shown["currency"] = said.price.currency if said else None
-        return shown
+        message_json = self._talking.shown(stored)
+        if "total_minor" in message_json and "currency" not in message_json:
+            lot = bytes.fromhex(message_json.get("lot") or message_json["about"])
+            listing = said_in(self._node.chains.reader.record(lot))
+            message_json["currency"] = listing.price.currency if listing else None
+        return message_json
 
     def _messages(self) -> Iterator[StoredMessage]:
         """Yield the messages exchanged with other people, oldest first."""
-        held = (
-            one
-            for one in self._node.messenger.every()
-            if one.message.kind not in PASSING and not is_between_devices(one.message)
+        messages = (
+            stored
+            for stored in self._node.messenger.every()
+            if stored.message.kind not in PASSING and not is_between_devices(stored.message)
         )
-        yield from sorted(held, key=lambda one: (one.message.at_ms, one.message.id))
+        yield from sorted(messages, key=lambda stored: (stored.message.at_ms, stored.message.id))
 
-    def _people(self, met: set[bytes]) -> Iterator[Json]:
+    def _people(self, trade_parties: set[bytes]) -> Iterator[Json]:
         node = self._node
         vouched, followed = set(node.circle.vouched_for()), set(node.following.authors())
-        for author in sorted(met | vouched | followed | node.blocking.authors):
+        for author in sorted(trade_parties | vouched | followed | node.blocking.authors):
             yield {
                 "author": author.hex(),
                 "name": node.names.of(author),
-                "traded": author in met,
+                "traded": author in trade_parties,
                 "vouched": author in vouched,
                 "followed": author in followed,
                 "blocked": node.blocking.has(author),
             }
 
 
-def _payload(said: Offer | Request) -> Json:
+def _payload_json(listing: Offer | Request) -> Json:
     """Return a listing's payload as JSON, in the same form as the API uses."""
-    found: Json = plain(msgspec.to_builtins(said, builtin_types=(bytes,)))
-    found["price"] = dict(
-        zip(("minor", "per_amount", "currency", "knots"), found["price"], strict=True)
+    payload: Json = plain(msgspec.to_builtins(listing, builtin_types=(bytes,)))
+    payload["price"] = dict(
+        zip(("minor", "per_amount", "currency", "knots"), payload["price"], strict=True)
     )
-    if said.window is not None:
-        found["window"] = shown_window(said.window)
-    if isinstance(said, Offer) and said.pictures:
-        found["pictures"] = [picture.hex() for picture in said.pictures]
-    if said.carriage is not None:
-        found["carriage"] = {"to": cell_text(said.carriage.to)}
-    return found
+    if listing.window is not None:
+        payload["window"] = shown_window(listing.window)
+    if isinstance(listing, Offer) and listing.pictures:
+        payload["pictures"] = [picture.hex() for picture in listing.pictures]
+    if listing.carriage is not None:
+        payload["carriage"] = {"to": cell_text(listing.carriage.to)}
+    return payload
