@@ -1,11 +1,11 @@
-"""The exact points of many lots at once, from the book's columns.
+"""Exact match scores for many listings at once, computed from the order book's rows.
 
-`match.fit` says what the rules are, for two lots; this is the same in arrays, for what the
-marks let through, and agrees with it in every case. Totals so large that floating point cannot
-hold them times a weight are left to `fit`.
+`match.fit` defines the rules for one pair of listings. This module applies the same rules with
+NumPy to the candidates that pass the index filters, and must always agree with it. If a total price
+is too large for exact floating-point arithmetic, the listing is left to `fit`.
 
-Where whole numbers `a` and `b` are below 2**53, `floor(a / b)` in floating point is `a // b`: a
-quotient that is not whole is further from the next whole number than rounding moves it.
+For integers `a` and `b` below 2**53, the floating-point `floor(a / b)` equals `a // b`, because a
+non-integer quotient is farther from the nearest integer than the rounding error.
 """
 
 from __future__ import annotations
@@ -41,12 +41,12 @@ from passby.geo.score import (
 )
 
 REFUSED: Final = -1
-"""Instead of points: a hard rule forbids it."""
+"""Sentinel score of a listing that a hard matching rule excludes."""
 _NOBODYS_BRAND: Final = 2**32 - 1
 _TOTAL_MAX: Final = 2**44
-"""Totals below this, times a weight, are below 2**53."""
+"""Upper bound on amount times price for exact scoring. Times a weight, it stays below 2**53."""
 _ROWS_AT_ONCE: Final = 4096
-"""Half a megabyte, which stays in the processor's cache while its columns are read in turn."""
+"""Number of rows scored per batch. Half a megabyte stays in the CPU cache between column passes."""
 
 Points = NDArray[np.float64]
 Mask = NDArray[np.bool_]
@@ -61,16 +61,19 @@ def points(
     trust: Mapping[bytes, float],
     units: NDArray[np.uint8] | None = None,
 ) -> Points:
-    """Return the points of each slot as a match for `lot`, or REFUSED; NaN where `fit` must tell.
+    """Return the match score of each listing in `slots` against the listing `lot`.
+
+    The score is `REFUSED` if a hard rule excludes the listing, and NaN if the numbers are too large
+    and the caller must use `match.fit`.
 
     Args:
-        book: of the other side.
-        slots: lots that `bucket_marks.suiting` let through.
-        lot: the one to find matches for, open at `now_ms`.
-        products: GTINs that count as the lot's own, where it names one.
-        now_ms: the moment.
-        trust: in authors, 0 to 1.
-        units: the numbers of their units; None: all have that of `lot`.
+        book: the order book of the opposite side.
+        slots: the candidates that passed `book_index.suiting`.
+        lot: the listing to find matches for. It must be open at `now_ms`.
+        products: the GTIN of `lot` and its substitutes, if it has a GTIN.
+        now_ms: the current time.
+        trust: the trust in each author, from 0 to 1.
+        units: the unit number of each candidate, or None if all have the unit of `lot`.
     """
     found = np.full(len(slots), REFUSED, np.float64)
     same = np.arange(len(slots))
@@ -78,7 +81,7 @@ def points(
         rest = book.other_rows(slots)
         is_same_product = _same_product(book, rest, lot, products)
         if units is not None:
-            # Across units only names can tell that two are the same.
+            # Listings with different units match only if both names have been classified.
             is_same_product &= (rest["kind"] != 0) | (units == UNIT_NUMBER[lot.unit])
         same = np.flatnonzero(is_same_product)
     for start in range(0, len(same), _ROWS_AT_ONCE):
@@ -95,7 +98,7 @@ def points(
 def _points(
     book: Book, slots: Slots, lot: BookLot, now_ms: int, units: NDArray[np.uint8] | None
 ) -> Points:
-    """As `points`, of lots that are the product asked for, and without trust."""
+    """Like `points`, but without the product check and without the points for trust."""
     rows, price = book.rows_at(slots, now_ms), lot.price
     amount = _amounts(rows, lot)
     too_little, served = amount < np.maximum(rows["minimum"], lot.minimum), amount
@@ -107,10 +110,11 @@ def _points(
     is_asking = lot.side == Side.REQUEST
     theirs, ours = (rows["minor"], rows["per_amount"]), (price.minor_at(now_ms), price.per_amount)
     total = _totals(amount, theirs if is_asking else ours, np.inf)
-    # Twenty kilos at any price are a large limit, but one that counts as none: see `points_of`.
+    # 20 kg at "any price" gives a huge limit. It need not be exact, because `points_of` treats it
+    # as no limit.
     limit = _totals(served, ours if is_asking else theirs, 2 * (total + ANY_PRICE_MINOR))
     surplus, apart_m = limit - total, _apart_m(rows, lot.cell)
-    # What is not a number is no reason to refuse.
+    # Comparisons with NaN are false, so an inexact total never causes a refusal here.
     refused = (
         too_little
         | (surplus < 0)
@@ -123,12 +127,12 @@ def _points(
     if not currency or len(book.currencies) > 1:
         refused |= (rows["currency"] != currency) & (total > 0)
     rank = CONDITION_RANK[lot.condition]
-    # What names no condition may be the worst, and asks for none.
+    # Without a condition, an offer counts as the worst and a request accepts any.
     if lot.side == Side.OFFER:
         refused |= rows["condition"] > max(rank, WORST)
     elif rank > WORST:
         refused |= rows["condition"] < rank
-    # As `points_of` has it: who has named no limit takes the cheaper all the same.
+    # As in `points_of`: without a price limit, cheaper still scores higher.
     named = price.minor_at(now_ms) if is_asking else rows["minor"]
     is_unlimited = np.maximum(limit, named) >= ANY_PRICE_MINOR
     saved = np.where(is_unlimited, PRICE_HALF_MINOR, surplus)
@@ -144,14 +148,14 @@ def _points(
 
 
 def _same_product(book: Book, rows: Rows, lot: BookLot, products: Sequence[str]) -> Mask:
-    """As `match.same_product`, of lots that stand under the labels of `lot`."""
+    """Return a mask of the `rows` that are the same product as `lot`, like `match.same_product`."""
     same: Mask = np.ones(len(rows), np.bool_)
     if lot.brand is not None:
         brand = book.brands.find(lot.brand)
         same = (rows["brand"] == 0) | (rows["brand"] == (brand or _NOBODYS_BRAND))
     if lot.gtin is None:
         return same & book.same_kind(rows, lot)
-    # Under the label of a product stand lots of any kind.
+    # A GTIN label can contain listings of any kind.
     same &= book.same_kind(rows, lot)
     named = rows["gtin"] >= 0
     own: Mask = np.isin(rows["gtin"], [int(gtin) for gtin in products])
@@ -160,7 +164,10 @@ def _same_product(book: Book, rows: Rows, lot: BookLot, products: Sequence[str])
 
 
 def _amounts(rows: Rows, lot: BookLot) -> Points:
-    """Return the most that suits both, as `match.amount_to_take`; less than a minimum for none."""
+    """Return the largest quantities that suit both sides, like `match.amount_to_take`.
+
+    A result below the offer's minimum means that no quantity suits.
+    """
     most = np.minimum(rows["remaining"], lot.remaining)
     offered = rows if lot.side == Side.REQUEST else {"minimum": lot.minimum, "step": lot.step}
     minimum, step = offered["minimum"], offered["step"]
@@ -171,9 +178,9 @@ def _amounts(rows: Rows, lot: BookLot) -> Points:
 def _totals(
     amount: Points, price: tuple[Points | int, Points | int], rough_above: Points | float
 ) -> Points:
-    """Return ceil(amount x minor / per_amount); NaN where that is too large to be exact.
+    """Return ceil(amount * minor / per_amount), or NaN where that is too large to be exact.
 
-    Above `rough_above` it need not be.
+    Totals above `rough_above` may be inexact and are never replaced with NaN.
     """
     minor, per_amount = price
     product = amount * minor
@@ -199,9 +206,10 @@ def _too_late(rows: Rows, lot: BookLot, now_ms: int) -> Mask:
 
 
 def _apart_m(rows: Rows, cell: int) -> Points:
-    """Return whole metres, as `cells.distance_m`.
+    """Return each row's distance from `cell` in whole metres, like `cells.distance_m`.
 
-    The two may differ in the last bit before rounding, so once in some thousand million.
+    The two can differ in the last bit before rounding, which changes about one result in several
+    billion.
     """
     x, y, z = unit_vector(cell)
     squares = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
@@ -222,18 +230,19 @@ def _expiry_points(rows: Rows, lot: BookLot, now_ms: int) -> Points | int:
             return 0
         left_s = max(lot.best_before_ms - now_ms, 0) // 1000
         return WEIGHTS[ScorePart.EXPIRY] * EXPIRY_HALF_S // (EXPIRY_HALF_S + left_s)
-    # What never spoils is so far off that nothing is left to gain.
+    # Goods without a best-before date have `NEVER_MS`, which is so far away that they earn 0
+    # points.
     return _falling(ScorePart.EXPIRY, EXPIRY_HALF_S, rows["day_ms"] - now_ms)
 
 
 def _falling(part: ScorePart, half_s: int, span_ms: Points) -> Points:
-    """Return the weight of `part` x half / (half + span), of spans below 0 as of none."""
+    """Return the weight of `part` times half / (half + span), treating negative spans as 0."""
     span_s = np.floor(np.maximum(span_ms, 0) / 1000)
     return np.floor(WEIGHTS[part] * half_s / (half_s + span_s))
 
 
 def _trust_points(book: Book, authors: NDArray[np.int32], trust: Mapping[bytes, float]) -> Points:
-    """Return what each of these authors gains; the shorter of the two lists is gone through."""
+    """Return the trust points for each of `authors`, looping over the shorter of the two inputs."""
     few = map(book.authors.word, authors.tolist()) if len(authors) < len(trust) else trust
     gained = np.zeros(int(authors.max(initial=0)) + 1)
     for author in few:

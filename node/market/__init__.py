@@ -1,8 +1,12 @@
-"""What is on offer and wanted: listing it, finding it, and the lots beside an own way.
+"""The node's view of the market: publishing, indexing and searching listings.
 
-listing, stock_files, watched_folder    put lots on the market, by hand or from files
-row_book, same_lots, import_undo        what rows of files became, and taking an import back
-market, backlog, saved_books            hold the open lots, in step with the ledger
-find_lots, word_search                  find them by place and by words
-location_privacy                        says which cell a lot publishes
+listing, offer_entries       validate listings and build their ledger entries
+own_offers                   edit, pause and relocate the user's listings
+recurring_offers             relist recurring, returned and orphaned offers
+market, indexing_backlog     keep the order books in sync with the ledger
+book_snapshot                saves the order books between runs
+find_lots, fulltext          search by location and by text
+name_classifier              infers product types from the names of listings
+location_privacy             chooses the cell that a listing publishes
+inventory_rules              parses the rules that act on the user's inventory
 """

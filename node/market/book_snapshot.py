@@ -1,11 +1,12 @@
-"""The books saved on disk between two runs, so that a start need not read a million lots.
+"""Snapshots of the order books on disk, so that start-up need not read a million listings.
 
-They are saved when the node stops, and now and then before, since a crash gives no warning. A saved
-book may be old: at the start it is compared with the ledger, lot by lot, and what differs is read
-(`Market.adopt`). So it does not matter how old it is, or what was written to the ledger since: an
-entry never changes, and the ledger says whether its lot is open and what is left of it. A file that
-cannot be read, or in which names mean what they no longer do, costs only time: the books are made
-from the ledger.
+A snapshot is saved at shutdown, and also periodically in case of a crash. It may be arbitrarily
+stale: at start-up, `Market.adopt` compares it with the ledger listing by listing, and only the
+differences are read. This is safe because entries are immutable, and the ledger determines whether
+a listing is open and how much of it remains.
+
+A snapshot that is unreadable, or was made with a different lexicon, only costs time: the books are
+then rebuilt from the ledger.
 """
 
 from __future__ import annotations
@@ -28,13 +29,19 @@ from passby.geo.order_book import Book
 from passby.node.parsing.charset import DAMAGED_ZIP
 
 SHELF_EVERY_S: Final = 60
-"""How often a running node looks whether its books have changed enough to be saved."""
+"""Seconds between checks of whether the order books have changed enough for a new snapshot."""
 SHELF_CHANGED_MIN: Final = 1_000
-"""Lots that must have come or gone before that: fewer are read again in a twentieth of a second."""
+"""Minimum number of listing insertions and removals before a new snapshot is saved.
+
+Fewer changes can be re-read from the ledger in a twentieth of a second.
+"""
 SHELF_CHANGED_PART: Final = 50
-"""And of a larger book a fiftieth: 20,000 of a million, a second's reading, for 230 MB written."""
+"""Divisor of the book size that gives the number of changes needed for a new snapshot (2%).
+
+With a million listings, writing 230 MB then saves re-reading 20,000 of them, which takes a second.
+"""
 SHELF_STEP: Final = 16_384
-"""Lots copied at once while books are saved: 4 MB in a few milliseconds, while all else waits."""
+"""Number of listings copied per snapshot chunk: 4 MB, which blocks the event loop for a few ms."""
 
 log = logging.getLogger(__name__)
 Books = tuple[Book, Book]
@@ -44,12 +51,12 @@ _READ_BY: Final = "read_by"
 async def keep(
     path: Path, books: Callable[[], Books | None], read_by: Callable[[], str] = lambda: ""
 ) -> None:
-    """Save the books whenever enough of them has changed, until cancelled.
+    """Save a snapshot of the order books whenever they have changed enough, until cancelled.
 
     Args:
-        path: the file.
-        books: gives them, None while they are not in step with the ledger.
-        read_by: names the list by which the names in them were read.
+        path: the snapshot file.
+        books: returns the books, or None while they are out of sync with the ledger.
+        read_by: returns the version of the lexicon that classified the listings' names.
     """
     saved_changes = 0
     while True:
@@ -65,14 +72,16 @@ async def keep(
 
 
 async def put_away(path: Path, books: Books, read_by: str = "") -> None:
-    """Save the books of offers and requests in `path`; if the disk is full, only say so.
+    """Save a snapshot of both order books to `path`, tagged with the lexicon version `read_by`.
 
-    They may change meanwhile. Lots are copied a few milliseconds at a time, and written in a
-    thread. After a crash in between the file of before is still there.
+    The books may change during the call: listings are copied a few milliseconds at a time and
+    written in a thread. The file is replaced atomically, so a crash leaves the previous snapshot in
+    place. I/O errors, such as a full disk, are only logged.
     """
     fresh = path.with_suffix(".new")
     try:
-        with open(fresh, "wb", opener=_private) as file, zipfile.ZipFile(file, "w") as parts:  # noqa: ASYNC230  # a name
+        # a quick open
+        with open(fresh, "wb", opener=_private) as file, zipfile.ZipFile(file, "w") as parts:  # noqa: ASYNC230
             for book in books:
                 for part in book.copied(SHELF_STEP):
                     await trio.to_thread.run_sync(_write, parts, book.side, part)
@@ -85,11 +94,13 @@ async def put_away(path: Path, books: Books, read_by: str = "") -> None:
 
 
 def take_out(path: Path, read_by: str = "") -> Books | None:
-    """Return the saved books of offers and requests, None if there are none.
+    """Load the offer and request books from a snapshot, or return None if none is usable.
+
+    A corrupt snapshot is deleted.
 
     Args:
-        path: the file.
-        read_by: the list by which names are read now; books read by another are left.
+        path: the snapshot file.
+        read_by: the current lexicon version. A snapshot made with another version is ignored.
     """
     try:
         with path.open("rb") as file, zipfile.ZipFile(file) as parts:
@@ -113,7 +124,7 @@ def _write(parts: zipfile.ZipFile, side: Side, part: Mapping[str, NDArray[np.uin
 
 
 def _read(parts: zipfile.ZipFile, side: Side) -> Book:
-    """Read the book of one side; the archive's checksums show damage."""
+    """Read one side's order book from the archive, whose checksums detect corruption."""
     prefix = f"{side.name}."
     found = {
         name.removeprefix(prefix): np.frombuffer(parts.read(name), np.uint8)

@@ -1,8 +1,8 @@
-"""Finding open lots: by how near they are, or by their words.
+"""Searching the open listings by location, by text or by the meaning of a name.
 
-Both ways end in the same test (`LotQuery.fits`) of category, product code, owner and what is left.
-They differ in where they look first: `lots_near` walks the book outwards from the home cell,
-`lots_by_words` asks the index of words, and looks the answers up in the book.
+All searches apply the same filter, `LotQuery.fits`, and differ in how they find candidates.
+`lots_near` walks the order book outwards from the user's cell, `lots_by_words` queries the
+full-text index, and `lots_by_meaning` looks up the product type of the search text.
 """
 
 from __future__ import annotations
@@ -36,17 +36,17 @@ from passby.protocol.text_folding import folded
 from passby.protocol.units import Unit
 
 SHOWN_SCAN_MAX: Final = 20_000
-"""Lots looked at for one listing: under half a second."""
+"""Maximum number of listings examined for one search, which takes under half a second."""
 
 SORTED_FIRST: Final = 1_000
-"""Lots that a listing puts in order before it looks at any: most listings end among them."""
+"""Number of top candidates that a search sorts first. Most searches never need the rest sorted."""
 
 FoundLot = tuple[BookLot, int]
-"""An open lot, and how far it is from home in metres."""
+"""A search result: an open listing and its distance from the user's location, in metres."""
 
 
 class Viewpoint(NamedTuple):
-    """The devices of who looks, from which cell, and when (Unix milliseconds)."""
+    """The context of a search: the user's device keys, their cell and the time in Unix ms."""
 
     own: frozenset[bytes]
     home: int
@@ -54,17 +54,18 @@ class Viewpoint(NamedTuple):
 
 
 class LotQuery(NamedTuple):
-    """What is looked for; None does not matter.
+    """The filters and ordering of a search for listings. A filter that is None is not applied.
 
     Attributes:
-        category: where the lot lies, by its lister or by its name.
-        gtin: the product code, as `geo.lots.gtin14` gives it.
-        own: whether a device of this person has listed it.
-        radius_m: how far the person would go; a lister may come further.
-        within_m: the greatest distance.
-        limit: how many lots at most.
-        cell: the cell of a map in which it is shown.
-        newest: those that came last are first, wherever they are; else the nearest.
+        category: the category, which a listing matches by its chosen category or its name.
+        gtin: the barcode number, normalised by `book_lots.gtin14`.
+        own: True for only the user's listings, False for only other people's.
+        radius_m: how far the user would travel. Listings farther away still match if their author
+            would travel that far.
+        within_m: a hard limit on the distance.
+        limit: the maximum number of results.
+        cell: the map cell in which the listing must be shown.
+        newest: whether to sort newest first instead of nearest first.
     """
 
     category: AskedCategory | None
@@ -77,7 +78,7 @@ class LotQuery(NamedTuple):
     newest: bool = False
 
     def fits(self, lot: BookLot, seen: Viewpoint) -> bool:
-        """Tell whether a lot is open and as it was asked for, wherever it is."""
+        """Return whether a listing is open and passes all filters except those on distance."""
         return (
             (self.category is None or self.category.takes(lot.category, lot.kind))
             and (self.gtin is None or lot.gtin == self.gtin)
@@ -89,9 +90,10 @@ class LotQuery(NamedTuple):
 
 
 def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
-    """Return the lots of a book that a query fits, in its order; see `Market.near`."""
+    """Return the listings that match `query`, nearest or newest first. See `Market.near`."""
     if query.own:
-        # Wherever they are: who has moved house still sees them.
+        # Own listings are shown at any distance, so that the user still sees them after moving
+        # house.
         slots = np.concatenate([book.slots_by(device) for device in sorted(seen.own)])
     elif query.cell is None:
         slots = book.near([EVERYTHING], seen.home, query.radius_m)
@@ -112,7 +114,7 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
 
 def _by_distance(book: Book, slots: Slots, home: int) -> Iterator[BookLot]:
     rows, (x, y, z) = book.rows(slots), unit_vector(home)
-    # By the chord, and not by the cosine, which is 1 to single precision within 2 km.
+    # Sort by chord length, because in single precision the cosine is 1 for distances up to 2 km.
     away = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
     return map(book.lot_at, _ascending(slots, away))
 
@@ -122,7 +124,7 @@ def _by_age(book: Book, slots: Slots) -> Iterator[BookLot]:
 
 
 def _ascending(slots: Slots, by: NDArray[np.float64]) -> Iterator[int]:
-    """Yield the slots by the figure beside each; more than the first are only sorted if needed."""
+    """Yield `slots` in ascending order of `by`, sorting beyond `SORTED_FIRST` only on demand."""
     last = np.partition(by, SORTED_FIRST)[SORTED_FIRST] if len(by) > SORTED_FIRST else np.inf
     for part in (by <= last, by > last):
         yield from slots[part][np.argsort(by[part], kind="stable")].tolist()
@@ -136,7 +138,10 @@ async def lots_by_words(
     query: LotQuery,
     seen: Viewpoint,
 ) -> list[FoundLot]:
-    """Return the lots that have all words of `text` and fit, the best first: see `search`."""
+    """Return the listings that contain all words of `text` and match `query`, best first.
+
+    See `Market.search` for the ranking.
+    """
     hits = await words.find(side, text, seen.home, books)
     found: list[FoundLot] = []
     for start in range(0, len(hits), LOAD_SLICE):
@@ -154,20 +159,24 @@ async def lots_by_words(
 
 
 def is_in_reach(lot: BookLot, away_m: int, query: LotQuery, home: int) -> bool:
-    """Tell whether the person would go that far, or the lister would come."""
+    """Return whether a listing `away_m` metres away is within the user's or its author's radius.
+
+    The location uncertainty of both cells is added to the radius, but not to `query.within_m`.
+    """
     if query.within_m is not None and away_m > query.within_m:
         return False
     reach_m = max(query.radius_m, lot.radius_m or DEFAULT_RADIUS_M) + spread_m(lot.cell)
     return away_m <= reach_m + spread_m(home)
 
 
-# Finding open lots by what a text means, where its very words stand in none or in few.
+# Search by meaning, for when few or no listings contain the words of the search text.
 #
-# "Leiter" finds a step ladder, "tools" whatever lies there. Behind them comes what is only written
-# much like the text: that is for the person to judge, and decides nothing.
+# "Leiter" finds a step ladder, and "tools" finds everything in that category. The last resort is
+# names with a similar spelling. These are only shown for the user to judge, and never count as
+# matches.
 
 _ALIKE: Final = 0.6
-"""From so many common letters on, by groups of three, what is only written like it is shown."""
+"""Minimum fraction of shared trigrams for a similarly spelt name to appear in search results."""
 
 
 def lots_by_meaning(
@@ -178,15 +187,18 @@ def lots_by_meaning(
     seen: Viewpoint,
     known: Collection[bytes],
 ) -> list[FoundLot]:
-    """Return lots that mean what `text` does, the nearest first, then those that are alike.
+    """Return the listings whose name means the same product as `text`, nearest first.
+
+    If there are none and `known` is empty, returns listings with similarly spelt names instead,
+    ranked by similarity and distance.
 
     Args:
-        meanings: what names mean.
-        book: of the side that is looked for.
-        text: as people type it.
-        query: what else must fit; its limit counts.
-        seen: who looks, from where.
-        known: ids of lots that are found already.
+        meanings: the classifier for `text`.
+        book: the order book to search.
+        text: the search text as the user typed it.
+        query: the other filters and the result limit.
+        seen: the user's devices and location, and the current time.
+        known: the IDs of listings that were already found, which are skipped.
     """
     asker = _asker(meanings, book, text, seen)
     slots = book.near(labels_for(asker, has_unnamed=False), seen.home, query.radius_m)
@@ -219,7 +231,7 @@ def lots_by_meaning(
 
 
 def _asker(meanings: NameClassifier, book: Book, text: str, seen: Viewpoint) -> BookLot:
-    """Return a lot of the other side that is called `text`."""
+    """Build a dummy listing named `text`, on the side opposite to `book`, to search with."""
     price = Price(0, 1, "EUR")
     said = Request(
         name=text, category=OTHER, unit=Unit.PIECE, price=price, cell=seen.home, amount=1
@@ -240,7 +252,7 @@ def _asker(meanings: NameClassifier, book: Book, text: str, seen: Viewpoint) -> 
 
 
 def _alike_kinds(book: Book, text: str, query: LotQuery, seen: Viewpoint) -> dict[str, float]:
-    """Return the kinds of lots nearby that are written like `text`, and how much."""
+    """Map each nearby product type that is spelt like `text` to its similarity, up to 1."""
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
     own = triples(folded(text))
     found: dict[str, float] = {}
@@ -254,21 +266,24 @@ def _alike_kinds(book: Book, text: str, query: LotQuery, seen: Viewpoint) -> dic
     return found
 
 
-# What its terms let one person have of an offer: not always all that is left, nor for money.
+# Terms that restrict an offer: per-person limits, and swap-only offers.
 
 
 def is_swapped_only(price: Price, swap: Sequence[Swapped]) -> bool:
-    """Tell whether an offer wants something in return but no money: it looks free, and is not."""
+    """Return whether an offer is only for swapping: its price is 0, but it is not a gift."""
     return bool(swap) and costs_nothing(price)
 
 
 def costs_nothing(price: Price) -> bool:
-    """Tell whether a price is 0 at any time."""
+    """Return whether a price is 0 at all times."""
     return not price.minor and not any(minor for _, minor in price.knots)
 
 
 def share_of(offer: Offer, left: int) -> int:
-    """Return the most that one person gets at once of what is left."""
+    """Return the largest quantity that one buyer can take at once from the stock `left`.
+
+    Applies the offer's per-person and per-day limits, rounded down to its step.
+    """
     share = min(left, offer.per_person or left, offer.per_day or left)
     if share == left or share < offer.minimum:
         return share
@@ -276,9 +291,9 @@ def share_of(offer: Offer, left: int) -> int:
 
 
 def to_be_had(chains: Chains, found: Iterable[Match]) -> Iterator[Match]:
-    """Yield the matches that can be had for money or as a gift, of each what one person gets.
+    """Yield the matches with each offer's full terms applied, which the order book does not store.
 
-    The books know no more of an offer than its price and what is left.
+    Swap-only offers are dropped, and quantities and totals are reduced to what one buyer may take.
     """
     for match in found:
         offer = said_in(chains.reader.record(match.offer.id))

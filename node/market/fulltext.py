@@ -1,8 +1,8 @@
-"""Finding lots by their words: an index on disk, kept in step with the books.
+"""Full-text search of listings, using an on-disk index that is kept in sync with the order books.
 
-Changes are noted in memory and written in batches, in a thread; a search first has the waiting ones
-written, unless they are very many. If too many came at once, or the last run ended in between, the
-index is compared with the books, and what it lacks is read from the ledger.
+Changes are buffered in memory and written in batches by a thread. A search first flushes the
+buffer, unless it is very large. At start-up, and after the buffer has overflowed, the index is
+reconciled with the order books and any missing text is read from the ledger.
 """
 
 from __future__ import annotations
@@ -31,14 +31,23 @@ from passby.protocol.errors import LocalError
 from passby.protocol.payloads import Offer, Request
 
 TEXT_PENDING_MAX: Final = 16_384
-"""Lots whose words wait to be written, 1 kB each; beyond, they are read from the ledger later."""
+"""Maximum number of listings whose index updates are buffered, at about 1 kB each.
+
+Further updates are dropped and later recovered from the ledger.
+"""
 TEXT_AWAITED_MAX: Final = 2_000
-"""Lots for whose words a search waits, a fraction of a second. After a restore there are 100,000:
-they are written meanwhile, and found by what their names mean."""
+"""Maximum number of buffered index updates that a search waits for, a fraction of a second's work.
+
+After a restore there can be 100,000. The search then runs without waiting, and finds those listings
+only by product type.
+"""
 TEXT_EVERY_S: Final = 0.5
-"""How often words are written; a search has them written first."""
+"""Seconds between background flushes of the full-text index. A search also flushes it first."""
 TEXT_MATCHES_MAX: Final = 5_000
-"""Matches of one search that are ranked, 2 us each; of commoner words the nearest are taken."""
+"""Maximum number of full-text hits ranked per search, at 2 µs each.
+
+If there are more hits, the nearest ones are returned instead.
+"""
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
@@ -46,11 +55,12 @@ _ID_BYTES = 32
 
 
 class WordSearch:
-    """Finds open lots by words.
+    """Full-text search over the open listings, with buffered index updates.
 
     Args:
-        path: the file of the index; None keeps it in memory, and does all work during a search.
-        chains: where the words of lots are read that were not noted one by one.
+        path: the index file. With None, the index is in memory and is only updated on demand, such
+            as during a search.
+        chains: the ledger, from which the text of listings missing from the index is read.
     """
 
     def __init__(self, path: Path | None, chains: Chains) -> None:
@@ -60,21 +70,21 @@ class WordSearch:
         self._pending: dict[bytes, LotText | None] = {}
         self._erased: set[bytes] = set()
         self._is_behind = True
-        """Whether lots may have changed unnoted, so that index and books must be compared."""
+        """Whether updates may have been missed, so the index must be reconciled with the books."""
         self._one_at_a_time = trio.Lock()
 
     def put(self, lot: BookLot, said: Offer | Request) -> None:
-        """Note the words of a lot that is new in a book."""
+        """Queue a listing that was added to an order book for indexing. `said` is its payload."""
         if self._has_room(lot.id):
             self._pending[lot.id] = _words(lot.id, lot.side, lot.cell, said)
 
     def drop(self, lot_id: bytes) -> None:
-        """Note that a lot has left its book."""
+        """Queue a listing that has left its order book for removal from the index."""
         if self._has_room(lot_id):
             self._pending[lot_id] = None
 
     def erase(self, lot_id: bytes) -> None:
-        """Note that no word of a lot may stay in the file."""
+        """Queue a listing for secure deletion, so that none of its words remain in the file."""
         self._pending.pop(lot_id, None)
         self._erased.add(lot_id)
 
@@ -85,10 +95,12 @@ class WordSearch:
         return False
 
     async def run(self, books: Callable[[], tuple[Book, Book] | None]) -> None:
-        """Write what is noted, until cancelled; then let go of the file.
+        """Flush queued updates periodically until cancelled, and then close the index.
+
+        Returns at once if the index is in memory.
 
         Args:
-            books: those that the index is to be in step with, None until they are whole.
+            books: returns the order books to reconcile with, or None until they are loaded.
         """
         if self._path is None:
             return
@@ -97,7 +109,8 @@ class WordSearch:
                 await self._keep_up(books)
                 await trio.sleep(TEXT_EVERY_S)
         finally:
-            # Whoever has stopped a node may remove its home at once.
+            # Close the file before returning: the data directory may be deleted as soon as the node
+            # stops.
             with trio.CancelScope(shield=True):
                 async with self._one_at_a_time:
                     if self._index is not None:
@@ -111,11 +124,11 @@ class WordSearch:
             if whole is not None:
                 await self._catch_up(whole)
         except LocalError as error:
-            # A search fails with the same error.
+            # Logging is enough, because a search reports the same error to the user.
             log.warning("lots cannot be searched by words: %s", error)
 
     async def settle(self, books: tuple[Book, Book]) -> None:
-        """Write all that is noted, and find what was not."""
+        """Flush all queued updates, and reconcile the index with `books` if any were missed."""
         await self._write()
         if self._is_behind:
             await self._catch_up(books)
@@ -123,15 +136,16 @@ class WordSearch:
     async def find(
         self, side: Side, typed: str, home: int, books: tuple[Book, Book]
     ) -> list[tuple[int, int]]:
-        """Return (row, distance in metres) of lots that have all words typed, the best first.
+        """Return (index row, distance in metres) of listings with all words in `typed`.
 
-        How well the words fit counts as much as how near the lot is. Lots that have just left their
-        book may be among them. `ids` gives the id of each row.
+        The best come first, with text relevance and closeness to `home` weighted equally. The
+        result may include listings that have just been removed. Use `ids` to convert rows to
+        listing IDs.
         """
         if self._path is None:
             await self._write()
         elif len(self._pending) <= TEXT_AWAITED_MAX:
-            # Not what comes meanwhile: while the books are read, that does not end.
+            # Flush only what is queued now, because updates keep arriving while the books load.
             await self._write(len(self._pending) // TEXT_BATCH + 1)
         if self._is_behind and self._path is None:
             await self._catch_up(books)
@@ -139,16 +153,16 @@ class WordSearch:
             return await self._in_index(lambda index: ranked(index, side, typed, home))
 
     def are_enough(self, found: Sequence[object]) -> bool:
-        """Tell whether so many have the words that only the nearest of them are looked at."""
+        """Return whether `found` has reached the cap on hits per search, `TEXT_MATCHES_MAX`."""
         return len(found) >= TEXT_MATCHES_MAX
 
     async def ids(self, rows: Sequence[int]) -> dict[int, bytes]:
-        """Return row -> id of lots just found, without those that are gone since."""
+        """Map index rows from `find` to listing IDs, omitting rows that have since been removed."""
         async with self._one_at_a_time:
             return await self._in_index(lambda index: index.ids_of(rows))
 
     async def _catch_up(self, books: tuple[Book, Book]) -> None:
-        """Bring the index in step with the books."""
+        """Reconcile the index with the order books by adding and removing listings."""
         self._is_behind = False
         held = [book.held_ids() for book in books]
         async with self._one_at_a_time:
@@ -161,9 +175,9 @@ class WordSearch:
     async def _mend(
         self, lacking: list[bytes], extra: list[bytes], books: tuple[Book, Book]
     ) -> None:
-        """Add lots that the index lacks, and remove what it has too much."""
+        """Add the listings in `lacking` to the index, and remove those in `extra`."""
         async with self._one_at_a_time:
-            # What leaves a book from here on is noted, and dropped after this.
+            # Any listing removed from a book after this point is queued and dropped later.
             open_now = [lot for lot in lacking if any(lot in book for book in books)]
             gone = [lot for lot in extra if not any(lot in book for book in books)]
             said = await self._read(lambda reader: list(_said(reader, open_now)))
@@ -171,10 +185,11 @@ class WordSearch:
             await self._in_index(partial(_update, fresh=said, gone=gone, erased=erased))
 
     async def _write(self, batches: int | None = None) -> None:
-        """Write what is noted: all of it, or so many batches."""
+        """Flush queued updates to the index: all of them, or at most `batches` batches."""
         while (self._pending or self._erased) and batches != 0:
             batches = None if batches is None else batches - 1
-            # Shielded: what is taken out and not written would be missing until the next start.
+            # Shielded, because a dequeued update that is not written would be missing until the
+            # next start.
             async with self._one_at_a_time:
                 with trio.CancelScope(shield=True):
                     part = list(islice(self._pending.items(), TEXT_BATCH))
@@ -186,7 +201,7 @@ class WordSearch:
                     await self._in_index(partial(_update, fresh=fresh, gone=gone, erased=erased))
 
     async def _in_index(self, work: Callable[[TextIndex], T]) -> T:
-        """Return what `work` returns for the index, which is made anew if it is damaged."""
+        """Call `work` with the index. If that fails, clear the index for rebuilding and retry."""
 
         def attempt() -> T:
             if self._index is None:
@@ -223,9 +238,10 @@ def _update(index: TextIndex, fresh: list[LotText], gone: list[bytes], erased: l
 
 
 def ranked(index: TextIndex, side: Side, typed: str, home: int) -> list[tuple[int, int]]:
-    """Return (row, distance in metres) of the matches, the best first.
+    """Search the index, and return (index row, distance in metres) pairs, best first.
 
-    If the words are too common to rank all matches, the nearest are returned.
+    The rank combines text relevance with closeness to `home`. If there are more than
+    `TEXT_MATCHES_MAX` hits, the nearest are returned instead.
     """
     hits = index.find(side, typed, TEXT_MATCHES_MAX)
     if hits.is_cut:
@@ -251,19 +267,19 @@ def _nearest(index: TextIndex, side: Side, typed: str, home: int) -> list[tuple[
 
 
 def _differences(ids: bytes, held: list[bytes]) -> tuple[list[bytes], list[bytes]]:
-    """Return which of `ids` are not in `held`, and which of `held` are not in `ids`."""
+    """Compare two sets of concatenated IDs, and return those only in the first and the second."""
     here = np.frombuffer(ids, f"S{_ID_BYTES}")
     there = np.frombuffer(b"".join(held), f"S{_ID_BYTES}")
     return _padded(np.setdiff1d(here, there)), _padded(np.setdiff1d(there, here))
 
 
 def _padded(ids: NDArray[np.bytes_]) -> list[bytes]:
-    """Put back the zeros at the end of an id, which NumPy takes for padding."""
+    """Restore the trailing zero bytes of IDs, which NumPy strips as padding."""
     return [lot.ljust(_ID_BYTES, b"\0") for lot in ids.tolist()]
 
 
 def _erased(reader: SqliteReader, ids: list[bytes]) -> list[bytes]:
-    """Return which of `ids` are held without their text."""
+    """Return those of `ids` whose entry is in the ledger but has no payload."""
     records = ((lot_id, reader.record(lot_id)) for lot_id in ids)
     return [lot_id for lot_id, record in records if record is not None and record.payload is None]
 

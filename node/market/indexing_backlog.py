@@ -1,13 +1,16 @@
-"""What the books have still to take in while the node catches up with its neighbours.
+"""The queue of order book updates that are deferred while the node catches up with its peers.
 
-After a night asleep thousands of entries arrive within seconds. The ledger is written first, since
-neighbours wait for it; the books follow in small slices. Two things wait here:
+After a night offline, thousands of entries arrive within seconds. Writing them to the ledger has
+priority, because peers are waiting for it, and the order books follow in small batches. The backlog
+has two kinds of work:
 
-    news       entries that were stored one by one; each new lot among them is told of later
-    places     where lots and requests stand that arrived in bulk; the ledger says how they are now
+- `news`: entries that were stored individually. Subscribers are later notified of each new listing
+  among them.
+- `places`: the chain positions of offers and requests that arrived by bulk sync. Their current
+  state is read from the ledger.
 
-News wait only while more keep coming, and never longer than BOOKS_LATEST_S. Of places there may be
-STALE_MAX: beyond that whoever brings bulk has to wait until the books have followed.
+Individual entries are deferred only while more keep arriving, and for at most `BOOKS_LATEST_S`. If
+more than `market.STALE_MAX` positions are queued, bulk sync blocks until the order books catch up.
 """
 
 from __future__ import annotations
@@ -24,20 +27,31 @@ from passby.node.storage.limits import BULK_PAUSE_S, BULK_SLICE, LOAD_SLICE
 from passby.protocol.entry import Record
 
 LOTS_TOLD_MAX: Final = 64
-"""Lots that change at once and are told of one by one: a quarter of what waits for a reader of the
-event stream."""
+"""Maximum number of changed listings that are reported individually in one notification round.
+
+This is a quarter of the buffer of an event stream subscriber.
+"""
 BOOKS_LATER_MAX: Final = 4096
-"""New entries that may wait for the books while a node is behind: some 2 MB as a rule, and a
-quarter of a minute at 300 entries a second."""
+"""Maximum number of new entries whose indexing is deferred while the node is catching up.
+
+This is typically 2 MB, or about 15 seconds at 300 entries per second.
+"""
 BOOKS_LATEST_S: Final = 10.0
-"""The longest that any of them waits before it is looked at: wishes and matches depend on it."""
+"""Maximum seconds for which indexing of an entry is deferred. Saved searches and matches need it.
+"""
 
 LotPlace = tuple[bytes, int]
-"""Where an offer or request stands: its author, and its number in the author's chain."""
+"""The position of a listing's entry in the ledger: its author and sequence number."""
 
 
 class BacklogSlice(NamedTuple):
-    """As much as is taken in at once."""
+    """One batch of deferred order book updates.
+
+    Attributes:
+        news: entries that were stored individually.
+        lots: the chain positions of offers that changed in a bulk sync.
+        requests: the chain positions of requests that changed in a bulk sync.
+    """
 
     news: Sequence[Record]
     lots: Sequence[LotPlace]
@@ -45,10 +59,10 @@ class BacklogSlice(NamedTuple):
 
 
 class Backlog:
-    """Entries and places that wait for the books.
+    """A queue of ledger changes that have not been applied to the order books yet.
 
     Args:
-        is_behind: whether the node has not yet stored all that neighbours send.
+        is_behind: returns whether the node is still catching up with entries from its peers.
     """
 
     def __init__(self, is_behind: Callable[[], bool]) -> None:
@@ -66,7 +80,11 @@ class Backlog:
         return len(self._news) + len(self._lots) + len(self._requests)
 
     def put_off(self, news: Sequence[Record]) -> bool:
-        """Keep news for later, if there is a reason to and room; else return False."""
+        """Try to defer the indexing of new entries, and return whether they were queued.
+
+        Returns False if the node is not catching up or the queue is full. The caller must then
+        index the entries itself.
+        """
         self._last_news_s = trio.current_time()
         if not self._is_behind() or len(self._news) + len(news) > BOOKS_LATER_MAX:
             return False
@@ -77,7 +95,10 @@ class Backlog:
         return True
 
     async def add(self, places: Places, most: int) -> None:
-        """Keep places for later; return once no more than `most` wait, or nobody takes them in."""
+        """Queue the chain positions of listings from a bulk sync, applying backpressure.
+
+        Blocks until at most `most` positions are queued, unless `work_off` is not running.
+        """
         self._lots.update(dict.fromkeys(places.lots))
         self._requests.update(dict.fromkeys(places.requests))
         self._has_work.set()
@@ -85,27 +106,27 @@ class Backlog:
             await self._has_shrunk.wait()
 
     def forget_authors(self, authors: Container[bytes]) -> None:
-        """Drop the news of authors that are no longer kept here."""
+        """Discard the queued entries of authors whose chains this node no longer stores."""
         self._news = [one for one in self._news if one.entry.author not in authors]
 
     def forget_entry(self, entry_id: bytes) -> None:
-        """Drop the news of an entry whose text was erased."""
+        """Discard the queued entry `entry_id`, because its payload was erased."""
         self._news = [one for one in self._news if one.entry.id != entry_id]
 
     async def work_off(self, take_in: Callable[[BacklogSlice], None]) -> None:
-        """Call `take_in` with what waits, slice by slice, until cancelled."""
+        """Drain the backlog by calling `take_in` with one batch at a time, until cancelled."""
         self._is_worked_off = True
         try:
             while True:
                 await self._has_work.wait()
                 await trio.sleep(self._take_slice(take_in))
         finally:
-            # Whoever waits in `add` must not wait for ever.
+            # Wake any tasks blocked in `add`, or they would wait for ever.
             self._is_worked_off = False
             self._has_shrunk.set()
 
     def _take_slice(self, take_in: Callable[[BacklogSlice], None]) -> float:
-        """Have a slice taken in; return for how many seconds to pause then."""
+        """Pass one batch to `take_in`, and return the number of seconds to pause afterwards."""
         news: list[Record] = []
         may_wait = self._may_news_wait()
         if not may_wait:
@@ -121,39 +142,46 @@ class Backlog:
         return BOOKS_REST_S / 4 if may_wait else BULK_PAUSE_S
 
     def _may_news_wait(self) -> bool:
-        """Tell whether the node is still busy with newer entries, and these are not too old."""
+        """Return whether to keep deferring: entries are still arriving, and none is overdue."""
         now_s = trio.current_time()
         more_come = now_s < self._last_news_s + BOOKS_REST_S
         return self._is_behind() and more_come and now_s < self._waiting_since_s + BOOKS_LATEST_S
 
 
 def _last_of(places: dict[LotPlace, None]) -> list[LotPlace]:
-    """Take up to BULK_SLICE places out of `places`, the newest first."""
+    """Pop up to `BULK_SLICE` positions from `places`, newest first."""
     return [places.popitem()[0] for _ in range(min(BULK_SLICE, len(places)))]
 
 
-# Lots of which less is left, or more, or nothing: noted one by one, and told once a step is done.
+# Notifications about listings whose remaining quantity changed. Changes are collected and then
+# emitted together at the end of each update.
 #
-# Whoever shows lots looks again then. After a night asleep thousands have changed: that is told in
-# one word, since nobody could read as many.
+# Views that show listings refresh on these notifications. After a night offline, thousands may have
+# changed, so a single "many changed" notification replaces the individual ones.
 
 TellLeft = Callable[[bytes | None, int], None]
-"""Hears of a lot's id and what is free to be had of it, 0 once it has left; None for many lots."""
+"""A callback that takes a listing's ID and its available quantity, which is 0 once it is removed.
+
+An ID of None means that many listings have changed.
+"""
 
 
 class ChangedLots:
-    """What has changed since it was last told."""
+    """Collects changes to listings' remaining quantities and notifies subscribers in batches."""
 
     def __init__(self) -> None:
         self._left: dict[bytes, int] = {}
         self.on_left = Callbacks[TellLeft]()
-        """Called with each lot of which another amount is left."""
+        """Callbacks that `tell` calls with each changed listing's ID and remaining quantity."""
 
     def note(self, lot_id: bytes, left: int) -> None:
         self._left[lot_id] = left
 
     def tell(self) -> None:
-        """Tell what was noted."""
+        """Notify subscribers of the collected changes, and clear them.
+
+        If there are more than `LOTS_TOLD_MAX`, sends one notification with the ID None instead.
+        """
         noted, self._left = self._left, {}
         shown = noted if len(noted) <= LOTS_TOLD_MAX else {None: 0}
         for lot_id, left in shown.items():

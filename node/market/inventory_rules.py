@@ -1,17 +1,19 @@
-"""What the person wants done when something is low, open, idle or spoils: [[when]] in rules.toml.
+"""Inventory rules: the `[[when]]` tables in `rules.toml`, and parsing of their conditions.
+
+A rule triggers an action when one of the user's items is low, opened, unused or about to expire:
 
     [[when]]
-    thing = "brake fluid"           # what it is called, or a kind of thing; none: anything
+    thing = "brake fluid"           # an item name or product type; omit for any item
     below = "200 ml"                # or "20 %"
-    then = "ask"                    # ask the neighbours for more; or "offer", "give", "remind"
+    then = "ask"                    # publish a request; or "offer", "give", "remind"
     amount = "half a litre"
-    price = "5 EUR"                 # the most that is paid, or what is asked for
-    alone = true                    # do it without asking me ...
-    per_month = "20 EUR"            # ... for at most so much,
-    times = 2                       # ... and so often in thirty days
+    price = "5 EUR"                 # the price limit of a request, or the price of an offer
+    alone = true                    # act without confirmation ...
+    per_month = "20 EUR"            # ... within this budget
+    times = 2                       # ... and at most this often in thirty days
 
-A rule has one condition at least; where it has several, all must hold. READY has ten of them.
-`under_least` compares with what the person has said should always be there of a thing.
+A rule needs at least one condition, and all of its conditions must hold. `under_least` compares the
+stock with the minimum that the user has set for the item. `READY` has ten predefined rules.
 """
 
 from __future__ import annotations
@@ -39,27 +41,30 @@ _Days: TypeAlias = Annotated[int, Meta(ge=0, le=3650)]
 class WhenRule(
     msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True
 ):
-    """When something is so, do that. Amounts and prices are as people write them."""
+    """An inventory rule: conditions on the user's items, and the action to take when they hold.
+
+    Amounts and prices are unparsed text, as the user wrote them.
+    """
 
     thing: _Text | None = None
     below: _Text | None = None
-    """How little is left: an amount, or "20 %" of what there was."""
+    """Condition: the stock is below this amount, or this percentage ("20 %") of the original."""
     under_least: bool = False
-    """There is less than the person has said that should always be there."""
+    """Condition: the stock is below the minimum that the user has set for the item."""
     reaches: _Text | None = None
-    """What a sensor of it counts up to: "15000 km"."""
+    """Condition: the item's sensor has counted up to this distance, such as "15000 km"."""
     best_before_days: _Days | None = None
-    """It is good for no longer than that."""
+    """Condition: the item's best-before date is at most this many days away."""
     runs_out_days: _Days | None = None
-    """It is used up by then as it is used now, or no longer good."""
+    """Condition: the item will expire, or run out at the current rate, within this many days."""
     is_open: bool = False
     unused_days: _Days | None = None
-    """Nothing has happened to it for so long."""
+    """Condition: no event has been recorded for the item in this many days."""
     then: Literal["ask", "offer", "give", "remind"] = "remind"
     wanted: _Text | None = None
-    """What to ask for, if not more of the thing itself: water for the barrel."""
+    """The product to request, if it is not the item itself. For example, water for a barrel."""
     amount: _Text | None = None
-    """How much to ask for or to give; without it, as much as there was, or all that is left."""
+    """The quantity to request or give away. Defaults to the original or the remaining amount."""
     price: _Text | None = None
     alone: bool = False
     per_month: _Text | None = None
@@ -67,7 +72,7 @@ class WhenRule(
 
     @property
     def id(self) -> str:
-        """The same for a rule that says the same."""
+        """A hash of the rule's fields in hexadecimal, which is the same for identical rules."""
         return hashlib.blake2b(msgspec.msgpack.encode(self), digest_size=8).hexdigest()
 
     @property
@@ -80,14 +85,18 @@ class WhenRule(
 
 
 class Below(msgspec.Struct, frozen=True):
-    """How little is left: a part of what there was, or an amount."""
+    """A low-stock threshold: either a fraction of the original amount, or an absolute amount."""
 
     part: float | None = None
     amount: TypedAmount | None = None
 
 
 def below_in(text: str) -> Below:
-    """Return what "20 %" or "200 ml" means."""
+    """Parse a low-stock threshold such as "20 %" or "200 ml".
+
+    Raises:
+        UsageError: `text` is not a valid percentage or amount.
+    """
     if text.rstrip().endswith("%"):
         number = text.rstrip(" %").replace(",", ".")
         try:
@@ -107,7 +116,11 @@ _MILE_KM: Final = 1.609344
 
 
 def kilometres_in(text: str) -> float:
-    """Return how many kilometres "15000 km" is."""
+    """Parse a distance in kilometres or miles, such as "15000 km", into kilometres.
+
+    Raises:
+        UsageError: `text` is not a distance.
+    """
     found = _DISTANCE.fullmatch(text)
     plain = re.sub(r"[\s.,'’](?=\d{3}(?!\d))", "", found[1]).replace(",", ".") if found else ""
     if found is None or plain.count(".") > 1 or " " in plain:
@@ -116,11 +129,11 @@ def kilometres_in(text: str) -> float:
 
 
 def check_when(rule: WhenRule, currency: str) -> None:
-    """Refuse a rule that cannot be followed.
+    """Validate an inventory rule. `currency` is the default for prices that have none.
 
     Raises:
-        UsageError: it says not when, an amount or price that is none, or no limit where it acts
-            alone and pays.
+        UsageError: the rule has no condition, has an invalid amount, distance or price, or buys
+            automatically without a monthly budget.
     """
     if not rule.has_condition:
         raise UsageError(
@@ -152,20 +165,20 @@ READY: Final[dict[str, WhenRule]] = {
     "battery": WhenRule(thing="batteries", below="4 pieces", then="ask"),
     "medicine": WhenRule(thing="medicine", best_before_days=60, then="remind"),
 }
-"""Rules that are there to be switched on by their name."""
+"""Predefined inventory rules that the user can enable by name."""
 
 
-# When a rule holds, in words of the street: "the oil gets low", "milk goes off in two days".
+# Parsing of conditions in everyday language: "the oil gets low", "milk goes off in two days".
 
 LOW: Final = "20 %"
-"""What people mean by "low" and "nearly empty"."""
+"""The stock threshold that the phrases "low" and "nearly empty" stand for."""
 EMPTY: Final = "1 %"
-"""A drop is always left."""
+"""The stock threshold that "empty" stands for. It is not 0, because a drop is always left."""
 SOON_DAYS: Final = 7
 _LAST_VERB: Final = re.compile(
     r"\s+(?:ist|sind|wird|werden|hat|haben|habe|geht|gehen|fällt|sinkt)$", re.IGNORECASE
 )
-"""German puts it behind."""
+"""Matches the verb at the end of a German subordinate clause."""
 _THE: Final = re.compile(
     r"^(?:(?:my|our|the|any|mein\w*|unser\w*|der|die|das|etwas|ich|wir)\s+)+", re.IGNORECASE
 )
@@ -184,7 +197,7 @@ _SAID: Final[dict[str, dict[str, Any]]] = {
     "soon": {"best_before_days": SOON_DAYS},
     "is_open": {"is_open": True},
 }
-"""Conditions that need no number."""
+"""The `WhenRule` fields for each condition phrase that has no number."""
 _DAYS: Final = {
     "day": 1, "tag": 1, "week": 7, "woche": 7, "month": 30, "monat": 30, "year": 365, "jahr": 365,
 }  # fmt: skip
@@ -204,7 +217,13 @@ _STILL: Final = re.compile(r"\s+(?:left|full|voll|übrig|of it|remaining)$", re.
 
 
 def condition_in(text: str) -> dict[str, Any]:
-    """Return the fields of a `WhenRule` that words say: its condition, and the thing if any."""
+    """Parse an English or German condition, such as "the oil gets low", into `WhenRule` fields.
+
+    The result includes `thing` if the text names an item.
+
+    Raises:
+        UsageError: the text is not a recognised condition.
+    """
     text = text.strip(" ,")
     for said in (_LAST_VERB.sub("", text), text):
         for name, pattern in _CONDITIONS:
@@ -235,7 +254,7 @@ def _fields(name: str, thing: str, value: str = "") -> dict[str, Any]:
 
 
 def _part(text: str) -> str:
-    """Return "20 %" for "a fifth" and "20 percent"; an amount as it is."""
+    """Convert "a fifth" or "20 percent" to "20 %". An absolute amount is not converted."""
     text = _STILL.sub("", text)
     if (found := _PERCENT.fullmatch(text)) is not None:
         return f"{found[1]} %"

@@ -1,28 +1,31 @@
-"""How much the market holds, reads and lists, each bound with its reason.
+"""Limits and intervals for the order books, the full-text index and publishing listings.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes. Durations have their unit in the name.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-# --- the books of open lots --------------------------------------------------------------
+# --- Order books -------------------------------------------------------------------------
 EXPIRE_EVERY_S: Final = 30
-"""How often lots that have ended are removed; matching checks each lot's end anyway."""
+"""Seconds between sweeps that remove expired listings. Matching also checks expiry itself."""
 BOOKS_REST_S: Final = 1.0
-"""After so long without news a node that was behind is taken to have caught up."""
+"""Seconds without new entries after which a lagging node is considered to have caught up."""
 
 
-# --- the index of words ------------------------------------------------------------------
+# --- Full-text index ---------------------------------------------------------------------
 TEXT_BATCH: Final = 1_024
-"""Lots whose words are written in one transaction: some 20 ms, for which a search waits."""
+"""Number of listings per full-text index transaction, which delays a search by about 20 ms."""
 
 
-# --- listing, by hand and from files -----------------------------------------------------
+# --- Publishing listings, manually and from files ----------------------------------------
 API_LOTS_MAX: Final = 500
-"""Lots in one request: one transaction of a few milliseconds."""
+"""Maximum number of listings in one API request: a single transaction of a few milliseconds."""
 LISTED_FOR_S: Final = 30 * 24 * 3600
-"""How long a lot stays open that names no last day: people leave a market of old listings."""
+"""Default lifetime of a listing in seconds (30 days). Stale listings drive users away."""
 FILES_FOLLOWED_MAX: Final = 16
-"""Files whose rows one file takes over at once, the last ones: mostly it is that of yesterday."""
+"""Maximum number of recent imports whose rows a newly imported file can take over.
+
+Usually only one matters: the previous day's file.
+"""
