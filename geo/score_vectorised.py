@@ -42,7 +42,7 @@ from passby.geo.score import (
 
 REFUSED: Final = -1
 """Sentinel score of a listing that a hard matching rule excludes."""
-_NOBODYS_BRAND: Final = 2**32 - 1
+_UNUSED_BRAND_NUMBER: Final = 2**32 - 1
 _TOTAL_MAX: Final = 2**44
 """Upper bound on amount times price for exact scoring. Times a weight, it stays below 2**53."""
 _ROWS_AT_ONCE: Final = 4096
@@ -75,24 +75,24 @@ def points(
         trust: the trust in each author, from 0 to 1.
         units: the unit number of each candidate, or None if all have the unit of `lot`.
     """
-    found = np.full(len(slots), REFUSED, np.float64)
-    same = np.arange(len(slots))
+    scores = np.full(len(slots), REFUSED, np.float64)
+    candidates = np.arange(len(slots))
     if lot.brand is not None or lot.gtin is not None or not book.are_labels_enough(lot):
         rest = book.other_rows(slots)
         is_same_product = _same_product(book, rest, lot, products)
         if units is not None:
             # Listings with different units match only if both names have been classified.
             is_same_product &= (rest["kind"] != 0) | (units == UNIT_NUMBER[lot.unit])
-        same = np.flatnonzero(is_same_product)
-    for start in range(0, len(same), _ROWS_AT_ONCE):
-        part = same[start : start + _ROWS_AT_ONCE]
-        found[part] = _points(
-            book, slots[part], lot, now_ms, None if units is None else units[part]
+        candidates = np.flatnonzero(is_same_product)
+    for start in range(0, len(candidates), _ROWS_AT_ONCE):
+        batch = candidates[start : start + _ROWS_AT_ONCE]
+        scores[batch] = _points(
+            book, slots[batch], lot, now_ms, None if units is None else units[batch]
         )
     if trust:
-        open_ = np.flatnonzero(found >= 0)
-        found[open_] += _trust_points(book, book.authors_at(slots[open_]), trust)
-    return found
+        accepted = np.flatnonzero(scores >= 0)
+        scores[accepted] += _trust_points(book, book.authors_at(slots[accepted]), trust)
+    return scores
 
 
 def _points(
@@ -102,18 +102,18 @@ def _points(
     rows, price = book.rows_at(slots, now_ms), lot.price
     amount = _amounts(rows, lot)
     too_little, served = amount < np.maximum(rows["minimum"], lot.minimum), amount
-    apart = None if units is None else in_portions(units, lot)
-    if apart is not None and len(apart):
+    portioned = None if units is None else in_portions(units, lot)
+    if portioned is not None and len(portioned):
         served = amount.copy()
-        amount[apart], served[apart] = taken_in_portions(rows.take(apart), lot)
-        too_little[apart] = amount[apart] == 0
-    is_asking = lot.side == Side.REQUEST
+        amount[portioned], served[portioned] = taken_in_portions(rows.take(portioned), lot)
+        too_little[portioned] = amount[portioned] == 0
+    is_request = lot.side == Side.REQUEST
     theirs, ours = (rows["minor"], rows["per_amount"]), (price.minor_at(now_ms), price.per_amount)
-    total = _totals(amount, theirs if is_asking else ours, np.inf)
+    total = _totals(amount, theirs if is_request else ours, np.inf)
     # 20 kg at "any price" gives a huge limit. It need not be exact, because `points_of` treats it
     # as no limit.
-    limit = _totals(served, ours if is_asking else theirs, 2 * (total + ANY_PRICE_MINOR))
-    surplus, apart_m = limit - total, _apart_m(rows, lot.cell)
+    limit = _totals(served, ours if is_request else theirs, 2 * (total + ANY_PRICE_MINOR))
+    surplus, apart_m = limit - total, _distances_m(rows, lot.cell)
     # Comparisons with NaN are false, so an inexact total never causes a refusal here.
     refused = (
         too_little
@@ -133,18 +133,18 @@ def _points(
     elif rank > WORST:
         refused |= rows["condition"] < rank
     # As in `points_of`: without a price limit, cheaper still scores higher.
-    named = price.minor_at(now_ms) if is_asking else rows["minor"]
-    is_unlimited = np.maximum(limit, named) >= ANY_PRICE_MINOR
-    saved = np.where(is_unlimited, PRICE_HALF_MINOR, surplus)
-    of = np.where(is_unlimited, PRICE_HALF_MINOR + total, np.maximum(limit, 1))
-    found: Points = (
-        np.floor(WEIGHTS[ScorePart.SURPLUS] * saved / of)
+    request_price = price.minor_at(now_ms) if is_request else rows["minor"]
+    is_unlimited = np.maximum(limit, request_price) >= ANY_PRICE_MINOR
+    numerator = np.where(is_unlimited, PRICE_HALF_MINOR, surplus)
+    denominator = np.where(is_unlimited, PRICE_HALF_MINOR + total, np.maximum(limit, 1))
+    scores: Points = (
+        np.floor(WEIGHTS[ScorePart.SURPLUS] * numerator / denominator)
         + np.floor(WEIGHTS[ScorePart.DISTANCE] * DISTANCE_HALF_M / (DISTANCE_HALF_M + apart_m))
         + _expiry_points(rows, lot, now_ms)
-        + _falling(ScorePart.FRESHNESS, FRESHNESS_HALF_S, now_ms - rows["at_ms"])
+        + _decaying_points(ScorePart.FRESHNESS, FRESHNESS_HALF_S, now_ms - rows["at_ms"])
     )
-    found[refused] = REFUSED
-    return found
+    scores[refused] = REFUSED
+    return scores
 
 
 def _same_product(book: Book, rows: Rows, lot: BookLot, products: Sequence[str]) -> Mask:
@@ -152,14 +152,14 @@ def _same_product(book: Book, rows: Rows, lot: BookLot, products: Sequence[str])
     same: Mask = np.ones(len(rows), np.bool_)
     if lot.brand is not None:
         brand = book.brands.find(lot.brand)
-        same = (rows["brand"] == 0) | (rows["brand"] == (brand or _NOBODYS_BRAND))
+        same = (rows["brand"] == 0) | (rows["brand"] == (brand or _UNUSED_BRAND_NUMBER))
     if lot.gtin is None:
         return same & book.same_kind(rows, lot)
     # A GTIN label can contain listings of any kind.
     same &= book.same_kind(rows, lot)
-    named = rows["gtin"] >= 0
-    own: Mask = np.isin(rows["gtin"], [int(gtin) for gtin in products])
-    same[named] = own[named]
+    has_gtin = rows["gtin"] >= 0
+    gtin_matches: Mask = np.isin(rows["gtin"], [int(gtin) for gtin in products])
+    same[has_gtin] = gtin_matches[has_gtin]
     return same
 
 
@@ -168,10 +168,10 @@ def _amounts(rows: Rows, lot: BookLot) -> Points:
 
     A result below the offer's minimum means that no quantity suits.
     """
-    most = np.minimum(rows["remaining"], lot.remaining)
+    upper_bound = np.minimum(rows["remaining"], lot.remaining)
     offered = rows if lot.side == Side.REQUEST else {"minimum": lot.minimum, "step": lot.step}
     minimum, step = offered["minimum"], offered["step"]
-    amount: Points = minimum + np.floor((most - minimum) / step) * step
+    amount: Points = minimum + np.floor((upper_bound - minimum) / step) * step
     return amount
 
 
@@ -205,7 +205,7 @@ def _too_late(rows: Rows, lot: BookLot, now_ms: int) -> Mask:
     return late
 
 
-def _apart_m(rows: Rows, cell: int) -> Points:
+def _distances_m(rows: Rows, cell: int) -> Points:
     """Return each row's distance from `cell` in whole metres, like `cells.distance_m`.
 
     The two can differ in the last bit before rounding, which changes about one result in several
@@ -232,10 +232,10 @@ def _expiry_points(rows: Rows, lot: BookLot, now_ms: int) -> Points | int:
         return WEIGHTS[ScorePart.EXPIRY] * EXPIRY_HALF_S // (EXPIRY_HALF_S + left_s)
     # Goods without a best-before date have `NEVER_MS`, which is so far away that they earn 0
     # points.
-    return _falling(ScorePart.EXPIRY, EXPIRY_HALF_S, rows["day_ms"] - now_ms)
+    return _decaying_points(ScorePart.EXPIRY, EXPIRY_HALF_S, rows["day_ms"] - now_ms)
 
 
-def _falling(part: ScorePart, half_s: int, span_ms: Points) -> Points:
+def _decaying_points(part: ScorePart, half_s: int, span_ms: Points) -> Points:
     """Return the weight of `part` times half / (half + span), treating negative spans as 0."""
     span_s = np.floor(np.maximum(span_ms, 0) / 1000)
     return np.floor(WEIGHTS[part] * half_s / (half_s + span_s))
@@ -243,10 +243,10 @@ def _falling(part: ScorePart, half_s: int, span_ms: Points) -> Points:
 
 def _trust_points(book: Book, authors: NDArray[np.int32], trust: Mapping[bytes, float]) -> Points:
     """Return the trust points for each of `authors`, looping over the shorter of the two inputs."""
-    few = map(book.authors.word, authors.tolist()) if len(authors) < len(trust) else trust
-    gained = np.zeros(int(authors.max(initial=0)) + 1)
-    for author in few:
-        if author and (number := book.authors.find(author)) < len(gained):
-            share = trust_in_thousandths(trust.get(author, 0.0))
-            gained[number] = WEIGHTS[ScorePart.TRUST] * share // TRUST_SCALE
-    return gained[authors]
+    candidates = map(book.authors.word, authors.tolist()) if len(authors) < len(trust) else trust
+    points_by_author = np.zeros(int(authors.max(initial=0)) + 1)
+    for author in candidates:
+        if author and (number := book.authors.find(author)) < len(points_by_author):
+            thousandths = trust_in_thousandths(trust.get(author, 0.0))
+            points_by_author[number] = WEIGHTS[ScorePart.TRUST] * thousandths // TRUST_SCALE
+    return points_by_author[authors]

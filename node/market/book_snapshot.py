@@ -45,7 +45,7 @@ SHELF_STEP: Final = 16_384
 
 log = logging.getLogger(__name__)
 Books = tuple[Book, Book]
-_READ_BY: Final = "read_by"
+_LEXICON_VERSION_MEMBER: Final = "read_by"
 
 
 async def keep(
@@ -61,13 +61,13 @@ async def keep(
     saved_changes = 0
     while True:
         await trio.sleep(SHELF_EVERY_S)
-        found = books()
-        if found is None:
+        current_books = books()
+        if current_books is None:
             continue
-        changes = sum(book.changes for book in found)
-        lots = sum(map(len, found))
-        if changes - saved_changes >= max(SHELF_CHANGED_MIN, lots // SHELF_CHANGED_PART):
-            await put_away(path, found, read_by())
+        changes = sum(book.changes for book in current_books)
+        lot_count = sum(map(len, current_books))
+        if changes - saved_changes >= max(SHELF_CHANGED_MIN, lot_count // SHELF_CHANGED_PART):
+            await put_away(path, current_books, read_by())
             saved_changes = changes
 
 
@@ -78,19 +78,22 @@ async def put_away(path: Path, books: Books, read_by: str = "") -> None:
     written in a thread. The file is replaced atomically, so a crash leaves the previous snapshot in
     place. I/O errors, such as a full disk, are only logged.
     """
-    fresh = path.with_suffix(".new")
+    temp_path = path.with_suffix(".new")
     try:
         # a quick open
-        with open(fresh, "wb", opener=_private) as file, zipfile.ZipFile(file, "w") as parts:  # noqa: ASYNC230
+        with (
+            open(temp_path, "wb", opener=_open_private) as file,
+            zipfile.ZipFile(file, "w") as archive,
+        ):  # noqa: ASYNC230
             for book in books:
-                for part in book.copied(SHELF_STEP):
-                    await trio.to_thread.run_sync(_write, parts, book.side, part)
-            parts.writestr(_READ_BY, read_by)
-        fresh.replace(path)
+                for chunk in book.copied(SHELF_STEP):
+                    await trio.to_thread.run_sync(_write, archive, book.side, chunk)
+            archive.writestr(_LEXICON_VERSION_MEMBER, read_by)
+        temp_path.replace(path)
     except OSError as error:
         log.warning("the list of open lots is not saved, so the next start takes longer: %s", error)
         with suppress(OSError):
-            fresh.unlink(missing_ok=True)
+            temp_path.unlink(missing_ok=True)
 
 
 def take_out(path: Path, read_by: str = "") -> Books | None:
@@ -103,11 +106,11 @@ def take_out(path: Path, read_by: str = "") -> Books | None:
         read_by: the current lexicon version. A snapshot made with another version is ignored.
     """
     try:
-        with path.open("rb") as file, zipfile.ZipFile(file) as parts:
-            if parts.read(_READ_BY).decode() != read_by:
+        with path.open("rb") as file, zipfile.ZipFile(file) as archive:
+            if archive.read(_LEXICON_VERSION_MEMBER).decode() != read_by:
                 log.info("names mean something else now; the list of open lots is made anew")
                 return None
-            return _read(parts, Side.OFFER), _read(parts, Side.REQUEST)
+            return _read_book(archive, Side.OFFER), _read_book(archive, Side.REQUEST)
     except FileNotFoundError:
         return None
     except (*DAMAGED_ZIP, msgspec.MsgspecError):
@@ -123,16 +126,16 @@ def _write(parts: zipfile.ZipFile, side: Side, part: Mapping[str, NDArray[np.uin
             file.write(array.data)
 
 
-def _read(parts: zipfile.ZipFile, side: Side) -> Book:
+def _read_book(archive: zipfile.ZipFile, side: Side) -> Book:
     """Read one side's order book from the archive, whose checksums detect corruption."""
     prefix = f"{side.name}."
-    found = {
-        name.removeprefix(prefix): np.frombuffer(parts.read(name), np.uint8)
-        for name in parts.namelist()
+    arrays = {
+        name.removeprefix(prefix): np.frombuffer(archive.read(name), np.uint8)
+        for name in archive.namelist()
         if name.startswith(prefix)
     }
-    return Book.unpack(side, found)
+    return Book.unpack(side, arrays)
 
 
-def _private(path: str, flags: int) -> int:
+def _open_private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)

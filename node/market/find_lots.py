@@ -103,31 +103,35 @@ def lots_near(book: Book, query: LotQuery, seen: Viewpoint) -> list[FoundLot]:
         rows = book.other_rows(slots)
         slots = slots[in_category(rows, query.category, book.categories, book.kinds)]
     ordered = _by_age(book, slots) if query.newest else _by_distance(book, slots, seen.home)
-    looked_at = islice(ordered, SHOWN_SCAN_MAX)
-    found: Iterator[FoundLot]
-    found = ((lot, distance_m(seen.home, lot.cell)) for lot in looked_at if query.fits(lot, seen))
+    examined = islice(ordered, SHOWN_SCAN_MAX)
+    results: Iterator[FoundLot]
+    results = ((lot, distance_m(seen.home, lot.cell)) for lot in examined if query.fits(lot, seen))
     if query.within_m is not None:
         within_m, take = query.within_m, filter if query.newest else takewhile
-        found = take(lambda each: each[1] <= within_m, found)
-    return list(islice(found, query.limit))
+        results = take(lambda result: result[1] <= within_m, results)
+    return list(islice(results, query.limit))
 
 
 def _by_distance(book: Book, slots: Slots, home: int) -> Iterator[BookLot]:
     rows, (x, y, z) = book.rows(slots), unit_vector(home)
     # Sort by chord length, because in single precision the cosine is 1 for distances up to 2 km.
-    away = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
-    return map(book.lot_at, _ascending(slots, away))
+    squared_chords = (rows["x"] - x) ** 2 + (rows["y"] - y) ** 2 + (rows["z"] - z) ** 2
+    return map(book.lot_at, _ascending(slots, squared_chords))
 
 
 def _by_age(book: Book, slots: Slots) -> Iterator[BookLot]:
     return map(book.lot_at, _ascending(slots, -book.rows(slots)["at_ms"]))
 
 
-def _ascending(slots: Slots, by: NDArray[np.float64]) -> Iterator[int]:
+def _ascending(slots: Slots, sort_keys: NDArray[np.float64]) -> Iterator[int]:
     """Yield `slots` in ascending order of `by`, sorting beyond `SORTED_FIRST` only on demand."""
-    last = np.partition(by, SORTED_FIRST)[SORTED_FIRST] if len(by) > SORTED_FIRST else np.inf
-    for part in (by <= last, by > last):
-        yield from slots[part][np.argsort(by[part], kind="stable")].tolist()
+    threshold = (
+        np.partition(sort_keys, SORTED_FIRST)[SORTED_FIRST]
+        if len(sort_keys) > SORTED_FIRST
+        else np.inf
+    )
+    for mask in (sort_keys <= threshold, sort_keys > threshold):
+        yield from slots[mask][np.argsort(sort_keys[mask], kind="stable")].tolist()
 
 
 async def lots_by_words(
@@ -143,19 +147,19 @@ async def lots_by_words(
     See `Market.search` for the ranking.
     """
     hits = await words.find(side, text, seen.home, books)
-    found: list[FoundLot] = []
+    results: list[FoundLot] = []
     for start in range(0, len(hits), LOAD_SLICE):
-        part = hits[start : start + LOAD_SLICE]
-        ids = await words.ids([row for row, _ in part])
-        for row, away_m in part:
+        batch = hits[start : start + LOAD_SLICE]
+        ids = await words.ids([row for row, _ in batch])
+        for row, away_m in batch:
             lot = books[side].get(ids[row]) if row in ids else None
             if lot is None or not query.fits(lot, seen):
                 continue
             if is_in_reach(lot, away_m, query, seen.home):
-                found.append((lot, away_m))
-                if len(found) == query.limit:
-                    return found
-    return found
+                results.append((lot, away_m))
+                if len(results) == query.limit:
+                    return results
+    return results
 
 
 def is_in_reach(lot: BookLot, away_m: int, query: LotQuery, home: int) -> bool:
@@ -175,7 +179,7 @@ def is_in_reach(lot: BookLot, away_m: int, query: LotQuery, home: int) -> bool:
 # names with a similar spelling. These are only shown for the user to judge, and never count as
 # matches.
 
-_ALIKE: Final = 0.6
+_SIMILARITY_MIN: Final = 0.6
 """Minimum fraction of shared trigrams for a similarly spelt name to appear in search results."""
 
 
@@ -200,70 +204,74 @@ def lots_by_meaning(
         seen: the user's devices and location, and the current time.
         known: the IDs of listings that were already found, which are skipped.
     """
-    asker = _asker(meanings, book, text, seen)
-    slots = book.near(labels_for(asker, has_unnamed=False), seen.home, query.radius_m)
-    slots = slots[book.same_kind(book.other_rows(slots), asker)]
+    probe = _probe_lot(meanings, book, text, seen)
+    slots = book.near(labels_for(probe, has_unnamed=False), seen.home, query.radius_m)
+    slots = slots[book.same_kind(book.other_rows(slots), probe)]
 
-    def take(lots: Iterator[BookLot]) -> Iterator[FoundLot]:
+    def eligible(lots: Iterator[BookLot]) -> Iterator[FoundLot]:
         for lot in lots:
             away_m = distance_m(seen.home, lot.cell)
             is_new = lot.id not in known and lot.kind is not None and query.fits(lot, seen)
             if is_new and is_in_reach(lot, away_m, query, seen.home):
                 yield lot, away_m
 
-    same = take(book.lot_at(slot) for slot in slots[:SHOWN_SCAN_MAX].tolist())
-    found = sorted(same, key=lambda each: (each[1], each[0].id))[: query.limit]
-    if found or known or not text.strip():
-        return found
-    likeness = _alike_kinds(book, text, query, seen)
-    if not likeness:
+    same_product = eligible(book.lot_at(slot) for slot in slots[:SHOWN_SCAN_MAX].tolist())
+    results = sorted(same_product, key=lambda result: (result[1], result[0].id))[: query.limit]
+    if results or known or not text.strip():
+        return results
+    similarities = _similar_kinds(book, text, query, seen)
+    if not similarities:
         return []
     slots = book.near([EVERYTHING], seen.home, query.radius_m)
-    slots = slots[np.isin(book.other_rows(slots)["kind"], [*map(book.kinds.find, likeness)])]
-    alike = take(book.lot_at(slot) for slot in slots[:SHOWN_SCAN_MAX].tolist())
+    slots = slots[np.isin(book.other_rows(slots)["kind"], [*map(book.kinds.find, similarities)])]
+    similar = eligible(book.lot_at(slot) for slot in slots[:SHOWN_SCAN_MAX].tolist())
 
-    def rank(each: FoundLot) -> tuple[float, bytes]:
-        lot, away_m = each
-        near = DISTANCE_HALF_M / (DISTANCE_HALF_M + away_m)
-        return -likeness.get(lot.kind or "", 0.0) * near, lot.id
+    def rank(result: FoundLot) -> tuple[float, bytes]:
+        lot, away_m = result
+        proximity = DISTANCE_HALF_M / (DISTANCE_HALF_M + away_m)
+        return -similarities.get(lot.kind or "", 0.0) * proximity, lot.id
 
-    return sorted(alike, key=rank)[: query.limit]
+    return sorted(similar, key=rank)[: query.limit]
 
 
-def _asker(meanings: NameClassifier, book: Book, text: str, seen: Viewpoint) -> BookLot:
+def _probe_lot(classifier: NameClassifier, book: Book, text: str, viewpoint: Viewpoint) -> BookLot:
     """Build a dummy listing named `text`, on the side opposite to `book`, to search with."""
     price = Price(0, 1, "EUR")
-    said = Request(
-        name=text, category=OTHER, unit=Unit.PIECE, price=price, cell=seen.home, amount=1
+    payload = Request(
+        name=text, category=OTHER, unit=Unit.PIECE, price=price, cell=viewpoint.home, amount=1
     )
     return BookLot(
         side=Side(1 - book.side),
         id=b"",
         author=b"",
-        at_ms=seen.now_ms,
-        until_ms=seen.now_ms,
+        at_ms=viewpoint.now_ms,
+        until_ms=viewpoint.now_ms,
         category=OTHER,
-        unit=said.unit,
+        unit=payload.unit,
         remaining=1,
         price=price,
-        cell=seen.home,
-        kind=meanings.kind(said),
+        cell=viewpoint.home,
+        kind=classifier.kind(payload),
     )
 
 
-def _alike_kinds(book: Book, text: str, query: LotQuery, seen: Viewpoint) -> dict[str, float]:
+def _similar_kinds(
+    book: Book, text: str, query: LotQuery, viewpoint: Viewpoint
+) -> dict[str, float]:
     """Map each nearby product type that is spelt like `text` to its similarity, up to 1."""
-    slots = book.near([EVERYTHING], seen.home, query.radius_m)
-    own = triples(folded(text))
-    found: dict[str, float] = {}
+    slots = book.near([EVERYTHING], viewpoint.home, query.radius_m)
+    text_trigrams = triples(folded(text))
+    similarities: dict[str, float] = {}
     for number in np.unique(book.other_rows(slots)["kind"]).tolist():
         if (kind := book.kinds.word(number)) is None:
             continue
-        others = triples(name_of(kind))
-        share = len(own & others) / max(1, min(len(own), len(others)))
-        if share >= _ALIKE:
-            found[kind] = share
-    return found
+        kind_trigrams = triples(name_of(kind))
+        similarity = len(text_trigrams & kind_trigrams) / max(
+            1, min(len(text_trigrams), len(kind_trigrams))
+        )
+        if similarity >= _SIMILARITY_MIN:
+            similarities[kind] = similarity
+    return similarities
 
 
 # Terms that restrict an offer: per-person limits, and swap-only offers.

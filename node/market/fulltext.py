@@ -69,9 +69,9 @@ class WordSearch:
         self._index: TextIndex | None = None
         self._pending: dict[bytes, LotText | None] = {}
         self._erased: set[bytes] = set()
-        self._is_behind = True
+        self._needs_reconcile = True
         """Whether updates may have been missed, so the index must be reconciled with the books."""
-        self._one_at_a_time = trio.Lock()
+        self._index_lock = trio.Lock()
 
     def put(self, lot: BookLot, said: Offer | Request) -> None:
         """Queue a listing that was added to an order book for indexing. `said` is its payload."""
@@ -91,7 +91,7 @@ class WordSearch:
     def _has_room(self, lot_id: bytes) -> bool:
         if len(self._pending) < TEXT_PENDING_MAX or lot_id in self._pending:
             return True
-        self._is_behind = True
+        self._needs_reconcile = True
         return False
 
     async def run(self, books: Callable[[], tuple[Book, Book] | None]) -> None:
@@ -106,23 +106,23 @@ class WordSearch:
             return
         try:
             while True:
-                await self._keep_up(books)
+                await self._sync_once(books)
                 await trio.sleep(TEXT_EVERY_S)
         finally:
             # Close the file before returning: the data directory may be deleted as soon as the node
             # stops.
             with trio.CancelScope(shield=True):
-                async with self._one_at_a_time:
+                async with self._index_lock:
                     if self._index is not None:
                         await trio.to_thread.run_sync(self._index.close)
                         self._index = None
 
-    async def _keep_up(self, books: Callable[[], tuple[Book, Book] | None]) -> None:
+    async def _sync_once(self, books: Callable[[], tuple[Book, Book] | None]) -> None:
         try:
             await self._write()
-            whole = books() if self._is_behind else None
-            if whole is not None:
-                await self._catch_up(whole)
+            loaded_books = books() if self._needs_reconcile else None
+            if loaded_books is not None:
+                await self._reconcile(loaded_books)
         except LocalError as error:
             # Logging is enough, because a search reports the same error to the user.
             log.warning("lots cannot be searched by words: %s", error)
@@ -130,8 +130,8 @@ class WordSearch:
     async def settle(self, books: tuple[Book, Book]) -> None:
         """Flush all queued updates, and reconcile the index with `books` if any were missed."""
         await self._write()
-        if self._is_behind:
-            await self._catch_up(books)
+        if self._needs_reconcile:
+            await self._reconcile(books)
 
     async def find(
         self, side: Side, typed: str, home: int, books: tuple[Book, Book]
@@ -147,10 +147,10 @@ class WordSearch:
         elif len(self._pending) <= TEXT_AWAITED_MAX:
             # Flush only what is queued now, because updates keep arriving while the books load.
             await self._write(len(self._pending) // TEXT_BATCH + 1)
-        if self._is_behind and self._path is None:
-            await self._catch_up(books)
-        async with self._one_at_a_time:
-            return await self._in_index(lambda index: ranked(index, side, typed, home))
+        if self._needs_reconcile and self._path is None:
+            await self._reconcile(books)
+        async with self._index_lock:
+            return await self._with_index(lambda index: ranked(index, side, typed, home))
 
     def are_enough(self, found: Sequence[object]) -> bool:
         """Return whether `found` has reached the cap on hits per search, `TEXT_MATCHES_MAX`."""
@@ -158,31 +158,33 @@ class WordSearch:
 
     async def ids(self, rows: Sequence[int]) -> dict[int, bytes]:
         """Map index rows from `find` to listing IDs, omitting rows that have since been removed."""
-        async with self._one_at_a_time:
-            return await self._in_index(lambda index: index.ids_of(rows))
+        async with self._index_lock:
+            return await self._with_index(lambda index: index.ids_of(rows))
 
-    async def _catch_up(self, books: tuple[Book, Book]) -> None:
+    async def _reconcile(self, books: tuple[Book, Book]) -> None:
         """Reconcile the index with the order books by adding and removing listings."""
-        self._is_behind = False
-        held = [book.held_ids() for book in books]
-        async with self._one_at_a_time:
-            extra, lacking = await self._in_index(lambda index: _differences(index.ids(), held))
+        self._needs_reconcile = False
+        book_ids = [book.held_ids() for book in books]
+        async with self._index_lock:
+            extra, missing = await self._with_index(
+                lambda index: _differences(index.ids(), book_ids)
+            )
         for start in range(0, len(extra), TEXT_BATCH):
-            await self._mend([], extra[start : start + TEXT_BATCH], books)
-        for start in range(0, len(lacking), TEXT_BATCH):
-            await self._mend(lacking[start : start + TEXT_BATCH], [], books)
+            await self._repair_batch([], extra[start : start + TEXT_BATCH], books)
+        for start in range(0, len(missing), TEXT_BATCH):
+            await self._repair_batch(missing[start : start + TEXT_BATCH], [], books)
 
-    async def _mend(
+    async def _repair_batch(
         self, lacking: list[bytes], extra: list[bytes], books: tuple[Book, Book]
     ) -> None:
         """Add the listings in `lacking` to the index, and remove those in `extra`."""
-        async with self._one_at_a_time:
+        async with self._index_lock:
             # Any listing removed from a book after this point is queued and dropped later.
-            open_now = [lot for lot in lacking if any(lot in book for book in books)]
-            gone = [lot for lot in extra if not any(lot in book for book in books)]
-            said = await self._read(lambda reader: list(_said(reader, open_now)))
-            erased = await self._read(lambda reader: _erased(reader, gone))
-            await self._in_index(partial(_update, fresh=said, gone=gone, erased=erased))
+            still_open = [lot_id for lot_id in lacking if any(lot_id in book for book in books)]
+            removed = [lot_id for lot_id in extra if not any(lot_id in book for book in books)]
+            texts = await self._with_reader(lambda reader: list(_read_texts(reader, still_open)))
+            erased = await self._with_reader(lambda reader: _erased(reader, removed))
+            await self._with_index(partial(_update, fresh=texts, gone=removed, erased=erased))
 
     async def _write(self, batches: int | None = None) -> None:
         """Flush queued updates to the index: all of them, or at most `batches` batches."""
@@ -190,17 +192,19 @@ class WordSearch:
             batches = None if batches is None else batches - 1
             # Shielded, because a dequeued update that is not written would be missing until the
             # next start.
-            async with self._one_at_a_time:
+            async with self._index_lock:
                 with trio.CancelScope(shield=True):
-                    part = list(islice(self._pending.items(), TEXT_BATCH))
-                    for lot_id, _ in part:
+                    batch = list(islice(self._pending.items(), TEXT_BATCH))
+                    for lot_id, _ in batch:
                         del self._pending[lot_id]
                     erased, self._erased = list(self._erased), set()
-                    fresh = [said for _, said in part if said is not None]
-                    gone = [lot_id for lot_id, said in part if said is None]
-                    await self._in_index(partial(_update, fresh=fresh, gone=gone, erased=erased))
+                    added = [text for _, text in batch if text is not None]
+                    removed = [lot_id for lot_id, text in batch if text is None]
+                    await self._with_index(
+                        partial(_update, fresh=added, gone=removed, erased=erased)
+                    )
 
-    async def _in_index(self, work: Callable[[TextIndex], T]) -> T:
+    async def _with_index(self, work: Callable[[TextIndex], T]) -> T:
         """Call `work` with the index. If that fails, clear the index for rebuilding and retry."""
 
         def attempt() -> T:
@@ -213,7 +217,7 @@ class WordSearch:
                 return attempt()
             except LocalError as error:
                 log.warning("the index of words is made anew: %s", error)
-                self._is_behind = True
+                self._needs_reconcile = True
                 if self._index is not None:
                     self._index.clear()
                 return attempt()
@@ -222,7 +226,7 @@ class WordSearch:
             return attempt_twice()
         return await trio.to_thread.run_sync(attempt_twice)
 
-    async def _read(self, work: Callable[[SqliteReader], T]) -> T:
+    async def _with_reader(self, work: Callable[[SqliteReader], T]) -> T:
         if self._path is None:
             return work(self._chains.reader)
         return await self._chains.read(work)
@@ -249,33 +253,35 @@ def ranked(index: TextIndex, side: Side, typed: str, home: int) -> list[tuple[in
     away_m = {cell: distance_m(home, cell) for cell in set(hits.cells)}
     best = max(hits.scores, default=0.0)
     ranked = []
-    for number, cell, score in zip(hits.numbers, hits.cells, hits.scores, strict=True):
-        near = DISTANCE_HALF_M / (DISTANCE_HALF_M + away_m[cell])
-        ranked.append((-score / best * near if best > 0 else -near, number, away_m[cell]))
+    for row, cell, score in zip(hits.numbers, hits.cells, hits.scores, strict=True):
+        proximity = DISTANCE_HALF_M / (DISTANCE_HALF_M + away_m[cell])
+        ranked.append((-score / best * proximity if best > 0 else -proximity, row, away_m[cell]))
     ranked.sort()
-    return [(number, away) for _, number, away in ranked]
+    return [(row, distance) for _, row, distance in ranked]
 
 
 def _nearest(index: TextIndex, side: Side, typed: str, home: int) -> list[tuple[int, int]]:
-    found: list[tuple[int, int]] = []
+    results: list[tuple[int, int]] = []
     for away_m, cell in sorted((distance_m(home, cell), cell) for cell in index.cells()):
-        most = TEXT_MATCHES_MAX - len(found)
-        found += ((number, away_m) for number in index.find_at(side, typed, cell, most))
-        if len(found) >= TEXT_MATCHES_MAX:
+        capacity = TEXT_MATCHES_MAX - len(results)
+        results += ((row, away_m) for row in index.find_at(side, typed, cell, capacity))
+        if len(results) >= TEXT_MATCHES_MAX:
             break
-    return found
+    return results
 
 
-def _differences(ids: bytes, held: list[bytes]) -> tuple[list[bytes], list[bytes]]:
+def _differences(index_ids: bytes, book_ids: list[bytes]) -> tuple[list[bytes], list[bytes]]:
     """Compare two sets of concatenated IDs, and return those only in the first and the second."""
-    here = np.frombuffer(ids, f"S{_ID_BYTES}")
-    there = np.frombuffer(b"".join(held), f"S{_ID_BYTES}")
-    return _padded(np.setdiff1d(here, there)), _padded(np.setdiff1d(there, here))
+    in_index = np.frombuffer(index_ids, f"S{_ID_BYTES}")
+    in_books = np.frombuffer(b"".join(book_ids), f"S{_ID_BYTES}")
+    return _restore_padding(np.setdiff1d(in_index, in_books)), _restore_padding(
+        np.setdiff1d(in_books, in_index)
+    )
 
 
-def _padded(ids: NDArray[np.bytes_]) -> list[bytes]:
+def _restore_padding(ids: NDArray[np.bytes_]) -> list[bytes]:
     """Restore the trailing zero bytes of IDs, which NumPy strips as padding."""
-    return [lot.ljust(_ID_BYTES, b"\0") for lot in ids.tolist()]
+    return [lot_id.ljust(_ID_BYTES, b"\0") for lot_id in ids.tolist()]
 
 
 def _erased(reader: SqliteReader, ids: list[bytes]) -> list[bytes]:
@@ -284,12 +290,12 @@ def _erased(reader: SqliteReader, ids: list[bytes]) -> list[bytes]:
     return [lot_id for lot_id, record in records if record is not None and record.payload is None]
 
 
-def _said(reader: SqliteReader, ids: list[bytes]) -> Iterator[LotText]:
+def _read_texts(reader: SqliteReader, ids: list[bytes]) -> Iterator[LotText]:
     for lot_id in ids:
-        said = said_in(reader.record(lot_id))
-        if said is not None:
-            side = Side.OFFER if isinstance(said, Offer) else Side.REQUEST
-            yield _words(lot_id, side, said.cell, said)
+        payload = said_in(reader.record(lot_id))
+        if payload is not None:
+            side = Side.OFFER if isinstance(payload, Offer) else Side.REQUEST
+            yield _words(lot_id, side, payload.cell, payload)
 
 
 def _words(lot_id: bytes, side: Side, cell: int, said: Offer | Request) -> LotText:

@@ -67,17 +67,17 @@ class Backlog:
 
     def __init__(self, is_behind: Callable[[], bool]) -> None:
         self._is_behind = is_behind
-        self._news: list[Record] = []
+        self._entries: list[Record] = []
         self._lots: dict[LotPlace, None] = {}
         self._requests: dict[LotPlace, None] = {}
         self._waiting_since_s = 0.0
-        self._last_news_s = 0.0
-        self._is_worked_off = False
+        self._last_entry_s = 0.0
+        self._is_draining = False
         self._has_work = trio.Event()
         self._has_shrunk = trio.Event()
 
     def __len__(self) -> int:
-        return len(self._news) + len(self._lots) + len(self._requests)
+        return len(self._entries) + len(self._lots) + len(self._requests)
 
     def put_off(self, news: Sequence[Record]) -> bool:
         """Try to defer the indexing of new entries, and return whether they were queued.
@@ -85,12 +85,12 @@ class Backlog:
         Returns False if the node is not catching up or the queue is full. The caller must then
         index the entries itself.
         """
-        self._last_news_s = trio.current_time()
-        if not self._is_behind() or len(self._news) + len(news) > BOOKS_LATER_MAX:
+        self._last_entry_s = trio.current_time()
+        if not self._is_behind() or len(self._entries) + len(news) > BOOKS_LATER_MAX:
             return False
-        if not self._news:
-            self._waiting_since_s = self._last_news_s
-        self._news += news
+        if not self._entries:
+            self._waiting_since_s = self._last_entry_s
+        self._entries += news
         self._has_work.set()
         return True
 
@@ -102,53 +102,53 @@ class Backlog:
         self._lots.update(dict.fromkeys(places.lots))
         self._requests.update(dict.fromkeys(places.requests))
         self._has_work.set()
-        while self._is_worked_off and len(self._lots) + len(self._requests) > most:
+        while self._is_draining and len(self._lots) + len(self._requests) > most:
             await self._has_shrunk.wait()
 
     def forget_authors(self, authors: Container[bytes]) -> None:
         """Discard the queued entries of authors whose chains this node no longer stores."""
-        self._news = [one for one in self._news if one.entry.author not in authors]
+        self._entries = [record for record in self._entries if record.entry.author not in authors]
 
     def forget_entry(self, entry_id: bytes) -> None:
         """Discard the queued entry `entry_id`, because its payload was erased."""
-        self._news = [one for one in self._news if one.entry.id != entry_id]
+        self._entries = [record for record in self._entries if record.entry.id != entry_id]
 
     async def work_off(self, take_in: Callable[[BacklogSlice], None]) -> None:
         """Drain the backlog by calling `take_in` with one batch at a time, until cancelled."""
-        self._is_worked_off = True
+        self._is_draining = True
         try:
             while True:
                 await self._has_work.wait()
-                await trio.sleep(self._take_slice(take_in))
+                await trio.sleep(self._process_batch(take_in))
         finally:
             # Wake any tasks blocked in `add`, or they would wait for ever.
-            self._is_worked_off = False
+            self._is_draining = False
             self._has_shrunk.set()
 
-    def _take_slice(self, take_in: Callable[[BacklogSlice], None]) -> float:
+    def _process_batch(self, take_in: Callable[[BacklogSlice], None]) -> float:
         """Pass one batch to `take_in`, and return the number of seconds to pause afterwards."""
         news: list[Record] = []
-        may_wait = self._may_news_wait()
+        may_wait = self._may_defer_entries()
         if not may_wait:
-            news, self._news = self._news[:LOAD_SLICE], self._news[LOAD_SLICE:]
-        lots, requests = _last_of(self._lots), _last_of(self._requests)
+            news, self._entries = self._entries[:LOAD_SLICE], self._entries[LOAD_SLICE:]
+        lots, requests = _pop_newest(self._lots), _pop_newest(self._requests)
         take_in(BacklogSlice(news, lots, requests))
         self._has_shrunk.set()
         self._has_shrunk = trio.Event()
         if lots or requests:
             return BULK_PAUSE_S
-        if not self._news:
+        if not self._entries:
             self._has_work = trio.Event()
         return BOOKS_REST_S / 4 if may_wait else BULK_PAUSE_S
 
-    def _may_news_wait(self) -> bool:
+    def _may_defer_entries(self) -> bool:
         """Return whether to keep deferring: entries are still arriving, and none is overdue."""
         now_s = trio.current_time()
-        more_come = now_s < self._last_news_s + BOOKS_REST_S
+        more_come = now_s < self._last_entry_s + BOOKS_REST_S
         return self._is_behind() and more_come and now_s < self._waiting_since_s + BOOKS_LATEST_S
 
 
-def _last_of(places: dict[LotPlace, None]) -> list[LotPlace]:
+def _pop_newest(places: dict[LotPlace, None]) -> list[LotPlace]:
     """Pop up to `BULK_SLICE` positions from `places`, newest first."""
     return [places.popitem()[0] for _ in range(min(BULK_SLICE, len(places)))]
 
@@ -182,8 +182,8 @@ class ChangedLots:
 
         If there are more than `LOTS_TOLD_MAX`, sends one notification with the ID None instead.
         """
-        noted, self._left = self._left, {}
-        shown = noted if len(noted) <= LOTS_TOLD_MAX else {None: 0}
-        for lot_id, left in shown.items():
+        changes, self._left = self._left, {}
+        to_emit = changes if len(changes) <= LOTS_TOLD_MAX else {None: 0}
+        for lot_id, remaining in to_emit.items():
             for callback in self.on_left:
-                callback(lot_id, left)
+                callback(lot_id, remaining)

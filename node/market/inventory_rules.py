@@ -77,11 +77,15 @@ class WhenRule(
 
     @property
     def has_condition(self) -> bool:
-        given = (
+        conditions = (
             *(self.below, self.reaches, self.best_before_days, self.unused_days),
             self.runs_out_days,
         )
-        return self.is_open or self.under_least or any(one is not None for one in given)
+        return (
+            self.is_open
+            or self.under_least
+            or any(condition is not None for condition in conditions)
+        )
 
 
 class Below(msgspec.Struct, frozen=True):
@@ -121,11 +125,11 @@ def kilometres_in(text: str) -> float:
     Raises:
         UsageError: `text` is not a distance.
     """
-    found = _DISTANCE.fullmatch(text)
-    plain = re.sub(r"[\s.,'’](?=\d{3}(?!\d))", "", found[1]).replace(",", ".") if found else ""
-    if found is None or plain.count(".") > 1 or " " in plain:
+    parsed = _DISTANCE.fullmatch(text)
+    number = re.sub(r"[\s.,'’](?=\d{3}(?!\d))", "", parsed[1]).replace(",", ".") if parsed else ""
+    if parsed is None or number.count(".") > 1 or " " in number:
         raise UsageError(f'"{text}" is no distance', "write it like 15000 km")
-    return float(plain) * (_MILE_KM if found[2].casefold().startswith("m") else 1)
+    return float(number) * (_MILE_KM if parsed[2].casefold().startswith("m") else 1)
 
 
 def check_when(rule: WhenRule, currency: str) -> None:
@@ -175,11 +179,11 @@ LOW: Final = "20 %"
 EMPTY: Final = "1 %"
 """The stock threshold that "empty" stands for. It is not 0, because a drop is always left."""
 SOON_DAYS: Final = 7
-_LAST_VERB: Final = re.compile(
+_TRAILING_VERB: Final = re.compile(
     r"\s+(?:ist|sind|wird|werden|hat|haben|habe|geht|gehen|fällt|sinkt)$", re.IGNORECASE
 )
 """Matches the verb at the end of a German subordinate clause."""
-_THE: Final = re.compile(
+_LEADING_WORDS: Final = re.compile(
     r"^(?:(?:my|our|the|any|mein\w*|unser\w*|der|die|das|etwas|ich|wir)\s+)+", re.IGNORECASE
 )
 _ANYTHING: Final = re.compile(r"(?:something|anything|it|they|etwas|was|es|sie)", re.IGNORECASE)
@@ -191,7 +195,7 @@ _CONDITIONS: Final = tuple(
         line.partition(": ") for line in _TABLES["conditions"].splitlines() if line
     )
 )
-_SAID: Final[dict[str, dict[str, Any]]] = {
+_FIXED_CONDITIONS: Final[dict[str, dict[str, Any]]] = {
     "low": {"below": LOW},
     "empty": {"below": EMPTY},
     "soon": {"best_before_days": SOON_DAYS},
@@ -205,15 +209,17 @@ _SPAN: Final = re.compile(
     r"(half\s+an?|ein halbes|\w+)\s+(day|tag|week|woche|month|monat|year|jahr)(?:en|s|n|e)?",
     re.IGNORECASE,
 )
-_PARTS: Final = {
+_FRACTION_PERCENTS: Final = {
     "half": 50, "hälfte": 50, "third": 33, "drittel": 33, "quarter": 25, "viertel": 25,
     "fifth": 20, "fünftel": 20, "tenth": 10, "zehntel": 10,
 }  # fmt: skip
-_PART: Final = re.compile(
-    rf"(?:(?:an?|one|the|ein\w*|der|die|das)\s+)?({'|'.join(_PARTS)})", re.IGNORECASE
+_FRACTION: Final = re.compile(
+    rf"(?:(?:an?|one|the|ein\w*|der|die|das)\s+)?({'|'.join(_FRACTION_PERCENTS)})", re.IGNORECASE
 )
 _PERCENT: Final = re.compile(r"([\d.,]+)\s*(?:%|percent|per cent|prozent)", re.IGNORECASE)
-_STILL: Final = re.compile(r"\s+(?:left|full|voll|übrig|of it|remaining)$", re.IGNORECASE)
+_REMAINING_SUFFIX: Final = re.compile(
+    r"\s+(?:left|full|voll|übrig|of it|remaining)$", re.IGNORECASE
+)
 
 
 def condition_in(text: str) -> dict[str, Any]:
@@ -225,10 +231,10 @@ def condition_in(text: str) -> dict[str, Any]:
         UsageError: the text is not a recognised condition.
     """
     text = text.strip(" ,")
-    for said in (_LAST_VERB.sub("", text), text):
+    for candidate in (_TRAILING_VERB.sub("", text), text):
         for name, pattern in _CONDITIONS:
-            if (found := pattern.fullmatch(said)) is not None:
-                return _fields(name, *found.groups())
+            if (parsed := pattern.fullmatch(candidate)) is not None:
+                return _fields(name, *parsed.groups())
     raise UsageError(
         _('"{text}" does not say when', text=text[:80]),
         "say it like: when the oil is under a litre; when milk expires in 2 days",
@@ -243,30 +249,30 @@ def _fields(name: str, thing: str, value: str = "") -> dict[str, Any]:
         fields: dict[str, Any] = {
             "below": f"{amount.value} pieces" if amount.unit is Unit.PIECE else show_amount(amount)
         }
-    elif name in _SAID:
-        fields = dict(_SAID[name])
+    elif name in _FIXED_CONDITIONS:
+        fields = dict(_FIXED_CONDITIONS[name])
     elif name in ("best_before_days", "runs_out_days", "unused_days"):
-        fields = {name: _days(value)}
+        fields = {name: _parse_days(value)}
     else:
-        fields = {name: _part(value.strip()) if name == "below" else value.strip()}
-    thing = _THE.sub("", thing.strip()).strip()
+        fields = {name: _normalise_threshold(value.strip()) if name == "below" else value.strip()}
+    thing = _LEADING_WORDS.sub("", thing.strip()).strip()
     return fields if not thing or _ANYTHING.fullmatch(thing) else {"thing": thing, **fields}
 
 
-def _part(text: str) -> str:
+def _normalise_threshold(text: str) -> str:
     """Convert "a fifth" or "20 percent" to "20 %". An absolute amount is not converted."""
-    text = _STILL.sub("", text)
-    if (found := _PERCENT.fullmatch(text)) is not None:
-        return f"{found[1]} %"
-    part = _PART.fullmatch(text)
-    return text if part is None else f"{_PARTS[part[1].casefold()]} %"
+    text = _REMAINING_SUFFIX.sub("", text)
+    if (percentage := _PERCENT.fullmatch(text)) is not None:
+        return f"{percentage[1]} %"
+    fraction = _FRACTION.fullmatch(text)
+    return text if fraction is None else f"{_FRACTION_PERCENTS[fraction[1].casefold()]} %"
 
 
-def _days(text: str) -> int:
-    found = _SPAN.fullmatch(text.strip())
-    many = found[1].casefold() if found else ""
-    number = int(many) if many.isdecimal() else NUMBERS.get(many)
-    if found is None or (number is None and " " not in many):
+def _parse_days(text: str) -> int:
+    parsed = _SPAN.fullmatch(text.strip())
+    count_text = parsed[1].casefold() if parsed else ""
+    number = int(count_text) if count_text.isdecimal() else NUMBERS.get(count_text)
+    if parsed is None or (number is None and " " not in count_text):
         raise UsageError(_('"{text}" is no number of days', text=text[:40]))
-    days = _DAYS[found[2].casefold()]
+    days = _DAYS[parsed[2].casefold()]
     return days // 2 if number is None else int(number * days)
