@@ -1,13 +1,15 @@
-"""How precisely this node says where it is: by the cells of its lots, and the topics it listens to.
+"""How precisely a node reveals its location through its listings and topic subscriptions.
 
-The fewer people are known to live in a cell, the wider is the cell that a lot publishes. Only those
-count for whom somebody known here vouches: otherwise anybody could invent neighbours, and make a
-lonely house look like one of many.
+The fewer authors are known in a cell, the coarser the cell that a listing publishes (k-anonymity).
+Only authors in the user's web of trust count. Otherwise an attacker could invent neighbours and
+make an isolated house look like one of many.
 
-`crowd` is 1 unless it is set. If everybody set it, nobody would be the first to tell a fine cell,
-and the first neighbours of a region would not find each other. With `wide` a node listens to just
-the topics that all homes of its wide cell listen to: random topics beside the true ones would be
-found out by whoever sees the same person twice.
+The `crowd` setting defaults to 1, which disables coarsening. If everyone raised it, nobody would be
+the first to publish a fine cell, and the first users in a region would not find each other.
+
+With `wide`, a node subscribes to the same topics as every other such node in a larger cell. Adding
+random decoy topics would not work, because an observer who sees the same user twice could identify
+the decoys.
 """
 
 from __future__ import annotations
@@ -18,14 +20,14 @@ from passby.node.trust.web_of_trust import WebOfTrust
 
 
 class LocationPrivacy:
-    """Which cells are published, as the person has chosen.
+    """Applies the user's location privacy settings to published cells and subscribed topics.
 
     Args:
-        market: who lists where.
-        circle: whose lots count as neighbours.
-        author: this device.
-        crowd: how many authors a cell must have before a lot publishes it; 1 publishes any.
-        wide: whether this node listens to the topics of all homes of a wider cell.
+        market: provides the node's location and the locations of other authors' listings.
+        circle: the web of trust. Only its members count towards `crowd`.
+        author: this device's key.
+        crowd: the minimum number of authors in a cell for it to be published. 1 allows any cell.
+        wide: whether to subscribe to the topics of a larger area, to hide the exact topic cell.
     """
 
     def __init__(
@@ -36,11 +38,11 @@ class LocationPrivacy:
         self._author = author
         self._crowd = crowd
         self.topic = told_topic(market.home, wide=wide)
-        """The topic cell that neighbours may be told."""
+        """The topic cell that may be revealed to peers as this node's location."""
         self.topics = topics_around(market.home, wide=wide)
 
     def told(self, cell: int) -> Coarsened | None:
-        """Return the wider cell that a lot at `cell` publishes; None if it publishes `cell`."""
+        """Return the coarser cell to publish instead of `cell`, or None if `cell` can be used."""
         if self._crowd <= 1:
             return None
         counts = {at: self._authors_in(at) for at in {parent_at(cell, level) for level in LEVELS}}
@@ -48,12 +50,12 @@ class LocationPrivacy:
         return None if found.cell == cell else found
 
     def cell(self, cell: int) -> int:
-        """Return the cell that a lot at `cell` publishes."""
+        """Return the cell to publish for a listing located in `cell`, coarsened if necessary."""
         found = self.told(cell)
         return cell if found is None else found.cell
 
     def _authors_in(self, cell: int) -> int:
-        """Count this device and the known authors with a lot in a cell."""
+        """Count the trusted authors with a listing in `cell`, plus one for this device."""
         books = (self._market.offers, self._market.requests)
         seen = set[bytes]().union(*(book.authors_within(cell) for book in books))
         return 1 + sum(self._circle.has(author) for author in seen - {self._author})

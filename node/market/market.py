@@ -1,15 +1,17 @@
-"""The market as this node sees it: a book of open offers and one of open requests.
+"""The node's view of the market: one order book of open offers and one of open requests.
 
-The books (`geo.book`) are held in memory, and say nothing that the ledger does not say. Lots come
-into them in three ways:
+The books (`geo.order_book`) are an in-memory index derived entirely from the ledger. Listings enter
+them in three ways:
 
-    start    every open lot is read; or, with the books of the last run, only what differs (`adopt`)
-    news     entries that were just stored, one by one; listeners (`on_lot`) hear of each new lot
-    bulk     after a long absence only the places of changed lots are noted, and read little by
-             little; nobody is told of each
+- At start-up, every open listing is read. With a snapshot from the previous run, only the
+  differences are read (`adopt`).
+- Newly stored entries are applied individually, and `on_lot` callbacks are notified of each new
+  listing.
+- After a bulk sync, the chain positions of the changed listings are queued and read gradually,
+  without `on_lot` notifications.
 
-How much is left of a lot is always read from the ledger, never taken from an entry: entries may be
-reported out of order.
+A listing's remaining quantity is always read from the ledger and never taken from an entry, because
+entries may be reported out of order.
 """
 
 from __future__ import annotations
@@ -62,23 +64,29 @@ from passby.protocol.payloads import Offer, Request
 from passby.protocol.stock_accounting import STOCK_TYPES, LotStock
 
 STALE_MAX: Final = 65_536
-"""Lots that the books have still to look at after bulk, 150 bytes each; beyond, sync waits."""
+"""Maximum number of bulk-synced listings queued for the order books, at 150 bytes each.
+
+Beyond this, sync blocks until the books catch up.
+"""
 
 SUGGEST_OWN_MAX: Final = 100
-"""Own lots for which shares are worked out at once: a household's; a shop asks lot by lot."""
+"""Maximum number of the user's listings for which allocations are suggested in one call.
+
+This is enough for a household. A shop queries one listing at a time.
+"""
 
 log = logging.getLogger(__name__)
 
 
 class Market:
-    """Open offers and requests, found by place, product and words.
+    """The open offers and requests that the node knows, searchable by place, product and text.
 
     Args:
-        chains: tells of new entries; is read for what is shown.
-        clock: for expiry and prices.
-        home: the cell from which this node looks.
-        words_path: the file of the index of words; None keeps it in memory.
-        meanings: what names mean.
+        chains: the ledger, which reports new entries and provides the details of listings.
+        clock: the time source for expiry and time-varying prices.
+        home: the user's cell, from which distances are measured.
+        words_path: the file of the full-text index, or None to keep the index in memory.
+        meanings: the classifier for the names of listings.
     """
 
     def __init__(
@@ -97,11 +105,11 @@ class Market:
         self.skipped = Skipped()
         self.trust: Callable[[], Trust] = lambda: NO_TRUST
         self.is_shunned: Callable[[bytes], bool] = lambda _author: False
-        """Whose lots are not shown; whoever changes what it returns calls `shun`."""
+        """Returns whether an author is blocked. Call `shun` after the result has changed."""
         self.left_out: frozenset[bytes] = frozenset()
-        """First ids of offers that are not shown."""
+        """The original IDs (from before any edits) of the listings to hide."""
         self.own_devices: Callable[[], frozenset[bytes]] = lambda: frozenset({chains.author})
-        """The devices of this person, who needs no offer of its own."""
+        """Returns the keys of the user's devices, whose listings must not match each other."""
         self._words = WordSearch(words_path, chains)
         self.meanings = NameClassifier() if meanings is None else meanings
         self._naming = Naming(
@@ -110,11 +118,11 @@ class Market:
         self._backlog = Backlog(lambda: chains.pace.is_behind)
         self._is_loaded = False
         self._not_adopted: tuple[list[LotPlace], list[LotPlace]] | None = None
-        """Where the lots and requests stand that are newer than the adopted books."""
+        """The chain positions of the open offers and requests that the adopted snapshot lacks."""
         self.on_lot = Callbacks[Callable[[BookLot], None]]()
-        """Called with each lot that is new in a book."""
+        """Callbacks for each listing that is newly added to an order book."""
         self.changed = ChangedLots()
-        """Tells of lots that are in a book already."""
+        """Notifies subscribers when a listing in a book changes its quantity or is removed."""
         chains.on_records(self._hear_news)
         chains.on_bulk(self._see_to_bulk)
         chains.on_frozen(self._remove_author)
@@ -123,12 +131,13 @@ class Market:
         chains.on_forgotten(self._forget)
 
     async def run(self) -> None:
-        """Fill the books from the ledger, then remove what expires, until cancelled."""
+        """Load the order books, then keep them up to date and expire listings, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._backlog.work_off, self._take_in_slice)
             nursery.start_soon(self._words.run, lambda: self._books if self._is_loaded else None)
             await self._load()
-            # Not before: reading names would take half of the time that the books need.
+            # Start classifying only after loading, or it would take half of the processor time from
+            # the load.
             nursery.start_soon(self._naming.run, lambda: self._books)
             while True:
                 now_ms = self._clock()
@@ -140,10 +149,11 @@ class Market:
                 await trio.sleep(EXPIRE_EVERY_S)
 
     def adopt(self, offers: Book, requests: Book) -> None:
-        """Begin with the books of an earlier run, instead of reading every lot.
+        """Start from a snapshot of the order books instead of reading every listing.
 
-        They are compared with the ledger at once: lots that are no longer open are removed, and
-        what is left of the others is noted. `run` reads only what came since.
+        The snapshot is reconciled with the ledger immediately: listings that are no longer open are
+        removed, and remaining quantities are updated. `run` then reads only the listings that the
+        snapshot lacks.
         """
         reader, now_ms = self._chains.reader, self._clock()
         lots = offers.agree(
@@ -161,30 +171,30 @@ class Market:
         return self.offers, self.requests
 
     def whole_books(self) -> tuple[Book, Book] | None:
-        """Return offers and requests, None while they are not in step with the ledger."""
+        """Return the offer and request books, or None while they lag behind the ledger."""
         return self._books if self.is_whole else None
 
     def read_by(self) -> str:
-        """Return the version of the list by which all names in the books were read.
+        """Return the version of the lexicon that classified the names in the order books.
 
-        Empty while some of them are still to be read again.
+        Returns "" while some names are waiting to be reclassified after a lexicon change.
         """
         return "" if self._naming.is_behind else self.meanings.version()
 
     async def know_names(self) -> None:
-        """Return once names can be asked for their meaning without a long wait."""
+        """Wait until the lexicon is loaded, so that classifying a name no longer blocks."""
         await self._naming.prepare()
 
     def correct(self, name: str, category: str) -> None:
-        """Keep at home that a name belongs in this category."""
+        """Store the user's correction that `name` belongs in `category` on this node."""
         self._naming.correct(name, category, self._books)
 
     @property
     def is_whole(self) -> bool:
-        """Whether the books are in step with the ledger, up to what its records say."""
+        """Whether the order books are loaded and reflect all entries stored in the ledger."""
         return self._is_loaded and not self._backlog and self._chains.has_told_all
 
-    # --- filling the books at the start ----------------------------------------------
+    # --- Loading at start-up ---------------------------------------------------------
 
     async def _load(self) -> None:
         if self._not_adopted is None:
@@ -213,7 +223,7 @@ class Market:
             if count % LOAD_SLICE == 0:
                 await trio.lowlevel.checkpoint()
 
-    # --- following the ledger --------------------------------------------------------
+    # --- Following the ledger --------------------------------------------------------
 
     def _hear_news(self, records: Sequence[Record]) -> None:
         if not self._backlog.put_off(records):
@@ -230,7 +240,7 @@ class Market:
         self.changed.tell()
 
     def _take_in(self, records: Iterable[Record]) -> None:
-        """Bring the books up to date with new entries."""
+        """Apply new ledger entries to the order books."""
         offers: dict[LotPlace, Record] = {}
         changed: dict[LotPlace, None] = {}
         for record in records:
@@ -251,11 +261,11 @@ class Market:
     def _update_lots(
         self, places: Iterable[LotPlace], news: Mapping[LotPlace, Record] = MappingProxyType({})
     ) -> None:
-        """Make offers in the book what the ledger says of them now.
+        """Update offers in the order book to their current state in the ledger.
 
         Args:
-            places: where they stand.
-            news: those of them that are new, of which listeners are told.
+            places: the chain positions of the offers.
+            news: the records of those offers that are new. Only these trigger `on_lot`.
         """
         for place, stock in self._chains.reader.lots_at(places).items():
             if self._chains.is_closed(place[0]):
@@ -295,7 +305,7 @@ class Market:
             return
         if request is None:
             return
-        # Entries may be reported out of order, the withdrawal first.
+        # Entries may be reported out of order, so the withdrawal may already be stored.
         if self._is_withdrawn(request):
             self._remove(self.requests, request.id)
         elif request.until_ms >= self._clock():
@@ -349,10 +359,10 @@ class Market:
         for callback in self.on_lot:
             callback(lot)
 
-    # --- whose lots are shown --------------------------------------------------------
+    # --- Hiding and restoring listings -----------------------------------------------
 
     def shun(self, authors: Iterable[bytes]) -> None:
-        """Remove the lots of those of `authors` that are blocked now, and show the others'."""
+        """Re-apply `is_shunned` to `authors`: hide the listings of blocked ones, restore others."""
         for author in authors:
             if self.is_shunned(author):
                 self._remove_author(author)
@@ -361,7 +371,7 @@ class Market:
         self.changed.tell()
 
     def _restore_offers(self, author: bytes) -> None:
-        """Show the offers of an author again whose chain was healed."""
+        """Restore an author's offers after the fork in their chain has been resolved."""
         entries = self._entries_of(author)
         self._take_in([one for one in entries if one.entry.body.type == EntryType.OFFER])
 
@@ -392,7 +402,7 @@ class Market:
             self._words.erase(entry.id)
 
     def take_off(self, offer: bytes) -> None:
-        """Remove one offer from the book, by the id that it has now."""
+        """Remove an offer from the order book by its current ID. The ledger is unchanged."""
         self._remove(self.offers, offer)
         self.changed.tell()
 
@@ -401,7 +411,7 @@ class Market:
             self._words.drop(lot_id)
             self.changed.note(lot_id, 0)
 
-    # --- asking ----------------------------------------------------------------------
+    # --- Queries ---------------------------------------------------------------------
 
     def near(
         self,
@@ -416,11 +426,12 @@ class Market:
         cell: int | None = None,
         newest: bool = False,
     ) -> list[FoundLot]:
-        """Return (lot, distance in metres from home), the nearest or the newest first.
+        """Return nearby listings with their distances in metres, nearest or newest first.
 
-        Of lots within `radius_m`, or whose lister would come that far; none beyond `within_m`, if
-        that is given; with `cell`, only of those that a map shows there. At most the first
-        SHOWN_SCAN_MAX are looked at.
+        A listing is nearby if it is within `radius_m` of the user or within its author's own travel
+        radius. `within_m` is a hard limit on the distance, and `cell` selects the listings shown in
+        that map cell. At most `SHOWN_SCAN_MAX` listings are examined. See `LotQuery` for the other
+        filters.
         """
         asked = self.meanings.asked(category) if category else None
         code = gtin and gtin14(gtin)
@@ -440,12 +451,14 @@ class Market:
         limit: int,
         cell: int | None = None,
     ) -> list[FoundLot]:
-        """Return what `near` does, but only lots that `text` speaks of, the best first.
+        """Search nearby listings for `text`, and return them with their distances, best first.
 
-        Those come first that have all its words in name, brand, category or description, in any
-        order; the last word may be the beginning of one. How well they fit counts as much as how
-        near the lot is. Then come those whose name means the same; and only where there are none,
-        those whose name is written much like it.
+        The filters are those of `near`. Results come in this order:
+
+        1. Listings with all the words in their name, brand, category or description, in any order.
+           The last word may be a prefix. Relevance and closeness are weighted equally.
+        2. Listings whose name means the same product.
+        3. Listings with a similarly spelt name, but only if the first two groups are empty.
         """
         asked = self.meanings.asked(category) if category else None
         query = LotQuery(asked, gtin and gtin14(gtin), own, radius_m, within_m, limit, cell)
@@ -458,7 +471,7 @@ class Market:
         return found + lots_by_meaning(self.meanings, self._books[side], text, query, seen, known)
 
     def on_map(self, resolution: int, *sides: Side) -> list[MapCell]:
-        """Return how many open lots of others lie in each cell around home, as far as any do."""
+        """Count other people's open listings in each non-empty map cell around the user."""
         found: dict[int, MapCell] = {}
         for side in sides:
             for each in counted(
@@ -474,11 +487,15 @@ class Market:
         return Viewpoint(self.own_devices(), self.home, self._clock())
 
     async def words_in_step(self) -> None:
-        """Bring the index of words in step with the books now; else that happens soon after."""
+        """Bring the full-text index up to date now, instead of waiting for the next flush."""
         await self._words.settle(self._books)
 
     def lot(self, lot_id: bytes) -> BookLot:
-        """Return an open lot."""
+        """Return the open offer or request with this ID.
+
+        Raises:
+            RefusedError: the listing is not in either order book.
+        """
         lot = self.offers.get(lot_id) or self.requests.get(lot_id)
         if lot is None:
             raise RefusedError(
@@ -487,53 +504,60 @@ class Market:
         return lot
 
     def own(self, *sides: Side) -> list[BookLot]:
-        """Return the open lots of this device, requests first, by id."""
+        """Return this device's listings that have a quantity left, requests first, then by ID."""
         me = self._chains.author
         found = (lot for side in sides for lot in self._books[side].by(me) if lot.remaining)
         return sorted(found, key=lambda lot: (lot.side is Side.OFFER, lot.id))
 
     def matches(self, lot_id: bytes | None, limit: int) -> list[Match]:
-        """Return matches of one lot, or of every own one, the best first."""
+        """Return the best matches of a listing, or of all own listings if `lot_id` is None."""
         return best_matches([*self.each_matches(lot_id, limit)], limit)
 
     def each_matches(self, lot_id: bytes | None, limit: int) -> Iterator[list[Match]]:
-        """Yield the matches of one lot, or of each own one: `best_matches` takes them."""
+        """Yield lists of matches incrementally, to be merged by `best_matches`.
+
+        Covers the listing `lot_id`, or all of this device's listings if it is None. Empty lists
+        mark points at which the caller can pause.
+        """
         for lot in self.own(*Side) if lot_id is None else [self.lot(lot_id)]:
             yield from self._steps_to_matches(lot, limit)
 
     def matches_of(self, lot: BookLot, limit: int) -> list[Match]:
-        """Return matches of a lot, open or only thought of, the best first."""
+        """Return the best matches of a listing, which need not be published, best first."""
         return [*self._steps_to_matches(lot, limit)][-1]
 
     def _steps_to_matches(self, lot: BookLot, limit: int) -> Iterator[list[Match]]:
-        """Yield no matches after each step of a long search, and all of them at its end."""
+        """Yield an empty list after each step of a long search, and finally all the matches."""
         book = self.offers if lot.side is Side.REQUEST else self.requests
         own = self.own_devices()
         own = own if lot.author in own else frozenset()
-        # As many more as could be left out again.
+        # Fetch extra matches to make up for those between the user's own devices, which are
+        # dropped.
         own_lots = sum(len(book.slots_by(device)) for device in own - {lot.author})
         now_ms, trust = self._clock(), self.trust()
         found = yield from matches_in_steps(book, lot, now_ms, limit + own_lots, trust=trust)
         yield self.to_be_had(one for one in found if not self._is_within(one, own))[:limit]
 
     def to_be_had(self, found: Iterable[Match]) -> list[Match]:
-        """Return the matches that can be had on the terms of their offers, and as much of each."""
+        """Drop swap-only offers from the matches, and cap quantities at what one buyer may take."""
         return [*to_be_had(self._chains, found)]
 
     def _is_within(self, match: Match, devices: frozenset[bytes]) -> bool:
         return match.offer.author in devices and match.request.author in devices
 
     def suggested(self, lot_id: bytes | None) -> dict[tuple[bytes, bytes], int]:
-        """Return by (offer, request) who should take how much, where several want the same.
+        """Suggest how to split contested offers, as a quantity per (offer ID, request ID).
 
-        For one lot and its rivals, or for every own one and theirs.
+        Covers the listing `lot_id` and its competitors, or all of this device's listings and their
+        competitors if it is None.
         """
         return shared_out(self.rivals(lot_id))
 
     def rivals(self, lot_id: bytes | None) -> Iterator[list[Match]]:
-        """Yield the matches of one lot and its rivals, or of each own one: for `shared_out`.
+        """Yield the matches of a listing and its competitors, as input for `shared_out`.
 
-        Each step asks a book once, or a part of a large one.
+        If `lot_id` is None, starts from up to `SUGGEST_OWN_MAX` of this device's listings. Each
+        step runs one order book query, or part of a large one.
         """
         lots = self.own(*Side) if lot_id is None else [self.lot(lot_id)]
         now_ms, own = self._clock(), self.own_devices()
@@ -548,7 +572,10 @@ class Market:
 
 
 def best_matches(found: Sequence[list[Match]], limit: int) -> list[Match]:
-    """Return the best of several lots' matches, each match once; those of one lot as they are."""
+    """Merge the match lists of several listings into the best `limit`, without duplicates.
+
+    A single non-empty list is returned unchanged.
+    """
     found = [one for one in found if one]
     if len(found) == 1:
         return found[0]
@@ -558,6 +585,6 @@ def best_matches(found: Sequence[list[Match]], limit: int) -> list[Match]:
 
 
 def shared_out(rivals: Iterable[list[Match]]) -> dict[tuple[bytes, bytes], int]:
-    """Return by (offer, request) who should take how much."""
+    """Allocate offers among competing matches, and return a quantity per (offer ID, request ID)."""
     together = (match for one in rivals for match in one)
     return {(m.offer.id, m.request.id): much for m, much in suggest(together)}

@@ -1,7 +1,8 @@
-"""What names mean to this node, by the list of names and by what its person has corrected.
+"""Classification of listing names on this node, using the lexicon and the user's corrections.
 
-Reading a name takes a millisecond, and a town's market has hundreds of thousands. So what was read
-is kept; and whoever has many new names at once reads them in a thread, see `naming`.
+Classifying a name takes about a millisecond, and a town's market has hundreds of thousands of
+names. `NameClassifier` therefore caches its results, and `Naming` classifies large batches of new
+names in a background thread.
 """
 
 from __future__ import annotations
@@ -45,39 +46,55 @@ from passby.protocol.payloads import Offer, Request
 from passby.protocol.text_folding import FOLDING, folded
 
 KINDS_REMEMBERED: Final = 65_536
-"""Names of which it is kept what they mean, some 200 bytes each: those of a town's market."""
+"""Maximum number of cached name classifications, at about 200 bytes each: enough for a town."""
 NAMES_AT_ONCE: Final = 4
-"""Names read while their lots are taken in, some three milliseconds each; a thread reads the
-others."""
+"""Maximum number of new names classified inline per `NAMES_EVERY_S`, at about 3 ms each.
+
+Further names are left to the background thread.
+"""
 NAMES_EVERY_S: Final = 0.1
-"""So many may be read at once in each such time."""
+"""Length in seconds of the rate-limit window for classifying names inline (`NAMES_AT_ONCE`)."""
 NAMES_BATCH: Final = 64
-"""Names that the thread reads in a row, a twentieth of a second; then it rests as long."""
+"""Number of names per background classification batch, which takes about 50 ms.
+
+The classifier then pauses for as long as the batch took.
+"""
 NAMES_RESTS_BEHIND: Final = 8
-"""While neighbours send more than is stored yet it rests so many times as long: answers need the
-interpreter, too, and the names can wait."""
+"""Pause between classification batches while the node is catching up, as a multiple of batch time.
+
+Responding to peers also needs the interpreter, and classification can wait.
+"""
 NAMES_LOOKED_UP: Final = 4_096
-"""Lots without a kind that are noted in one pass over a book, some milliseconds a million."""
+"""Maximum number of unclassified listings collected per order book scan.
+
+A scan takes a few milliseconds per million listings.
+"""
 NAMES_UNTOLD_MAX: Final = 16_384
-"""Lots of which wishes hear once their names are read; of more nobody is told, as of bulk."""
+"""Maximum number of listings whose "new listing" notification is deferred until classification.
+
+Saved searches are not notified of any further listings, as with a bulk sync.
+"""
 LEARNT_MAX: Final = 1_000
-"""Names of which it is kept what the person has said: more than anybody corrects."""
+"""Maximum number of the user's category corrections to store, which is more than anyone makes."""
 
 OTHER: Final = "other"
-"""The category of a name that says nothing."""
+"""The fallback category for a name that cannot be classified."""
 _NO_WAY: Final = re.compile(r"[,|\n\r\v\f\x1c-\x1e\x85\u2028\u2029]")
-"""What ends a name, or its line, in the list."""
+"""Matches the characters that would end a name or a line in the lexicon format."""
 _reading: Final = threading.Lock()
 
 
 def listed_names() -> ThingNames:
-    """Return the shipped names; of two threads that read them at once, each would keep its own."""
+    """Return the built-in lexicon, under a lock so that two threads never load separate copies."""
     with _reading:
         return shipped_names()
 
 
 class NameClassifier:
-    """The names that this node knows. Usable from any thread."""
+    """Classifies listing names with the built-in lexicon and the user's corrections.
+
+    It can be used from any thread. Corrections are stored in the file `path`, if one is given.
+    """
 
     def __init__(self, path: Path | None = None) -> None:
         self._file: PrivateFile[tuple[str, ...]] = PrivateFile(path, tuple[str, ...], ())
@@ -86,7 +103,7 @@ class NameClassifier:
 
     @property
     def names(self) -> ThingNames:
-        """The names; the first call reads the list, which takes up to a second."""
+        """The lexicon including the user's corrections. The first access takes up to a second."""
         return self._said.names
 
     @property
@@ -97,18 +114,19 @@ class NameClassifier:
         return own
 
     def version(self) -> str:
-        """Return what tells this list, and how it is read, from any other."""
+        """Return a hash of the built-in lexicon, its matching code and the user's corrections."""
         own = "\n".join(self._file.read()).encode()
         return hashlib.blake2b(_shipped_digest() + own, digest_size=16).hexdigest()
 
     def lines(self) -> tuple[str, ...]:
-        """Return what the person has said of names, the oldest first: "tools/jigs: Dowel jig"."""
+        """Return the user's corrections, oldest first, as lines like "tools/jigs: Dowel jig"."""
         return self._file.read()
 
     def learn(self, name: str, category: str) -> bool:
-        """Keep that a name belongs in a category; tell whether its kind may be another now.
+        """Store the user's correction that `name` belongs in `category`.
 
-        Of more than LEARNT_MAX the oldest is forgotten.
+        Returns whether this may have changed the name's product type, in which case listings must
+        be reclassified. Only the latest `LEARNT_MAX` corrections are retained.
         """
         if self.category(name) == category:
             return False
@@ -119,21 +137,21 @@ class NameClassifier:
         return listed_names().meaning(name).thing is None
 
     def asked(self, category: str) -> AskedCategory:
-        """Return what is meant by who writes only a category."""
+        """Return the filter for a category that is given without a product name."""
         return AskedCategory(category, _thing_in(category) or category + SEPARATOR)
 
     def prepare(self) -> None:
-        """Read the list, so that nobody has to wait for it later."""
+        """Load the lexicon now, so that later calls do not block."""
         self.names.meaning("")
-        # Reading takes twice what is left of it.
+        # Loading temporarily needs twice the memory that the lexicon retains.
         give_back()
 
     def has_read(self, said: Offer | Request) -> bool:
-        """Tell whether `kind` is at hand."""
+        """Return whether `kind` can answer for this listing without classifying a new name."""
         return said.carriage is not None or _asked(said) in self._kinds
 
     def kind(self, said: Offer | Request) -> str:
-        """Return the kind of an offer or a request, see `geo.kinds`."""
+        """Return the product type of an offer or request payload. See `geo.product_kinds`."""
         if (way := way_kind(said)) is not None:
             return way
         asked = _asked(said)
@@ -146,12 +164,13 @@ class NameClassifier:
         return kind
 
     def is_surely_in(self, name: str, chosen: str, category: str | None) -> bool:
-        """Tell whether a rule for `category` is one for this lot, so that a node may act by itself.
+        """Return whether a listing is in `category` with enough confidence to act automatically.
 
         Args:
-            name: what the lot is called.
-            chosen: where its lister has put it, which counts in any case.
-            category: the one of the rule; None is all.
+            name: the listing's name.
+            chosen: the category that the listing's author chose. If it is within `category`, the
+                name is not checked.
+            category: the category of an automation rule, or None for all categories.
         """
         if category is None or takes_in(category, chosen):
             return True
@@ -159,36 +178,36 @@ class NameClassifier:
         return meaning.likeness >= SURE and self.asked(category).names(meaning.thing)
 
     def category_of(self, said: Offer | Request) -> str:
-        """Return the top category of a lot: where its name says, or else its lister."""
+        """Return a listing's top-level category: from its name, or else the author's choice."""
         kind = self.kind(said)
         return (said.category if is_unknown(kind) else kind).partition("/")[0]
 
     def same(self, one: str, other: str) -> float:
-        """Return how surely two names mean the same, 0 to 1."""
+        """Return the confidence, from 0 to 1, that two names refer to the same product."""
         return self.names.same(one, other)
 
     def knows(self, name: str) -> bool:
-        """Tell whether a name is that of a thing, also of one that may lie in two categories."""
+        """Return whether a name has a known category or product, even if it fits two categories."""
         return self.category(name) != OTHER or self.names.meaning(name).thing is not None
 
     def read_ahead(self, names: Iterable[object]) -> None:
-        """Read names, some milliseconds each, so that `category` has them at hand."""
+        """Warm the cache for `category`, at a few milliseconds per name. Non-strings are skipped."""
         for name in names:
             if isinstance(name, str):
                 self.category(name)
 
     def category(self, name: str) -> str:
-        """Return the category of a name, OTHER where nothing tells it."""
+        """Return the category of a name, preferring the user's correction, or `OTHER` if unknown."""
         return self._said.categories.get(_key(name)) or self.names.meaning(name).category or OTHER
 
 
 class _OwnNames(NamedTuple):
-    """What the person has said of names."""
+    """The user's category corrections, and the lexicon extended with them."""
 
     categories: dict[str, str]
-    """Names, folded, and where the person has put them."""
+    """Maps each normalised name to the category that the user chose for it."""
     names: ThingNames
-    """The shipped list, and those of the names that it does not know."""
+    """The built-in lexicon, plus the corrected names that it does not recognise."""
 
     @classmethod
     def of(cls, lines: tuple[str, ...]) -> _OwnNames:
@@ -197,15 +216,15 @@ class _OwnNames(NamedTuple):
         for line in lines:
             category, _, name = line.partition(": ")
             categories[_key(name)] = category
-            # Where a ladder is put says nothing of what it is.
+            # Only unrecognised names extend the lexicon: a ladder is a ladder in any category.
             if shipped.meaning(name).thing is None:
                 own += _thing_lines(name, category)
         return cls(categories, shipped.with_lines(own))
 
 
 def _thing_lines(name: str, category: str) -> list[ThingLine]:
-    """Return the line of the list that says what a name in a category is; none if there is none."""
-    # A whole advert is one name, whatever its commas and its length.
+    """Return a lexicon line that defines `name` in `category`, or none if it would be invalid."""
+    # Treat a whole title as one name, regardless of its commas and its length.
     way = " ".join(_NO_WAY.sub(" ", name).split())[:WAY_LENGTH_MAX]
     try:
         (line,) = read_lines(f"{category}: {way}")
@@ -216,7 +235,7 @@ def _thing_lines(name: str, category: str) -> list[ThingLine]:
 
 
 def _thing_in(category: str) -> str | None:
-    """Return the thing that a category is called after, as "tools/drill" is."""
+    """Return the product that a subcategory is named after, as "tools/drill" is, or None."""
     _, inner, last = category.rpartition(SEPARATOR)
     meaning = listed_names().meaning(last.replace("-", " ")) if inner else None
     return meaning.thing if meaning is not None and meaning.likeness >= SURE else None
@@ -227,7 +246,7 @@ def _asked(said: Offer | Request) -> tuple[Side, str, str]:
 
 
 def category_of_name(name: str) -> str:
-    """Return the category of a name by the shipped list, OTHER where nothing tells it."""
+    """Return the category of a name according to the built-in lexicon, or `OTHER` if unknown."""
     return listed_names().meaning(name).category or OTHER
 
 
@@ -237,7 +256,7 @@ def _key(name: str) -> str:
 
 @cache
 def _shipped_digest() -> bytes:
-    """Return a digest of the list and of the code that reads it."""
+    """Return a hash of the built-in lexicon's data and of the code that interprets it."""
     found = hashlib.blake2b(bytes([FOLDING]))
     for part in ("product_kinds.py", "lexicon"):
         for file in _files(files("passby.geo") / part):
@@ -254,23 +273,23 @@ def _files(at: Traversable) -> Iterator[Traversable]:
         yield from _files(inner)
 
 
-# Looking at the names of lots that came many at a time, beside everything else.
+# Background classification of listings that arrive in large numbers.
 #
-# A few names are read while their lots are taken into a book. Of many more at once, as after a long
-# absence, the lots stand in their book without a kind, matched by category alone, until a thread
-# has read their names; only then does anybody hear of them.
+# A few names are classified inline while their listings are inserted. When many arrive at once, as
+# after a long time offline, the rest enter the order book without a kind and match by category
+# only. Subscribers are notified of such a listing only after a thread has classified its name.
 
 log = logging.getLogger(__name__)
 
 
 class Naming:
-    """Gives the lots of both books their kinds.
+    """Assigns product types to the listings in both order books, inline or in the background.
 
     Args:
-        meanings: what names mean.
-        chains: where the names stand.
-        is_alone: all names are read at once, with no task beside.
-        tell: called with each lot that was to be told of and now has its kind.
+        meanings: the name classifier.
+        chains: the ledger, from which the listings' names are read.
+        is_alone: whether to classify every name inline, without a background task.
+        tell: the callback for each listing whose notification was deferred until it was classified.
     """
 
     def __init__(
@@ -286,19 +305,23 @@ class Naming:
         self._is_alone = is_alone
         self._tell = tell
         self._is_ready = is_alone
-        """Whether the list has been read, which takes up to a second."""
+        """Whether the lexicon has been loaded, which takes up to a second."""
         self._reading = trio.Lock()
         self._left = NAMES_AT_ONCE
-        """How many names may still be read at once before `_full_s`."""
+        """Number of names that may still be classified inline before the time `_full_s`."""
         self._full_s = 0.0
         self._untold: set[bytes] = set()
         self._unnamed: list[bytes] = []
         self._outdated: list[bytes] = []
-        """Lots whose kinds follow from a list that has changed since."""
+        """The IDs of listings to reclassify because the lexicon has changed."""
         self._wakeup = trio.Event()
 
     def kind(self, said: Offer | Request, *, is_own: bool) -> str | None:
-        """Return the kind of a lot that arrives; None if its name is to be read `later`."""
+        """Return the product type of an arriving listing, or None if it must be deferred.
+
+        After None, the caller inserts the listing without a type and calls `later`. The user's own
+        listings and cached names are never deferred.
+        """
         if self._is_alone or is_own or self._meanings.has_read(said):
             return self._meanings.kind(said)
         now_s = trio.current_time()
@@ -310,13 +333,19 @@ class Naming:
         return self._meanings.kind(said)
 
     def later(self, lot_id: bytes, *, tell: bool) -> None:
-        """Have the name of a lot that is now in its book read soon."""
+        """Schedule background classification of a listing that is already in its order book.
+
+        With `tell`, the notification callback is called once the listing is classified.
+        """
         if tell and len(self._untold) < NAMES_UNTOLD_MAX:
             self._untold.add(lot_id)
         self._wakeup.set()
 
     def correct(self, name: str, category: str, books: Sequence[Book]) -> None:
-        """Keep at home that a name belongs in this category; a full disk is only logged."""
+        """Store the user's correction that `name` belongs in `category`, and reclassify if needed.
+
+        A storage error, such as a full disk, is only logged.
+        """
         try:
             if self._meanings.learn(name, category):
                 self.renew(books)
@@ -324,7 +353,7 @@ class Naming:
             log.warning("the category of a name is not remembered: %s", error)
 
     def renew(self, books: Sequence[Book]) -> None:
-        """Have all names read again, since the list has changed."""
+        """Schedule all listings in `books` for reclassification after a lexicon change."""
         self._outdated = [lot_id for book in books for lot_id in _ids(book.held_ids())]
         self._wakeup.set()
         if self._is_alone:
@@ -334,18 +363,18 @@ class Naming:
 
     @property
     def is_behind(self) -> bool:
-        """Whether there are lots whose names are still to be read again."""
+        """Whether some listings are still waiting to be reclassified after a lexicon change."""
         return bool(self._outdated)
 
     async def prepare(self) -> None:
-        """Return once the list has been read, in a thread."""
+        """Load the lexicon in a worker thread, unless it is already loaded."""
         async with self._reading:
             if not self._is_ready:
                 await trio.to_thread.run_sync(self._meanings.prepare)
                 self._is_ready = True
 
     async def run(self, books: Callable[[], Sequence[Book]]) -> None:
-        """Read the names of lots that have no kind, until cancelled."""
+        """Classify unclassified and outdated listings in batches, until cancelled."""
         if self._is_alone:
             return
         await self.prepare()
@@ -360,13 +389,13 @@ class Naming:
                     break
                 for lot_id, kind in found:
                     self._note(books(), lot_id, kind)
-                # All else has at least as much of the machine, and most of it while bulk comes in.
+                # Leave at least half of the time to other tasks, and most of it during a bulk sync.
                 rests = NAMES_RESTS_BEHIND if self._chains.pace.is_behind else 1
                 await trio.sleep(max(BULK_PAUSE_S, rests * (trio.current_time() - began_s)))
             await self._wakeup.wait()
 
     def _next(self, books: Sequence[Book]) -> list[bytes]:
-        """Return lots whose names are to be read, those without a kind first."""
+        """Pop the next batch of listing IDs to classify, taking unclassified listings first."""
         if not self._unnamed:
             self._unnamed = [lot for book in books for lot in book.unnamed(NAMES_LOOKED_UP)]
         queue = self._unnamed or self._outdated
@@ -376,7 +405,7 @@ class Naming:
 
     def _read(self, reader: SqliteReader, *, ids: list[bytes]) -> list[tuple[bytes, str]]:
         found = ((lot_id, said_in(reader.record(lot_id))) for lot_id in ids)
-        # What was erased since is about to leave its book.
+        # A listing whose payload has been erased is about to be removed, so its kind is irrelevant.
         return [(lot, self._meanings.kind(said) if said else UNKNOWN) for lot, said in found]
 
     def _note(self, books: Sequence[Book], lot_id: bytes, kind: str) -> None:
@@ -395,9 +424,9 @@ def _ids(joined: bytes) -> Iterator[bytes]:
 
 
 def give_back() -> None:
-    """Let the system have what is free, after work that took much for a moment.
+    """Return freed heap memory to the operating system after a temporary peak.
 
-    Only glibc keeps so much of it, and only there is anything to call.
+    This calls glibc's `malloc_trim`. Other allocators retain less, and there it does nothing.
     """
     trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
     if trim is not None:
