@@ -34,7 +34,7 @@ class LocationPrivacy:
         self, market: Market, circle: WebOfTrust, author: bytes, crowd: int, *, wide: bool
     ) -> None:
         self._market = market
-        self._circle = circle
+        self._web_of_trust = circle
         self._author = author
         self._crowd = crowd
         self.topic = told_topic(market.home, wide=wide)
@@ -45,17 +45,20 @@ class LocationPrivacy:
         """Return the coarser cell to publish instead of `cell`, or None if `cell` can be used."""
         if self._crowd <= 1:
             return None
-        counts = {at: self._authors_in(at) for at in {parent_at(cell, level) for level in LEVELS}}
-        found = coarsen(cell, counts, self._crowd)
-        return None if found.cell == cell else found
+        counts = {
+            ancestor: self._authors_in(ancestor)
+            for ancestor in {parent_at(cell, level) for level in LEVELS}
+        }
+        coarsened = coarsen(cell, counts, self._crowd)
+        return None if coarsened.cell == cell else coarsened
 
     def cell(self, cell: int) -> int:
         """Return the cell to publish for a listing located in `cell`, coarsened if necessary."""
-        found = self.told(cell)
-        return cell if found is None else found.cell
+        coarsened = self.told(cell)
+        return cell if coarsened is None else coarsened.cell
 
     def _authors_in(self, cell: int) -> int:
         """Count the trusted authors with a listing in `cell`, plus one for this device."""
         books = (self._market.offers, self._market.requests)
-        seen = set[bytes]().union(*(book.authors_within(cell) for book in books))
-        return 1 + sum(self._circle.has(author) for author in seen - {self._author})
+        authors = set[bytes]().union(*(book.authors_within(cell) for book in books))
+        return 1 + sum(self._web_of_trust.has(author) for author in authors - {self._author})

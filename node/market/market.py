@@ -110,20 +110,20 @@ class Market:
         """The original IDs (from before any edits) of the listings to hide."""
         self.own_devices: Callable[[], frozenset[bytes]] = lambda: frozenset({chains.author})
         """Returns the keys of the user's devices, whose listings must not match each other."""
-        self._words = WordSearch(words_path, chains)
+        self._fulltext = WordSearch(words_path, chains)
         self.meanings = NameClassifier() if meanings is None else meanings
         self._naming = Naming(
-            self.meanings, chains, is_alone=words_path is None, tell=self._tell_of
+            self.meanings, chains, is_alone=words_path is None, tell=self._notify_new_lot
         )
         self._backlog = Backlog(lambda: chains.pace.is_behind)
         self._is_loaded = False
-        self._not_adopted: tuple[list[LotPlace], list[LotPlace]] | None = None
+        self._missing_from_snapshot: tuple[list[LotPlace], list[LotPlace]] | None = None
         """The chain positions of the open offers and requests that the adopted snapshot lacks."""
         self.on_lot = Callbacks[Callable[[BookLot], None]]()
         """Callbacks for each listing that is newly added to an order book."""
         self.changed = ChangedLots()
         """Notifies subscribers when a listing in a book changes its quantity or is removed."""
-        chains.on_records(self._hear_news)
+        chains.on_records(self._on_records)
         chains.on_bulk(self._see_to_bulk)
         chains.on_frozen(self._remove_author)
         chains.on_freed(self._restore_offers)
@@ -133,8 +133,8 @@ class Market:
     async def run(self) -> None:
         """Load the order books, then keep them up to date and expire listings, until cancelled."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._backlog.work_off, self._take_in_slice)
-            nursery.start_soon(self._words.run, lambda: self._books if self._is_loaded else None)
+            nursery.start_soon(self._backlog.work_off, self._apply_backlog_batch)
+            nursery.start_soon(self._fulltext.run, lambda: self._books if self._is_loaded else None)
             await self._load()
             # Start classifying only after loading, or it would take half of the processor time from
             # the load.
@@ -143,7 +143,7 @@ class Market:
                 now_ms = self._clock()
                 for book in self._books:
                     for lot_id in book.expire(now_ms):
-                        self._words.drop(lot_id)
+                        self._fulltext.drop(lot_id)
                         self.changed.note(lot_id, 0)
                 self.changed.tell()
                 await trio.sleep(EXPIRE_EVERY_S)
@@ -156,15 +156,19 @@ class Market:
         snapshot lacks.
         """
         reader, now_ms = self._chains.reader, self._clock()
-        lots = offers.agree(
+        missing_offers = offers.agree(
             ((lot.author, lot.seq), lot.id, lot.remaining) for lot in reader.opened(now_ms)
         )
-        wanted = requests.agree(
-            ((found.author, found.seq), found.id, None)
-            for found in reader.requested(now_ms)
-            if not reader.noted(EntryType.WITHDRAW, found.id, found.author)
+        missing_requests = requests.agree(
+            ((request.author, request.seq), request.id, None)
+            for request in reader.requested(now_ms)
+            if not reader.noted(EntryType.WITHDRAW, request.id, request.author)
         )
-        self.offers, self.requests, self._not_adopted = offers, requests, (lots, wanted)
+        self.offers, self.requests, self._missing_from_snapshot = (
+            offers,
+            requests,
+            (missing_offers, missing_requests),
+        )
 
     @property
     def _books(self) -> tuple[Book, Book]:
@@ -197,15 +201,15 @@ class Market:
     # --- Loading at start-up ---------------------------------------------------------
 
     async def _load(self) -> None:
-        if self._not_adopted is None:
+        if self._missing_from_snapshot is None:
             await self._load_all()
         else:
-            lots, requests = self._not_adopted
+            lots, requests = self._missing_from_snapshot
             for start in range(0, len(lots), LOAD_SLICE):
                 self._update_lots(lots[start : start + LOAD_SLICE])
                 await trio.lowlevel.checkpoint()
-            for count, place in enumerate(requests):
-                self._update_request(place)
+            for count, position in enumerate(requests):
+                self._update_request(position)
                 if count % LOAD_SLICE == 0:
                     await trio.lowlevel.checkpoint()
         self._is_loaded = True
@@ -225,21 +229,21 @@ class Market:
 
     # --- Following the ledger --------------------------------------------------------
 
-    def _hear_news(self, records: Sequence[Record]) -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         if not self._backlog.put_off(records):
-            self._take_in(records)
+            self._apply_records(records)
 
     async def _see_to_bulk(self, places: Places) -> None:
         await self._backlog.add(places, STALE_MAX)
 
-    def _take_in_slice(self, waiting: BacklogSlice) -> None:
-        self._take_in(waiting.news)
-        self._update_lots(waiting.lots)
-        for place in waiting.requests:
-            self._update_request(place)
+    def _apply_backlog_batch(self, batch: BacklogSlice) -> None:
+        self._apply_records(batch.news)
+        self._update_lots(batch.lots)
+        for position in batch.requests:
+            self._update_request(position)
         self.changed.tell()
 
-    def _take_in(self, records: Iterable[Record]) -> None:
+    def _apply_records(self, records: Iterable[Record]) -> None:
         """Apply new ledger entries to the order books."""
         offers: dict[LotPlace, Record] = {}
         changed: dict[LotPlace, None] = {}
@@ -250,7 +254,7 @@ class Market:
             if body.type == EntryType.OFFER:
                 offers[body.author, body.seq] = record
             elif body.type == EntryType.REQUEST:
-                self._take_in_request(record, tell=True)
+                self._apply_request(record, tell=True)
             elif body.type == EntryType.WITHDRAW and isinstance(body.facts[0], int):
                 self._update_request((body.author, body.facts[0]))
             elif body.stock and body.type in STOCK_TYPES:
@@ -267,28 +271,28 @@ class Market:
             places: the chain positions of the offers.
             news: the records of those offers that are new. Only these trigger `on_lot`.
         """
-        for place, stock in self._chains.reader.lots_at(places).items():
-            if self._chains.is_closed(place[0]):
+        for position, stock in self._chains.reader.lots_at(places).items():
+            if self._chains.is_closed(position[0]):
                 continue
             if stock.closed:
                 self._remove(self.offers, stock.lot_id)
-            elif place in news:
-                self._take_in_offer(news[place], stock, tell=True)
-            elif (left := self.offers.remaining(stock.lot_id)) is not None:
-                if left != stock.remaining:
+            elif position in news:
+                self._apply_offer(news[position], stock, tell=True)
+            elif (remaining := self.offers.remaining(stock.lot_id)) is not None:
+                if remaining != stock.remaining:
                     self.offers.set_remaining(stock.lot_id, stock.remaining)
                     self.changed.note(stock.lot_id, stock.remaining)
             elif stock.remaining:
-                record = self._chains.reader.record_at(*place)
+                record = self._chains.reader.record_at(*position)
                 if record is not None:
-                    self._take_in_offer(record, stock, tell=False)
+                    self._apply_offer(record, stock, tell=False)
 
-    def _update_request(self, place: LotPlace) -> None:
-        record = self._chains.reader.record_at(*place)
-        if record is not None and not self._chains.is_closed(place[0]):
-            self._take_in_request(record, tell=False)
+    def _update_request(self, position: LotPlace) -> None:
+        record = self._chains.reader.record_at(*position)
+        if record is not None and not self._chains.is_closed(position[0]):
+            self._apply_request(record, tell=False)
 
-    def _take_in_offer(self, record: Record, stock: LotStock, *, tell: bool) -> None:
+    def _apply_offer(self, record: Record, stock: LotStock, *, tell: bool) -> None:
         try:
             lot = open_lot(record, stock)
         except RemoteError:
@@ -297,7 +301,7 @@ class Market:
         if lot is not None and lot.until_ms >= self._clock():
             self._insert_offer(lot, tell=tell)
 
-    def _take_in_request(self, record: Record, *, tell: bool) -> None:
+    def _apply_request(self, record: Record, *, tell: bool) -> None:
         try:
             request = open_request(record)
         except RemoteError:
@@ -315,47 +319,49 @@ class Market:
         return bool(self._chains.reader.noted(EntryType.WITHDRAW, request.id, request.author))
 
     def _insert_offer(self, lot: OpenLot, *, tell: bool) -> None:
-        def make(kind: str | None) -> BookLot:
+        def build_lot(kind: str | None) -> BookLot:
             times = lot.at_ms, lot.until_ms
             return in_book(lot.id, lot.author, *times, lot.remaining, lot.offer, kind)
 
-        self._insert(self.offers, lot.author, make, lot.offer, tell=tell)
+        self._insert(self.offers, lot.author, build_lot, lot.offer, tell=tell)
 
-    def _insert_request(self, found: OpenRequest, *, tell: bool) -> None:
-        said = found.request
+    def _insert_request(self, open_listing: OpenRequest, *, tell: bool) -> None:
+        payload = open_listing.request
 
-        def make(kind: str | None) -> BookLot:
-            times = found.at_ms, found.until_ms
-            return in_book(found.id, found.author, *times, said.amount, said, kind)
+        def build_lot(kind: str | None) -> BookLot:
+            times = open_listing.at_ms, open_listing.until_ms
+            return in_book(
+                open_listing.id, open_listing.author, *times, payload.amount, payload, kind
+            )
 
-        self._insert(self.requests, found.author, make, said, tell=tell)
+        self._insert(self.requests, open_listing.author, build_lot, payload, tell=tell)
 
     def _insert(
         self,
         book: Book,
         author: bytes,
-        make: Callable[[str | None], BookLot],
-        said: Offer | Request,
+        build_lot: Callable[[str | None], BookLot],
+        payload: Offer | Request,
         *,
         tell: bool,
     ) -> None:
         if self.is_shunned(author):
             return
         try:
-            lot = make(self._naming.kind(said, is_own=author == self._chains.author))
+            lot = build_lot(self._naming.kind(payload, is_own=author == self._chains.author))
         except RemoteError:
             self.skipped.unreadable += 1
             return
-        if (said.first or lot.id) in self.left_out:
+        if (payload.first or lot.id) in self.left_out:
             return
         if book.insert(lot) is not PutResult.FULL:
-            self._words.put(lot, said)
+            self._fulltext.put(lot, payload)
         if lot.kind is None:
             self._naming.later(lot.id, tell=tell)
         elif tell:
-            self._tell_of(lot)
+            self._notify_new_lot(lot)
 
-    def _tell_of(self, lot: BookLot) -> None:
+    def _notify_new_lot(self, lot: BookLot) -> None:
         for callback in self.on_lot:
             callback(lot)
 
@@ -367,13 +373,15 @@ class Market:
             if self.is_shunned(author):
                 self._remove_author(author)
             elif not self._chains.is_closed(author):
-                self._take_in(self._entries_of(author))
+                self._apply_records(self._entries_of(author))
         self.changed.tell()
 
     def _restore_offers(self, author: bytes) -> None:
         """Restore an author's offers after the fork in their chain has been resolved."""
         entries = self._entries_of(author)
-        self._take_in([one for one in entries if one.entry.body.type == EntryType.OFFER])
+        self._apply_records(
+            [record for record in entries if record.entry.body.type == EntryType.OFFER]
+        )
 
     def _entries_of(self, author: bytes) -> Iterable[Record]:
         head = self._chains.reader.head(author)
@@ -399,7 +407,7 @@ class Market:
                 self.changed.note(entry.id, 0)
         self.changed.tell()
         if entry.body.type in (EntryType.OFFER, EntryType.REQUEST):
-            self._words.erase(entry.id)
+            self._fulltext.erase(entry.id)
 
     def take_off(self, offer: bytes) -> None:
         """Remove an offer from the order book by its current ID. The ledger is unchanged."""
@@ -408,7 +416,7 @@ class Market:
 
     def _remove(self, book: Book, lot_id: bytes) -> None:
         if book.remove(lot_id):
-            self._words.drop(lot_id)
+            self._fulltext.drop(lot_id)
             self.changed.note(lot_id, 0)
 
     # --- Queries ---------------------------------------------------------------------
@@ -433,10 +441,10 @@ class Market:
         that map cell. At most `SHOWN_SCAN_MAX` listings are examined. See `LotQuery` for the other
         filters.
         """
-        asked = self.meanings.asked(category) if category else None
-        code = gtin and gtin14(gtin)
-        query = LotQuery(asked, code, own, radius_m, within_m, limit, cell, newest)
-        return lots_near(self._books[side], query, self._seen)
+        category_filter = self.meanings.asked(category) if category else None
+        padded_gtin = gtin and gtin14(gtin)
+        query = LotQuery(category_filter, padded_gtin, own, radius_m, within_m, limit, cell, newest)
+        return lots_near(self._books[side], query, self._viewpoint)
 
     async def search(
         self,
@@ -460,35 +468,39 @@ class Market:
         2. Listings whose name means the same product.
         3. Listings with a similarly spelt name, but only if the first two groups are empty.
         """
-        asked = self.meanings.asked(category) if category else None
-        query = LotQuery(asked, gtin and gtin14(gtin), own, radius_m, within_m, limit, cell)
-        seen = self._seen
-        found = await lots_by_words(self._words, self._books, side, text, query, seen)
-        query = query._replace(limit=limit - len(found))
-        if query.limit <= 0 or self._words.are_enough(found):
-            return found
-        known = {lot.id for lot, _ in found}
-        return found + lots_by_meaning(self.meanings, self._books[side], text, query, seen, known)
+        category_filter = self.meanings.asked(category) if category else None
+        query = LotQuery(
+            category_filter, gtin and gtin14(gtin), own, radius_m, within_m, limit, cell
+        )
+        viewpoint = self._viewpoint
+        results = await lots_by_words(self._fulltext, self._books, side, text, query, viewpoint)
+        query = query._replace(limit=limit - len(results))
+        if query.limit <= 0 or self._fulltext.are_enough(results):
+            return results
+        found_ids = {lot.id for lot, _ in results}
+        return results + lots_by_meaning(
+            self.meanings, self._books[side], text, query, viewpoint, found_ids
+        )
 
     def on_map(self, resolution: int, *sides: Side) -> list[MapCell]:
         """Count other people's open listings in each non-empty map cell around the user."""
-        found: dict[int, MapCell] = {}
+        totals: dict[int, MapCell] = {}
         for side in sides:
-            for each in counted(
+            for counts in counted(
                 self._books[side], self.home, resolution, self._clock(), self.own_devices()
             ):
-                before = found.get(each.cell, MapCell(each.cell, 0, 0))
-                lots, rough = before.lots + each.lots, before.rough + each.rough
-                found[each.cell] = MapCell(each.cell, lots, rough)
-        return list(found.values())
+                previous = totals.get(counts.cell, MapCell(counts.cell, 0, 0))
+                lots, rough = previous.lots + counts.lots, previous.rough + counts.rough
+                totals[counts.cell] = MapCell(counts.cell, lots, rough)
+        return list(totals.values())
 
     @property
-    def _seen(self) -> Viewpoint:
+    def _viewpoint(self) -> Viewpoint:
         return Viewpoint(self.own_devices(), self.home, self._clock())
 
     async def words_in_step(self) -> None:
         """Bring the full-text index up to date now, instead of waiting for the next flush."""
-        await self._words.settle(self._books)
+        await self._fulltext.settle(self._books)
 
     def lot(self, lot_id: bytes) -> BookLot:
         """Return the open offer or request with this ID.
@@ -505,9 +517,9 @@ class Market:
 
     def own(self, *sides: Side) -> list[BookLot]:
         """Return this device's listings that have a quantity left, requests first, then by ID."""
-        me = self._chains.author
-        found = (lot for side in sides for lot in self._books[side].by(me) if lot.remaining)
-        return sorted(found, key=lambda lot: (lot.side is Side.OFFER, lot.id))
+        author = self._chains.author
+        own_lots = (lot for side in sides for lot in self._books[side].by(author) if lot.remaining)
+        return sorted(own_lots, key=lambda lot: (lot.side is Side.OFFER, lot.id))
 
     def matches(self, lot_id: bytes | None, limit: int) -> list[Match]:
         """Return the best matches of a listing, or of all own listings if `lot_id` is None."""
@@ -529,20 +541,22 @@ class Market:
     def _steps_to_matches(self, lot: BookLot, limit: int) -> Iterator[list[Match]]:
         """Yield an empty list after each step of a long search, and finally all the matches."""
         book = self.offers if lot.side is Side.REQUEST else self.requests
-        own = self.own_devices()
-        own = own if lot.author in own else frozenset()
+        own_devices = self.own_devices()
+        own_devices = own_devices if lot.author in own_devices else frozenset()
         # Fetch extra matches to make up for those between the user's own devices, which are
         # dropped.
-        own_lots = sum(len(book.slots_by(device)) for device in own - {lot.author})
+        own_lots = sum(len(book.slots_by(device)) for device in own_devices - {lot.author})
         now_ms, trust = self._clock(), self.trust()
-        found = yield from matches_in_steps(book, lot, now_ms, limit + own_lots, trust=trust)
-        yield self.to_be_had(one for one in found if not self._is_within(one, own))[:limit]
+        matches = yield from matches_in_steps(book, lot, now_ms, limit + own_lots, trust=trust)
+        yield self.to_be_had(
+            match for match in matches if not self._is_between_devices(match, own_devices)
+        )[:limit]
 
     def to_be_had(self, found: Iterable[Match]) -> list[Match]:
         """Drop swap-only offers from the matches, and cap quantities at what one buyer may take."""
         return [*to_be_had(self._chains, found)]
 
-    def _is_within(self, match: Match, devices: frozenset[bytes]) -> bool:
+    def _is_between_devices(self, match: Match, devices: frozenset[bytes]) -> bool:
         return match.offer.author in devices and match.request.author in devices
 
     def suggested(self, lot_id: bytes | None) -> dict[tuple[bytes, bytes], int]:
@@ -560,15 +574,19 @@ class Market:
         step runs one order book query, or part of a large one.
         """
         lots = self.own(*Side) if lot_id is None else [self.lot(lot_id)]
-        now_ms, own = self._clock(), self.own_devices()
+        now_ms, own_devices = self._clock(), self.own_devices()
         seen: set[bytes] = set()
         for lot in lots[:SUGGEST_OWN_MAX]:
             if lot.id in seen:
                 continue
             for matches in steps_around(self.offers, self.requests, lot, now_ms):
-                found = self.to_be_had(one for one in matches if not self._is_within(one, own))
-                seen.update(one.id for match in found for one in (match.offer, match.request))
-                yield found
+                available = self.to_be_had(
+                    match for match in matches if not self._is_between_devices(match, own_devices)
+                )
+                seen.update(
+                    party.id for match in available for party in (match.offer, match.request)
+                )
+                yield available
 
 
 def best_matches(found: Sequence[list[Match]], limit: int) -> list[Match]:
@@ -576,15 +594,15 @@ def best_matches(found: Sequence[list[Match]], limit: int) -> list[Match]:
 
     A single non-empty list is returned unchanged.
     """
-    found = [one for one in found if one]
+    found = [matches for matches in found if matches]
     if len(found) == 1:
         return found[0]
-    once = {(match.offer.id, match.request.id): match for one in found for match in one}
-    ranked = sorted(once.values(), key=lambda m: (-m.points, m.offer.id, m.request.id))
+    unique = {(match.offer.id, match.request.id): match for matches in found for match in matches}
+    ranked = sorted(unique.values(), key=lambda m: (-m.points, m.offer.id, m.request.id))
     return ranked[:limit]
 
 
 def shared_out(rivals: Iterable[list[Match]]) -> dict[tuple[bytes, bytes], int]:
     """Allocate offers among competing matches, and return a quantity per (offer ID, request ID)."""
-    together = (match for one in rivals for match in one)
-    return {(m.offer.id, m.request.id): much for m, much in suggest(together)}
+    all_matches = (match for matches in rivals for match in matches)
+    return {(pair.offer.id, pair.request.id): quantity for pair, quantity in suggest(all_matches)}

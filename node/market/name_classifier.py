@@ -79,14 +79,14 @@ LEARNT_MAX: Final = 1_000
 
 OTHER: Final = "other"
 """The fallback category for a name that cannot be classified."""
-_NO_WAY: Final = re.compile(r"[,|\n\r\v\f\x1c-\x1e\x85\u2028\u2029]")
+_SEPARATORS: Final = re.compile(r"[,|\n\r\v\f\x1c-\x1e\x85\u2028\u2029]")
 """Matches the characters that would end a name or a line in the lexicon format."""
-_reading: Final = threading.Lock()
+_load_lock: Final = threading.Lock()
 
 
 def listed_names() -> ThingNames:
     """Return the built-in lexicon, under a lock so that two threads never load separate copies."""
-    with _reading:
+    with _load_lock:
         return shipped_names()
 
 
@@ -98,25 +98,25 @@ class NameClassifier:
 
     def __init__(self, path: Path | None = None) -> None:
         self._file: PrivateFile[tuple[str, ...]] = PrivateFile(path, tuple[str, ...], ())
-        self._own: _OwnNames | None = None
+        self._own: _Corrections | None = None
         self._kinds: dict[tuple[Side, str, str], str] = {}
 
     @property
     def names(self) -> ThingNames:
         """The lexicon including the user's corrections. The first access takes up to a second."""
-        return self._said.names
+        return self._corrections.names
 
     @property
-    def _said(self) -> _OwnNames:
-        own = self._own
-        if own is None:
-            own = self._own = _OwnNames.of(self.lines())
-        return own
+    def _corrections(self) -> _Corrections:
+        corrections = self._own
+        if corrections is None:
+            corrections = self._own = _Corrections.of(self.lines())
+        return corrections
 
     def version(self) -> str:
         """Return a hash of the built-in lexicon, its matching code and the user's corrections."""
-        own = "\n".join(self._file.read()).encode()
-        return hashlib.blake2b(_shipped_digest() + own, digest_size=16).hexdigest()
+        corrections = "\n".join(self._file.read()).encode()
+        return hashlib.blake2b(_shipped_digest() + corrections, digest_size=16).hexdigest()
 
     def lines(self) -> tuple[str, ...]:
         """Return the user's corrections, oldest first, as lines like "tools/jigs: Dowel jig"."""
@@ -130,15 +130,15 @@ class NameClassifier:
         """
         if self.category(name) == category:
             return False
-        wanted = _key(name)
-        kept = [line for line in self.lines() if _key(line.partition(": ")[2]) != wanted]
-        self._file.write((*kept, f"{category}: {' '.join(name.split())}")[-LEARNT_MAX:])
+        name_key = _key(name)
+        other_lines = [line for line in self.lines() if _key(line.partition(": ")[2]) != name_key]
+        self._file.write((*other_lines, f"{category}: {' '.join(name.split())}")[-LEARNT_MAX:])
         self._own, self._kinds = None, {}
         return listed_names().meaning(name).thing is None
 
     def asked(self, category: str) -> AskedCategory:
         """Return the filter for a category that is given without a product name."""
-        return AskedCategory(category, _thing_in(category) or category + SEPARATOR)
+        return AskedCategory(category, _product_of_category(category) or category + SEPARATOR)
 
     def prepare(self) -> None:
         """Load the lexicon now, so that later calls do not block."""
@@ -148,19 +148,19 @@ class NameClassifier:
 
     def has_read(self, said: Offer | Request) -> bool:
         """Return whether `kind` can answer for this listing without classifying a new name."""
-        return said.carriage is not None or _asked(said) in self._kinds
+        return said.carriage is not None or _cache_key(said) in self._kinds
 
     def kind(self, said: Offer | Request) -> str:
         """Return the product type of an offer or request payload. See `geo.product_kinds`."""
-        if (way := way_kind(said)) is not None:
-            return way
-        asked = _asked(said)
-        kind = self._kinds.get(asked)
+        if (ride_kind := way_kind(said)) is not None:
+            return ride_kind
+        cache_key = _cache_key(said)
+        kind = self._kinds.get(cache_key)
         if kind is None:
-            kind = without_destination(kind_of(*asked, self.names))
+            kind = without_destination(kind_of(*cache_key, self.names))
             if len(self._kinds) >= KINDS_REMEMBERED:
                 self._kinds = {}
-            self._kinds[asked] = kind
+            self._kinds[cache_key] = kind
         return kind
 
     def is_surely_in(self, name: str, chosen: str, category: str | None) -> bool:
@@ -198,10 +198,14 @@ class NameClassifier:
 
     def category(self, name: str) -> str:
         """Return the category of a name, preferring the user's correction, or `OTHER` if unknown."""
-        return self._said.categories.get(_key(name)) or self.names.meaning(name).category or OTHER
+        return (
+            self._corrections.categories.get(_key(name))
+            or self.names.meaning(name).category
+            or OTHER
+        )
 
 
-class _OwnNames(NamedTuple):
+class _Corrections(NamedTuple):
     """The user's category corrections, and the lexicon extended with them."""
 
     categories: dict[str, str]
@@ -210,39 +214,43 @@ class _OwnNames(NamedTuple):
     """The built-in lexicon, plus the corrected names that it does not recognise."""
 
     @classmethod
-    def of(cls, lines: tuple[str, ...]) -> _OwnNames:
+    def of(cls, lines: tuple[str, ...]) -> _Corrections:
         shipped = listed_names()
-        categories, own = dict[str, str](), list[ThingLine]()
+        categories, extra_lines = dict[str, str](), list[ThingLine]()
         for line in lines:
             category, _, name = line.partition(": ")
             categories[_key(name)] = category
             # Only unrecognised names extend the lexicon: a ladder is a ladder in any category.
             if shipped.meaning(name).thing is None:
-                own += _thing_lines(name, category)
-        return cls(categories, shipped.with_lines(own))
+                extra_lines += _thing_lines(name, category)
+        return cls(categories, shipped.with_lines(extra_lines))
 
 
 def _thing_lines(name: str, category: str) -> list[ThingLine]:
     """Return a lexicon line that defines `name` in `category`, or none if it would be invalid."""
     # Treat a whole title as one name, regardless of its commas and its length.
-    way = " ".join(_NO_WAY.sub(" ", name).split())[:WAY_LENGTH_MAX]
+    alias = " ".join(_SEPARATORS.sub(" ", name).split())[:WAY_LENGTH_MAX]
     try:
-        (line,) = read_lines(f"{category}: {way}")
+        (line,) = read_lines(f"{category}: {alias}")
     except UsageError:
         return []
-    thing = _thing_in(category)
+    thing = _product_of_category(category)
     return [line if thing is None else line._replace(thing=thing)]
 
 
-def _thing_in(category: str) -> str | None:
+def _product_of_category(category: str) -> str | None:
     """Return the product that a subcategory is named after, as "tools/drill" is, or None."""
-    _, inner, last = category.rpartition(SEPARATOR)
-    meaning = listed_names().meaning(last.replace("-", " ")) if inner else None
+    _, separator, last_segment = category.rpartition(SEPARATOR)
+    meaning = listed_names().meaning(last_segment.replace("-", " ")) if separator else None
     return meaning.thing if meaning is not None and meaning.likeness >= SURE else None
 
 
-def _asked(said: Offer | Request) -> tuple[Side, str, str]:
-    return Side.OFFER if isinstance(said, Offer) else Side.REQUEST, said.name, said.category
+def _cache_key(payload: Offer | Request) -> tuple[Side, str, str]:
+    return (
+        Side.OFFER if isinstance(payload, Offer) else Side.REQUEST,
+        payload.name,
+        payload.category,
+    )
 
 
 def category_of_name(name: str) -> str:
@@ -257,20 +265,20 @@ def _key(name: str) -> str:
 @cache
 def _shipped_digest() -> bytes:
     """Return a hash of the built-in lexicon's data and of the code that interprets it."""
-    found = hashlib.blake2b(bytes([FOLDING]))
+    digest = hashlib.blake2b(bytes([FOLDING]))
     for part in ("product_kinds.py", "lexicon"):
-        for file in _files(files("passby.geo") / part):
-            found.update(file.read_bytes())
-    return found.digest()
+        for file in _walk_files(files("passby.geo") / part):
+            digest.update(file.read_bytes())
+    return digest.digest()
 
 
-def _files(at: Traversable) -> Iterator[Traversable]:
-    if at.is_file():
-        if not at.name.endswith(".pyc"):
-            yield at
+def _walk_files(root: Traversable) -> Iterator[Traversable]:
+    if root.is_file():
+        if not root.name.endswith(".pyc"):
+            yield root
         return
-    for inner in sorted(at.iterdir(), key=lambda one: one.name):
-        yield from _files(inner)
+    for child in sorted(root.iterdir(), key=lambda entry: entry.name):
+        yield from _walk_files(child)
 
 
 # Background classification of listings that arrive in large numbers.
@@ -302,16 +310,16 @@ class Naming:
     ) -> None:
         self._meanings = meanings
         self._chains = chains
-        self._is_alone = is_alone
+        self._is_inline = is_alone
         self._tell = tell
         self._is_ready = is_alone
         """Whether the lexicon has been loaded, which takes up to a second."""
-        self._reading = trio.Lock()
+        self._load_lock = trio.Lock()
         self._left = NAMES_AT_ONCE
-        """Number of names that may still be classified inline before the time `_full_s`."""
-        self._full_s = 0.0
-        self._untold: set[bytes] = set()
-        self._unnamed: list[bytes] = []
+        """Number of names that may still be classified inline before the time `_budget_reset_s`."""
+        self._budget_reset_s = 0.0
+        self._pending_notifications: set[bytes] = set()
+        self._unclassified: list[bytes] = []
         self._outdated: list[bytes] = []
         """The IDs of listings to reclassify because the lexicon has changed."""
         self._wakeup = trio.Event()
@@ -322,11 +330,11 @@ class Naming:
         After None, the caller inserts the listing without a type and calls `later`. The user's own
         listings and cached names are never deferred.
         """
-        if self._is_alone or is_own or self._meanings.has_read(said):
+        if self._is_inline or is_own or self._meanings.has_read(said):
             return self._meanings.kind(said)
         now_s = trio.current_time()
-        if now_s >= self._full_s:
-            self._left, self._full_s = NAMES_AT_ONCE, now_s + NAMES_EVERY_S
+        if now_s >= self._budget_reset_s:
+            self._left, self._budget_reset_s = NAMES_AT_ONCE, now_s + NAMES_EVERY_S
         if not self._is_ready or self._left <= 0:
             return None
         self._left -= 1
@@ -337,8 +345,8 @@ class Naming:
 
         With `tell`, the notification callback is called once the listing is classified.
         """
-        if tell and len(self._untold) < NAMES_UNTOLD_MAX:
-            self._untold.add(lot_id)
+        if tell and len(self._pending_notifications) < NAMES_UNTOLD_MAX:
+            self._pending_notifications.add(lot_id)
         self._wakeup.set()
 
     def correct(self, name: str, category: str, books: Sequence[Book]) -> None:
@@ -354,11 +362,11 @@ class Naming:
 
     def renew(self, books: Sequence[Book]) -> None:
         """Schedule all listings in `books` for reclassification after a lexicon change."""
-        self._outdated = [lot_id for book in books for lot_id in _ids(book.held_ids())]
+        self._outdated = [lot_id for book in books for lot_id in _split_ids(book.held_ids())]
         self._wakeup.set()
-        if self._is_alone:
-            while waiting := self._next(books):
-                for lot_id, kind in self._read(self._chains.reader, ids=waiting):
+        if self._is_inline:
+            while batch := self._next_batch(books):
+                for lot_id, kind in self._classify_batch(self._chains.reader, ids=batch):
                     self._note(books, lot_id, kind)
 
     @property
@@ -368,59 +376,64 @@ class Naming:
 
     async def prepare(self) -> None:
         """Load the lexicon in a worker thread, unless it is already loaded."""
-        async with self._reading:
+        async with self._load_lock:
             if not self._is_ready:
                 await trio.to_thread.run_sync(self._meanings.prepare)
                 self._is_ready = True
 
     async def run(self, books: Callable[[], Sequence[Book]]) -> None:
         """Classify unclassified and outdated listings in batches, until cancelled."""
-        if self._is_alone:
+        if self._is_inline:
             return
         await self.prepare()
         while True:
             self._wakeup = trio.Event()
-            while waiting := self._next(books()):
+            while batch := self._next_batch(books()):
                 began_s = trio.current_time()
                 try:
-                    found = await self._chains.read(partial(self._read, ids=waiting))
+                    classified = await self._chains.read(partial(self._classify_batch, ids=batch))
                 except LocalError as error:
                     log.warning("names of lots cannot be read now: %s", error)
                     break
-                for lot_id, kind in found:
+                for lot_id, kind in classified:
                     self._note(books(), lot_id, kind)
                 # Leave at least half of the time to other tasks, and most of it during a bulk sync.
-                rests = NAMES_RESTS_BEHIND if self._chains.pace.is_behind else 1
-                await trio.sleep(max(BULK_PAUSE_S, rests * (trio.current_time() - began_s)))
+                pause_factor = NAMES_RESTS_BEHIND if self._chains.pace.is_behind else 1
+                await trio.sleep(max(BULK_PAUSE_S, pause_factor * (trio.current_time() - began_s)))
             await self._wakeup.wait()
 
-    def _next(self, books: Sequence[Book]) -> list[bytes]:
+    def _next_batch(self, books: Sequence[Book]) -> list[bytes]:
         """Pop the next batch of listing IDs to classify, taking unclassified listings first."""
-        if not self._unnamed:
-            self._unnamed = [lot for book in books for lot in book.unnamed(NAMES_LOOKED_UP)]
-        queue = self._unnamed or self._outdated
-        waiting = queue[-NAMES_BATCH:]
+        if not self._unclassified:
+            self._unclassified = [
+                lot_id for book in books for lot_id in book.unnamed(NAMES_LOOKED_UP)
+            ]
+        queue = self._unclassified or self._outdated
+        batch = queue[-NAMES_BATCH:]
         del queue[-NAMES_BATCH:]
-        return waiting
+        return batch
 
-    def _read(self, reader: SqliteReader, *, ids: list[bytes]) -> list[tuple[bytes, str]]:
-        found = ((lot_id, said_in(reader.record(lot_id))) for lot_id in ids)
+    def _classify_batch(self, reader: SqliteReader, *, ids: list[bytes]) -> list[tuple[bytes, str]]:
+        payloads = ((lot_id, said_in(reader.record(lot_id))) for lot_id in ids)
         # A listing whose payload has been erased is about to be removed, so its kind is irrelevant.
-        return [(lot, self._meanings.kind(said) if said else UNKNOWN) for lot, said in found]
+        return [
+            (lot_id, self._meanings.kind(payload) if payload else UNKNOWN)
+            for lot_id, payload in payloads
+        ]
 
     def _note(self, books: Sequence[Book], lot_id: bytes, kind: str) -> None:
         for book in books:
             lot = book.get(lot_id)
             if lot is not None and lot.kind != kind:
-                named = structs.replace(lot, kind=kind)
-                book.insert(named)
-                if lot_id in self._untold:
-                    self._tell(named)
-        self._untold.discard(lot_id)
+                classified = structs.replace(lot, kind=kind)
+                book.insert(classified)
+                if lot_id in self._pending_notifications:
+                    self._tell(classified)
+        self._pending_notifications.discard(lot_id)
 
 
-def _ids(joined: bytes) -> Iterator[bytes]:
-    return (joined[at : at + 32] for at in range(0, len(joined), 32))
+def _split_ids(joined: bytes) -> Iterator[bytes]:
+    return (joined[offset : offset + 32] for offset in range(0, len(joined), 32))
 
 
 def give_back() -> None:
