@@ -1,6 +1,6 @@
-"""What a change of an own offer reads and writes: the entries of the ledger, and what they say.
+"""Ledger queries and entry drafts for editing, pausing and relisting the user's listings.
 
-Nothing is decided or written here: that is for `own_offers` and `left_behind`.
+This module makes no decisions and writes nothing. `own_offers` and `recurring_offers` do that.
 """
 
 from __future__ import annotations
@@ -29,27 +29,32 @@ from passby.protocol.loan_due_dates import is_due_with_window
 from passby.protocol.payloads import Adjust, Offer, Request, decode_payload, encode_payload
 from passby.protocol.stock_accounting import LotStock
 
-# One offer, many entries: a lot that was changed is known by its first id, and stands as the last.
+# Editing a listing creates a new entry, so one listing can span many entries. Users know it by its
+# original ID (the "first ID"), and its newest entry is its current version.
 #
-# Every id that people, programs and trades hold leads to the newest, whoever lists it.
+# Any ID that a user, a program or a trade refers to resolves to the newest version, even if another
+# of the author's devices published that version.
 
 CHANGES_SEEN_MAX: Final = 64
-"""Changes of an offer in which a return is looked for: it was named by one of the latest."""
+"""Maximum number of versions of an offer that are searched for a reference to returned goods.
+
+Such a reference is in one of the most recent versions.
+"""
 
 
 def first_of(record: Record | None) -> bytes | None:
-    """Return the id by which people know an offer or request; None where it cannot be read."""
+    """Return a listing's original ID, from before any edits, or None if its payload is unreadable."""
     said = said_in(record)
     return None if said is None or record is None else said.first or record.entry.id
 
 
 def first_id(chains: Chains, lot: bytes) -> bytes:
-    """Return the id by which people know `lot`."""
+    """Return the original ID of the listing `lot`, from before any edits, or `lot` if unknown."""
     return first_of(chains.reader.record(lot)) or lot
 
 
 def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
-    """Return the lot that stands today in the place of `lot`; itself where none does."""
+    """Return the ID of the current version of the listing `lot`, or `lot` if there is no newer one."""
     books = (market.offers, market.requests)
     if any((shown := book.get(lot)) is not None and shown.remaining for book in books):
         return lot
@@ -61,12 +66,15 @@ def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
     others = (other for book in books for lister in listers for other in book.ids_by(lister))
     held = (record, *map(chains.reader.record, others))
     same = [one for one in held if one is not None and first_of(one) == first]
-    # What it said may have been erased, or never have come.
+    # The payload may have been erased or never received, so there may be no versions.
     return max(same, key=lambda one: (one.entry.at_ms, one.entry.seq), default=record).entry.id
 
 
 def names_return(chains: Chains, lot: bytes, returned: bytes) -> bool:
-    """Tell whether `lot`, or one that it has replaced, offers again what a return brought."""
+    """Return whether the offer `lot`, or an earlier version, relists the goods of a return.
+
+    `returned` is the ID of the entry that recorded the return.
+    """
     seen: bytes | None = lot
     for _ in range(CHANGES_SEEN_MAX):
         said = said_in(chains.reader.record(seen)) if seen else None
@@ -79,15 +87,16 @@ def names_return(chains: Chains, lot: bytes, returned: bytes) -> bool:
 
 
 def listed_twice(chains: Chains, lots: Iterable[bytes], others: Collection[bytes]) -> list[bytes]:
-    """Return those own `lots` that one of `others` has listed again, too, and before this device.
+    """Return those of `lots` that another of the user's devices relisted before this one did.
 
-    Two devices of a person may take over the same lost one at once: each hears too late that the
-    other does so. Both come to the same answer here, by the date and then by the key.
+    Two devices can take over the listings of the same lost device concurrently, each learning of
+    the other too late. Both reach the same verdict here: the earlier timestamp wins, and then the
+    lower device key.
 
     Args:
-        chains: what is held.
-        lots: own open ones.
-        others: the person's other devices that are neither lost nor false.
+        chains: the ledger.
+        lots: the IDs of this device's open listings.
+        others: the keys of the user's other devices that are neither revoked nor frozen.
     """
     me, reader = chains.author, chains.reader
     found: list[bytes] = []
@@ -108,7 +117,7 @@ def listed_twice(chains: Chains, lots: Iterable[bytes], others: Collection[bytes
 
 
 def _claim(chains: Chains, author: bytes, first: bytes) -> Record | None:
-    """Return the entry by which an author began to list what is known as `first`."""
+    """Return the earliest entry by `author` for the listing with the original ID `first`, or None."""
     before, found = chains.head_seq(author) + 1, None
     while before > 1:
         records = chains.reader.log(author, before, LOAD_SLICE)
@@ -122,20 +131,22 @@ def _claim(chains: Chains, author: bytes, first: bytes) -> Record | None:
 
 
 class Successors:
-    """What has taken the place of own lots, also where it is over, or not yet in the books.
+    """An index from listings to the newer versions that this device has published.
+
+    Unlike the order books, it also covers versions that have ended or are not indexed yet.
 
     Args:
-        chains: holds the own chain, of which each entry is read once.
+        chains: the ledger. Each entry of this device's chain is read only once.
     """
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
         self._after: dict[bytes, bytes] = {}
-        """Lot -> the one that this device has listed in its place."""
+        """Maps a listing ID to the ID of the version that this device published in its place."""
         self._read_to = 0
 
     def of(self, lot: bytes) -> bytes | None:
-        """Return the last lot that this device has listed in the place of `lot`, if any."""
+        """Return the ID of the newest version that this device published for `lot`, or None."""
         self._read_on()
         found = None
         while (after := self._after.get(lot if found is None else found)) is not None:
@@ -143,12 +154,12 @@ class Successors:
         return found
 
     def replaced(self) -> Container[bytes]:
-        """Return the lots that `of` knows something for, to look up many."""
+        """Return the IDs of all listings that this device has replaced, for fast membership tests."""
         self._read_on()
         return self._after
 
     def _read_on(self) -> None:
-        """Read what was said since the last time, the newest first."""
+        """Index the entries appended to this device's chain since the last call, newest first."""
         me, head = self._chains.author, self._chains.head_seq(self._chains.author)
         found: dict[bytes, bytes] = {}
         left, before = head - self._read_to, head + 1
@@ -168,9 +179,10 @@ class Successors:
 
 
 def _listers(chains: Chains, author: bytes) -> list[bytes]:
-    """Return who may have listed a lot again: its author, or the others of a lost device's person.
+    """Return the devices that may replace a listing by `author`.
 
-    Nobody else is believed: whoever likes can say that an offer replaces another.
+    These are the author and, if that device is revoked, its owner's other devices. Claims by anyone
+    else are ignored, because any offer can claim to replace another.
     """
     if author not in chains.sealed:
         return [author]
@@ -178,7 +190,7 @@ def _listers(chains: Chains, author: bytes) -> list[bytes]:
 
 
 def put_by(chains: Chains, lister: bytes, stock: LotStock) -> int:
-    """Return how much the last pause of an offer took away, 0 where it goes on since."""
+    """Return the quantity that an offer's current pause withholds, or 0 if it is not paused."""
     seq = stock.last_seq
     while seq > stock.lot_seq:
         record = chains.reader.record_at(lister, seq)
@@ -192,18 +204,20 @@ def put_by(chains: Chains, lister: bytes, stock: LotStock) -> int:
 
 
 def paused_by(adjust: Record) -> int:
-    """Return how much of an offer an ADJUST has put by for later; 0 if it begins no pause."""
+    """Return the quantity that an `ADJUST` entry withholds for a pause, or 0 if it is no pause."""
     try:
         said = decode_payload(adjust.payload, Adjust) if adjust.payload else None
     except RemoteError:
-        return 0  # whoever has a lost device may have written it
+        return 0  # a thief with the lost device may have written it
     return (said.paused or 0) if said else 0
 
 
 def changed_listing(before: Json, changes: Json) -> Json:
-    """Return what a lot says after a change; one that ended with its window ends with the new.
+    """Merge `changes` into a listing's JSON, keeping dependent times consistent.
 
-    What is lent until the offer ends is lent until its new end.
+    If the listing expired with its pickup window or best-before date and one of these changes, the
+    old expiry is cleared. If a loan was due when the offer expired and the expiry changes, the loan
+    period changes with it.
     """
     window = before["window"] or {}
     until_ms, lent_s = changes.get("until_ms"), before.get("lent_s")
@@ -219,9 +233,10 @@ def changed_listing(before: Json, changes: Json) -> Json:
 
 
 def replacing(draft: Draft, old: Record, returned: bytes | None = None) -> Draft:
-    """Return a draft that opens a lot as one that takes the place of `old`.
+    """Return a copy of the listing `draft` that is marked as replacing the listing `old`.
 
-    `returned` names the return that brought back what is offered again in it.
+    If the new offer relists returned goods, `returned` is the ID of the entry that recorded the
+    return.
     """
     kind = Offer if draft.type == EntryType.OFFER else Request
     assert draft.payload is not None
@@ -236,10 +251,12 @@ def replacing(draft: Draft, old: Record, returned: bytes | None = None) -> Draft
 
 
 def listing_of(record: Record, left: int) -> Json:
-    """Return what a person once said to list a lot, as the local API takes it.
+    """Convert a listing's ledger record back to the JSON input format of the local API.
+
+    `left` becomes the amount of an offer. A request retains its original amount.
 
     Raises:
-        RefusedError: what it says is not held, or cannot be read.
+        RefusedError: the payload is missing or unreadable.
     """
     said = said_in(record)
     if said is None:
@@ -254,11 +271,11 @@ def listing_of(record: Record, left: int) -> Json:
 
 
 def thing_named(record: Record, said: Offer | Request | None = None) -> bytes | None:
-    """Return the entry about the thing that an offer is about, be it sold or lent; None for none.
+    """Return the ID of the item entry that a sale or loan offer refers to, or None.
 
     Args:
-        record: of the offer.
-        said: what it says, if that is read already.
+        record: the offer's record.
+        said: the offer's payload, if it has already been decoded.
     """
     if record.entry.body.refs:
         return record.entry.body.refs[0]
@@ -267,9 +284,11 @@ def thing_named(record: Record, said: Offer | Request | None = None) -> bytes | 
 
 
 def taken_off(old: Entry, stock: LotStock | None, *, is_asked: bool) -> list[Draft]:
-    """Return what takes a lot off the market, but for what is promised of it.
+    """Return the drafts that take a listing off the market without affecting reservations.
 
-    Where `is_asked`, somebody waits for an answer: nothing can be set aside of a closed lot.
+    A request (`stock` is None) is withdrawn. An offer is closed, unless it has reserved stock or a
+    pending proposal (`is_asked`). Its available quantity is then set to 0 instead, because nothing
+    can be reserved on a closed offer.
     """
     if stock is None:
         return [Draft(EntryType.WITHDRAW, (old.id,), (old.seq,))]
@@ -281,34 +300,43 @@ def taken_off(old: Entry, stock: LotStock | None, *, is_asked: bool) -> list[Dra
 
 
 def pausing(stock: LotStock, put_by: int) -> Draft:
-    """Return what takes all that is left of an offer away, to come back after the pause."""
+    """Return the draft that pauses an offer by setting its available quantity to 0.
+
+    The entry records `put_by`, the quantity to restore when the offer resumes.
+    """
     payload = encode_payload(Adjust(paused=put_by))
     return Draft(EntryType.ADJUST, (stock.lot_id,), payload=payload, move=Change(stock.lot_seq, 0))
 
 
 def as_told(cell: int) -> int:
-    """A cell that was told once is told again, however many live there now."""
+    """Return `cell` unchanged, as the `told` callback of `draft_of` when relisting.
+
+    A cell that has already been published is not coarsened again, however many authors it has now.
+    """
     return cell
 
 
-# What a person no longer offers or asks for, ready to be listed again.
+# The user's ended listings, prepared for relisting.
 
 ENTRIES_READ_MAX: Final = 1_000
-"""Own entries that are looked through, the newest: a household's year. They take a slow machine a
-tenth of a second, in which the node answers nobody else."""
+"""Maximum number of this device's latest entries that are scanned for ended listings.
+
+This is about a year's worth for a household. On a slow machine, the scan blocks the node for a
+tenth of a second.
+"""
 _PAGE: Final = 250
 
 Why = Literal["over", "gone", "closed"]
-"""Its time has passed; all of it has found somebody; its owner took it back."""
+"""The reason a listing ended: it expired ("over"), sold out ("gone") or its owner "closed" it."""
 
 
 class EndedLot(NamedTuple):
-    """A lot that is off the market.
+    """One of the user's listings that is no longer on the market.
 
     Attributes:
-        first: the id by which people knew it.
-        why: how it ended.
-        lot: what lists it again, as the local API takes it.
+        first: the listing's original ID.
+        why: the reason it ended.
+        lot: the local API input that would relist it.
     """
 
     first: bytes
@@ -317,25 +345,25 @@ class EndedLot(NamedTuple):
 
 
 def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
-    """Yield own offers and requests that have ended, the newest first."""
+    """Yield this device's recently ended offers and requests, newest first."""
     seen: set[bytes] = set()
     for record in _placed(chains):
         first = first_of(record) or record.entry.id
         if first in seen:
-            continue  # it went on as something newer
+            continue  # replaced by a newer version
         seen.add(first)
         why = _why(chains, record, now_ms)
         if why is None:
             continue
         try:
             lot = listed_anew(record, now_ms)
-        except LocalError:  # erased
+        except LocalError:  # the payload was erased
             continue
         yield EndedLot(first, why, lot)
 
 
 def _placed(chains: Chains) -> Iterator[Record]:
-    """Yield own offers and requests, the newest first, some entries at a time."""
+    """Yield the listings among this device's latest `ENTRIES_READ_MAX` entries, newest first."""
     before: int | None = None
     for _ in range(ENTRIES_READ_MAX // _PAGE):
         records = chains.reader.log(chains.author, before, _PAGE)
@@ -360,10 +388,10 @@ def _why(chains: Chains, record: Record, now_ms: int) -> Why | None:
 
 
 def listed_anew(record: Record, now_ms: int) -> Json:
-    """Return what was once listed, without times that have passed.
+    """Return the local API input for relisting a listing, without its expiry or any past times.
 
     Raises:
-        RefusedError: what it says is not held.
+        RefusedError: the payload is missing or unreadable.
     """
     stock = record.entry.body.stock
     lot = listing_of(record, stock[3] if stock else 0)
@@ -378,47 +406,47 @@ def listed_anew(record: Record, now_ms: int) -> Json:
     return {name: value for name, value in lot.items() if value is not None}
 
 
-# What a device remembers of its own offers, besides what the ledger says.
+# Private state about this device's offers that is not in the ledger.
 
 
 class OwnOfferNotes(msgspec.Struct, frozen=True):
-    """Where offers stood, what has replaced them, and which are paused."""
+    """The device's saved state for its offers: last location, replacements and pauses."""
 
     home: int = 0
-    """The cell in which this node lived when it was last up; 0 before the first time."""
+    """The node's cell during its previous run, or 0 before the first run."""
     replaced: dict[HexText, HexText] = {}
-    """Old offer -> the one after it, while something of the old one is promised."""
+    """Maps a replaced offer's ID to its successor's, while it has reservations or proposals."""
     paused: dict[HexText, AtMs] = {}
-    """First id of an offer -> until when it is paused, Unix milliseconds; 0 until it is resumed."""
+    """Maps a paused offer's original ID to the end of the pause in Unix ms, or 0 if indefinite."""
     ahead: dict[HexText, tuple[AtMs, AtMs]] = {}
-    """First id -> from when until when it will be paused."""
+    """Maps an offer's original ID to the start and end of a scheduled pause, in Unix ms."""
 
     def __post_init__(self) -> None:
         if self.home and not is_cell(self.home):
             raise ValueError("home is no cell")
 
 
-# Who lists lots: the parts of a participant that this takes.
+# The subset of a participant's interface that publishing listings depends on.
 
 
 class Lister(Protocol):
-    """What listing takes."""
+    """The node services that are needed to publish listings."""
 
     @property
     def chains(self) -> Chains:
-        """Where own entries are."""
+        """The ledger, which includes this device's chain."""
 
     @property
     def clock(self) -> Clock:
-        """The time, Unix milliseconds."""
+        """The clock, which returns the current time in Unix milliseconds."""
 
     @property
     def market(self) -> Market:
-        """Gives the home cell, for lots without a place of their own."""
+        """The market, whose `home` cell is the default location of a listing."""
 
     @property
     def location_privacy(self) -> LocationPrivacy:
-        """Says which cell a lot publishes."""
+        """The privacy policy that chooses the cell that a listing publishes."""
 
     async def say(self, drafts: Sequence[Draft], note: Noter | None = None) -> list[Record]:
-        """Append own entries with what is noted of them, and publish them."""
+        """Append `drafts` to this device's chain, storing the local `note`, and publish them."""

@@ -1,15 +1,18 @@
-"""Own offers and requests over time: changed, paused, and taken along to another home.
+"""Editing, pausing and relocating the user's offers and requests.
 
-Name, price and place are signed into an offer, so a change is a new offer that `replaces` the old
-one, written together with what takes the old one off the market. People see one offer go on, under
-its first id. What is promised stays on the old offer, at its old terms; what is let go of there
-comes back to the newest. Who had asked and has no answer may still be told yes at the old terms:
-until then the old offer stays open, with nothing left. A pause sets what is left to 0, and the
-entry that does so says how much that was.
+An offer's name, price and location are signed, so an edit is a new offer that `replaces` the old
+one. It is appended atomically with the entry that takes the old offer off the market. Users see one
+continuous offer under its original ID (the "first ID").
 
-All amounts stand in the ledger, each step is one write, and the private file only tells what to
-look after: a crash between the two is safe, `tidy` goes on where it stopped, and nothing is offered
-twice.
+- Reserved stock stays on the old offer, at the old terms. If it is released, it moves to the newest
+  version.
+- A pending proposal can still be accepted at the old terms. Until then, the old offer stays open
+  with no available stock.
+- A pause sets the available quantity to 0, in an entry that records the quantity withheld.
+
+Crash safety: all quantities are in the ledger, each step is a single append, and the private state
+file only lists the offers that need attention. After a crash between the two writes, `tidy`
+continues where it stopped, and no stock is offered twice.
 """
 
 from __future__ import annotations
@@ -57,20 +60,23 @@ from passby.protocol.trade import Trade
 from passby.protocol.units import Unit
 
 PAUSE_CHECK_S: Final = 60
-"""How often a node looks whether a pause is over: a clock can jump, and machines sleep."""
+"""Maximum seconds between checks for due pauses, because clocks can jump and machines sleep."""
 PAUSED_MAX: Final = 1000
-"""Own offers that are paused at a time: a shop's holiday."""
+"""Maximum number of offers paused at the same time, which is enough for a shop on holiday."""
 REPLACED_MAX: Final = 1000
-"""Replaced offers of which something is still promised; each goes with its trade."""
+"""Maximum number of replaced offers that are tracked because they still have open trades.
+
+Each is forgotten when its trades end.
+"""
 
 _WITH_NEWEST: Final = 2
-"""How many lots serve a yes about an offer that was changed since."""
+"""Number of stocks involved in accepting a proposal for an edited offer: the old and the newest."""
 _PLACES: Final = frozenset({"cell", "lat", "lon", "cell_res"})
 log = logging.getLogger(__name__)
 
 
 class OwnOffers:
-    """Changes what this device has on offer, or asks for."""
+    """Edits, pauses and relocates this device's offers and requests."""
 
     def __init__(self, path: Path | None, lister: Lister) -> None:
         self._file = PrivateFile[OwnOfferNotes](path, OwnOfferNotes, OwnOfferNotes())
@@ -78,35 +84,39 @@ class OwnOffers:
         self._chains = lister.chains
         self._successors = Successors(lister.chains)
         self.have_moved = False
-        """Whether offers stand at the home of now; until then, none should be changed."""
+        """Whether the start-up relocation of listings is done. Do not edit listings before then."""
         self._due = trio.Event()
         self.on_changed = Callbacks[Callable[[bytes, bytes], None]]()
-        """Called with the ids of an own lot and of the one that has taken its place."""
+        """Callbacks that receive the IDs of a replaced listing and of its replacement."""
         self._others: Callable[[], Collection[bytes]] = tuple
         self._is_rivalled = True
         self._chains.on_records(self._see)
 
     def first(self, lot: bytes) -> bytes:
-        """Return the id by which people know a lot."""
+        """Return the original ID of a listing, from before any edits, by which users know it."""
         return first_id(self._chains, lot)
 
     def newest(self, lot: bytes) -> bytes:
-        """Return the lot that stands today in the place of `lot`; itself where none does."""
+        """Return the ID of the current version of a listing, or `lot` if it was not replaced."""
         own = self._successors.of(lot)
         return own or newest_id(self._chains, self._node.market, lot)
 
-    # --- what a person changes -------------------------------------------------------------
+    # --- Changes requested by the user -----------------------------------------------------
 
     async def change(self, lot: bytes, changes: Json) -> bytes:
-        """Change an own offer or request; return the id of the entry that says how it is now.
+        """Edit one of this device's listings, and return the ID of its current version.
+
+        Changing only the amount of an offer adjusts its stock. Any other change replaces the
+        listing with a new entry.
 
         Args:
-            lot: any id of it.
-            changes: fields as the local API takes them for a new lot; `amount` is what is free to
-                be had, besides what is promised.
+            lot: the ID of any version of the listing.
+            changes: the fields to change, in the local API's format for new listings. `amount` is
+                the available quantity, excluding reserved stock.
 
         Raises:
-            RefusedError: not an own lot, over, or all of it promised.
+            RefusedError: the listing is not this device's, has ended, or is fully reserved.
+            UsageError: the edited listing is invalid.
         """
         async with self._chains.moving_stock:
             return await self._change(lot, changes)
@@ -130,7 +140,7 @@ class OwnOffers:
         category_of = self._node.market.meanings.category
         is_renamed = said["name"] != before["name"] and "category" not in changes
         if is_renamed and before["category"] == category_of(before["name"]):
-            del said["category"]  # nobody chose it: it goes with the name
+            del said["category"]  # it was inferred, so infer it from the new name
         places = changes.keys() & _PLACES
         if places:
             said = {name: value for name, value in said.items() if name not in _PLACES} | changes
@@ -153,9 +163,9 @@ class OwnOffers:
         return new
 
     async def replace(self, record: Record, stock: LotStock | None, new: Draft) -> bytes:
-        """Have a new entry take the place of an own lot; return its id.
+        """Replace one of this device's listings with the draft `new`, and return the new ID.
 
-        The caller holds `Chains.moving_stock`.
+        The caller must hold the lock `Chains.moving_stock`.
         """
         old = record.entry
         is_asked = self._is_asked(old.id)
@@ -169,7 +179,8 @@ class OwnOffers:
 
     async def _set_amount(self, stock: LotStock, amount: int, *, is_paused: bool) -> None:
         if is_paused:
-            # Up first, since nothing is left to take away from; nobody sees it between the two.
+            # A paused offer has no stock to withhold, so raise it first. Both entries are appended
+            # together, so the offer never appears available.
             more, none = (
                 Change(stock.lot_seq, left) for left in (stock.remaining + max(amount, 1), 0)
             )
@@ -181,13 +192,16 @@ class OwnOffers:
             await self._node.say([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
 
     async def pause(self, lot: bytes, until_ms: int = 0, from_ms: int = 0) -> bytes:
-        """Have nobody ask for an own offer until it is resumed; return its first id.
+        """Pause one of this device's offers, and return its original ID.
 
-        What is promised of it stays promised. Paused again, it is paused until then instead. With
-        `from_ms` that begins only then.
+        A paused offer has no available stock, but existing reservations are unaffected. The pause
+        ends at `until_ms`, or at `resume` if that is 0. Pausing again replaces the end time. A
+        `from_ms` in the future schedules the pause to start then.
 
         Raises:
-            RefusedError: not an own offer, over, or too many are paused.
+            RefusedError: the listing is not an offer of this device, or `PAUSED_MAX` offers are
+                already paused.
+            UsageError: `until_ms` is in the past.
         """
         record = self._own(lot)
         if self._chains.reader.lot(record.entry.id) is None:
@@ -202,7 +216,7 @@ class OwnOffers:
             )
         now_until_ms = kept.get(first.hex(), -1)
         if now_until_ms == 0 and from_ms:
-            return first  # it is not on offer then anyway
+            return first  # already paused indefinitely
         if from_ms > max(self._node.clock(), now_until_ms):
             self._plan({**self.paused_ahead(), first: (from_ms, until_ms)})
             self._due.set()
@@ -212,12 +226,16 @@ class OwnOffers:
             ahead.pop(first, None)
         self._plan(ahead)
         self._remember(paused={first.hex(): until_ms})
-        self._due.set()  # another end of the same pause moves no lot
+        self._due.set()  # a new end time appends no entry that would wake `run`
         await self.tidy()
         return first
 
     async def resume(self, lot: bytes) -> bytes:
-        """Offer again what was paused; return its first id."""
+        """End an offer's pause and cancel any scheduled one, and return its original ID.
+
+        Raises:
+            RefusedError: the offer is not paused and has no scheduled pause.
+        """
         first, ahead = self.first(lot), self.paused_ahead()
         if ahead.pop(first, None):
             self._plan(ahead)
@@ -230,11 +248,11 @@ class OwnOffers:
         return first
 
     def paused(self) -> dict[bytes, int]:
-        """Return until when each offer is paused, by its first id; 0 until it is resumed."""
+        """Map each paused offer's original ID to the pause's end time, or 0 if it is indefinite."""
         return {bytes.fromhex(lot): until for lot, until in self._file.read().paused.items()}
 
     def paused_ahead(self) -> dict[bytes, tuple[int, int]]:
-        """Return from when until when offers will be paused that are not yet, by their first id."""
+        """Map each offer's original ID to the start and end times of its scheduled pause."""
         ahead = self._file.read().ahead
         return {bytes.fromhex(lot): (start, end) for lot, (start, end) in ahead.items()}
 
@@ -243,18 +261,21 @@ class OwnOffers:
         self._file.write(msgspec.structs.replace(self._file.read(), ahead=kept))
 
     def _begin_pauses(self) -> None:
-        """Pause what was to be paused from now on."""
+        """Mark offers as paused whose scheduled pause is due to start."""
         ahead, now_ms = self.paused_ahead(), self._node.clock()
         begun = {lot: end for lot, (start, end) in ahead.items() if start <= now_ms}
         if begun:
             self._remember(paused={lot.hex(): end for lot, end in begun.items()})
             self._plan({lot: times for lot, times in ahead.items() if lot not in begun})
 
-    # --- what follows by itself --------------------------------------------------------------
+    # --- Background maintenance --------------------------------------------------------------
 
     async def run(self) -> None:
-        """Take offers along to a new home, then keep promises and pauses in step, for ever."""
-        while self._node.market.whole_books() is None:  # noqa: ASYNC110 - once, at the start
+        """Relocate listings if the node has moved, then maintain pauses and replaced offers.
+
+        Runs until cancelled.
+        """
+        while self._node.market.whole_books() is None:  # noqa: ASYNC110 - only at start-up
             await trio.sleep(BOOKS_REST_S)
         try:
             await self.move_house()
@@ -275,7 +296,10 @@ class OwnOffers:
                 await self._due.wait()
 
     async def move_house(self) -> int:
-        """Take along what was listed at the home of before; return how many lots that were."""
+        """Move listings from the node's previous location to its current one, and count them.
+
+        Listings that were published at any other location are not moved.
+        """
         home, before = self._node.market.home, self._file.read().home
         moved = 0
         if before not in (0, home):
@@ -289,7 +313,7 @@ class OwnOffers:
                     await self.change(lot, {"cell": cell})
                     moved += 1
                 except RestoredError:
-                    raise  # nothing can be written yet, and all of it moves later
+                    raise  # the chain is not writable yet, so move everything later
                 except (RefusedError, UsageError) as error:
                     log.info("%s stays where it was: %s", lot.hex()[:12], error)
         if before != home:
@@ -297,14 +321,14 @@ class OwnOffers:
         return moved
 
     def _listed(self) -> list[bytes]:
-        """Return the open own lots, and those that are paused or wholly promised."""
+        """Return the IDs of this device's open listings, including paused and fully reserved ones."""
         me, market = self._chains.author, self._node.market
         listed = [lot for book in (market.offers, market.requests) for lot in book.ids_by(me)]
-        # A book that was read anew does not have those of which nothing is free.
+        # A rebuilt order book omits offers with no available stock.
         return list(dict.fromkeys((*listed, *map(self.newest, self.paused()))))
 
     async def tidy(self) -> None:
-        """Bring what the ledger says in step with pauses, and with offers that were replaced."""
+        """Append the entries that pauses, replaced offers and duplicate relistings now require."""
         async with self._chains.moving_stock:
             await self._tidy()
 
@@ -323,17 +347,17 @@ class OwnOffers:
             try:
                 await step()
             except RestoredError:
-                raise  # nothing can be written yet
+                raise  # the chain is not writable yet
             except (RefusedError, UsageError) as error:
-                # One offer that cannot be brought up to date must not hold up the others.
+                # One offer that cannot be updated must not block the others.
                 log.warning("an own offer stays as it is: %s", error)
 
     async def _keep_paused(self, first: bytes, until_ms: int) -> None:
-        """Take off what is free of a paused offer, or offer it again once the pause is over."""
+        """Withhold any available stock of a paused offer, or resume it if the pause has ended."""
         newest = self.newest(first)
         stock = self._chains.reader.lot(newest)
         if stock is not None and not self._is_mine(newest):
-            return  # a lost device's, which this one may yet list again
+            return  # a lost device's offer, which this device may still relist
         if stock is None or stock.closed:
             self._forget(paused=first)
         elif until_ms and until_ms <= self._node.clock():
@@ -341,14 +365,17 @@ class OwnOffers:
         elif stock.remaining:
             await self._node.say([pausing(stock, stock.remaining + self._put_by(stock))])
 
-    # --- what another own device lists as well -----------------------------------------------
+    # --- Duplicates relisted by the user's other devices -------------------------------------
 
     def know_devices(self, others: Callable[[], Collection[bytes]]) -> None:
-        """Give way to the person's `others` where they were first to list something again."""
+        """Set the callback that returns the keys of the user's other devices.
+
+        If one of them relisted a listing first, this device withdraws its duplicate.
+        """
         self._others = others
 
     def see_heads(self, authors: Iterable[bytes]) -> None:
-        """Look soon whether another device of this person has listed again what this one has."""
+        """Schedule a check for duplicate relistings if `authors` includes another own device."""
         others = self._others()
         if others and any(author in others for author in authors):
             self._is_rivalled = True
@@ -368,7 +395,7 @@ class OwnOffers:
             try:
                 await self._node.say(taken_off(record.entry, stock, is_asked=False))
             except LocalError:
-                self._is_rivalled = True  # the next look tries it again
+                self._is_rivalled = True  # retry on the next pass
                 raise
 
     async def _resume(self, first: bytes) -> None:
@@ -382,7 +409,7 @@ class OwnOffers:
         return put_by(self._chains, self._chains.author, stock)
 
     async def _bring_back(self, old: bytes, new: bytes) -> None:
-        """Have what was let go of on a replaced offer be free on the newest one."""
+        """Move released stock from a replaced offer to its newest version, closing it when done."""
         stock = self._chains.reader.lot(old)
         if stock is None or stock.closed or not self._is_mine(old):
             self._forget(replaced=old)
@@ -408,10 +435,11 @@ class OwnOffers:
         return any(asked_for(self._chains, lot, self._node.clock()))
 
     async def give_back(self, trade: Trade) -> None:
-        """Have what a trade asks for free on offers that were replaced since, as far as it is left.
+        """Move stock back to replaced offers so that a proposal for them can be accepted.
 
-        The caller holds `Chains.moving_stock`, and sets it aside before it lets go of that: what is
-        free on a replaced offer goes back to the newest.
+        For each replaced offer in `trade`, the shortfall is taken from the newest version, if that
+        has enough. The caller must hold the lock `Chains.moving_stock` and reserve the stock before
+        releasing it. Otherwise the stock returns to the newest version.
         """
         for leg in trade.legs:
             stocks = self._giving(leg.lot)
@@ -430,15 +458,16 @@ class OwnOffers:
                 )
 
     def free(self, lot: bytes, *, is_freed: bool = False) -> int:
-        """Return how much of a lot its lister's yes can set aside, after `give_back`.
+        """Return the quantity that accepting a proposal for the offer `lot` could reserve.
 
-        With `is_freed`, also what is set aside for others.
+        This includes the stock that `give_back` can take from the newest version. With `is_freed`,
+        it also includes stock that is reserved for other trades.
         """
         stocks = self._giving(lot)
         return sum(one.remaining + (one.reserved if is_freed else 0) for one in stocks)
 
     def _giving(self, lot: bytes) -> list[LotStock]:
-        """Return what a yes about a lot is served from: it, and what took its place."""
+        """Return the stocks that can serve a proposal for `lot`: its own and its newest version's."""
         found = list[LotStock]()
         for one in dict.fromkeys((lot, self.newest(lot))):
             stock = self._chains.reader.lot(one)
@@ -448,23 +477,23 @@ class OwnOffers:
         return found
 
     def _kind(self, lot: bytes) -> tuple[bytes, Unit] | None:
-        """Return who lists a lot, and in which unit."""
+        """Return a listing's author and unit, or None if it is unreadable."""
         record = self._chains.reader.record(lot)
         said = said_in(record)
         return None if record is None or said is None else (record.entry.author, said.unit)
 
     def look(self) -> None:
-        """Look soon whether a replaced offer is still asked for: a trade has moved."""
+        """Schedule a re-check of the replaced offers. Call this when a trade changes state."""
         if self._file.read().replaced:
             self._due.set()
 
     def _see(self, records: Sequence[Record]) -> None:
-        """Look again once an own lot moves of which there is something to remember."""
+        """Schedule maintenance when this device's stock changes and any offer is being tracked."""
         me = self._chains.author
         moved = [one for one in records if one.entry.author == me and one.entry.body.stock]
         if not moved:
             return
-        # A file may have replaced an offer of which something is promised.
+        # A file import may have replaced an offer that has reserved stock.
         if replaced := dict(filter(None, map(self._promised_before, moved))):
             try:
                 self._remember(replaced=replaced)
@@ -475,7 +504,7 @@ class OwnOffers:
             self._due.set()
 
     def _promised_before(self, opened: Record) -> tuple[str, str] | None:
-        """Return the offer that one replaces, and this one, if something is promised of the old."""
+        """Return (old ID, new ID) in hex if `opened` replaces an offer with reserved stock."""
         said = said_in(opened) if opened.entry.body.type == EntryType.OFFER else None
         stock = self._chains.reader.lot(said.replaces) if said and said.replaces else None
         if stock is None or not stock.reserved:
@@ -486,7 +515,7 @@ class OwnOffers:
         record = self._chains.reader.record(lot)
         return record is not None and record.entry.author == self._chains.author
 
-    # --- parts ---------------------------------------------------------------------------------
+    # --- Helpers -------------------------------------------------------------------------------
 
     def _own(self, lot: bytes, *, newest: bool = True) -> Record:
         record = self._chains.reader.record(self.newest(lot) if newest else lot)

@@ -1,7 +1,8 @@
-"""Offers that come again: eggs every Saturday, six for each person.
+"""Automatic relisting of recurring offers, returned goods and a lost device's listings.
 
-Once such an offer is over, it is listed anew: the same amount, all its times moved on, under its
-first id. What was promised of the last one stays promised. A close ends it for good.
+An example of a recurring offer is eggs every Saturday, six per person. When such an offer expires,
+it is relisted under its original ID, with the same amount and all its times shifted forward.
+Reservations on the previous occurrence remain valid. Closing the offer ends the series.
 """
 
 from __future__ import annotations
@@ -47,11 +48,11 @@ from passby.protocol.payloads import Offer
 from passby.protocol.trade import Leg
 
 REPEATS_MAX: Final = 256
-"""Offers that come again by themselves: a farm's box scheme."""
+"""Maximum number of recurring offers, which is enough for a farm's box scheme."""
 REPEAT_MIN_S: Final = 3600
-"""Between two times: each one is an entry that all neighbours keep."""
+"""Minimum interval of a recurring offer, because each occurrence is an entry that peers store."""
 REPEAT_CHECK_S: Final = 3600
-"""How often is looked whether one is over, at the least: a clock can jump, and machines sleep."""
+"""Maximum seconds between checks for expired recurring offers: clocks jump and machines sleep."""
 
 _DAY_S: Final = 86_400
 _EVERY_MAX_S: Final = 366 * _DAY_S
@@ -59,12 +60,13 @@ log = logging.getLogger(__name__)
 
 
 class Repeat(msgspec.Struct, frozen=True):
-    """How an offer comes again.
+    """The schedule of a recurring offer.
 
     Attributes:
-        every_s: how long after the last time, in seconds.
-        amount: how much there is each time, in the offer's unit.
-        day: of the month on which it was over first, as every month does not have it.
+        every_s: the interval between occurrences, in seconds.
+        amount: the quantity of each occurrence, in the offer's unit.
+        day: the day of the month on which the first occurrence expires. A monthly schedule returns
+            to this day after a shorter month.
     """
 
     every_s: Annotated[int, Meta(ge=1, le=_EVERY_MAX_S)]
@@ -73,7 +75,7 @@ class Repeat(msgspec.Struct, frozen=True):
 
 
 class Repeats:
-    """Lists own offers anew once they are over."""
+    """Relists this device's recurring offers whenever they expire."""
 
     def __init__(self, path: Path | None, offers: OwnOffers, chains: Chains, clock: Clock) -> None:
         self._file = PrivateFile[dict[HexText, Repeat]](path, dict[HexText, Repeat], {})
@@ -83,17 +85,18 @@ class Repeats:
         self._news = trio.Event()
 
     def held(self) -> dict[bytes, Repeat]:
-        """Return how each offer comes again, by its first id."""
+        """Return the schedule of each recurring offer, by the offer's original ID."""
         return {bytes.fromhex(lot): repeat for lot, repeat in self._file.read().items()}
 
     def start(self, lot: bytes, every_s: int) -> bytes:
-        """Have an own offer come again, `every_s` after the last time; return its first id.
+        """Make an offer recur every `every_s` seconds, and return its original ID.
 
-        What stands for months is counted by the calendar; see `formats.months`.
+        An interval that stands for whole months follows the calendar (see `parsing.months`).
 
         Raises:
-            UsageError: more often than REPEAT_MIN_S.
-            RefusedError: not an own offer, closed, or too many come again already.
+            UsageError: the interval is shorter than `REPEAT_MIN_S` or longer than a year.
+            RefusedError: the listing is not an offer of this device, is closed, or `REPEATS_MAX`
+                offers already recur.
         """
         if not REPEAT_MIN_S <= every_s <= _EVERY_MAX_S:
             raise UsageError(
@@ -119,7 +122,11 @@ class Repeats:
         return first
 
     def stop(self, lot: bytes) -> bytes:
-        """Let this time be the last; return the offer's first id."""
+        """Stop an offer from recurring after its current occurrence, and return its original ID.
+
+        Raises:
+            RefusedError: the offer is not recurring.
+        """
         first = self._offers.first(lot)
         held = self._file.read()
         if first.hex() not in held:
@@ -128,7 +135,7 @@ class Repeats:
         return first
 
     async def run(self) -> None:
-        """List anew what is over, until cancelled."""
+        """Relist recurring offers as they expire, until cancelled."""
         while True:
             self._news = trio.Event()
             try:
@@ -141,7 +148,7 @@ class Repeats:
                 await self._news.wait()
 
     async def look(self) -> int | None:
-        """List anew what is over; return when the next offer will be."""
+        """Relist the expired recurring offers, and return the next expiry time, if there is one."""
         ends = []
         for first, repeat in self.held().items():
             record = self._chains.reader.record(self._offers.newest(first))
@@ -157,16 +164,16 @@ class Repeats:
                     await self._offers.change(first, changes)
                 except (RefusedError, UsageError) as error:
                     log.warning("%s does not come again: %s", first.hex()[:12], error)
-                    continue  # the others do
+                    continue  # carry on with the other offers
                 end_ms = changes["until_ms"]
             ends.append(end_ms)
         return min(ends, default=None)
 
 
 def _moved_on(said: Json, end_ms: int, repeat: Repeat, now_ms: int, zone: tzinfo) -> Json:
-    """Return what changes in an offer that was over at `end_ms` and comes again."""
+    """Return the field changes that shift an offer that expired at `end_ms` to its next period."""
     times = max(1, (now_ms - end_ms) // (repeat.every_s * 1000))
-    # The hour of the day stays, also where clocks were put forward or back in between.
+    # Preserve the local time of day, even across a daylight saving change.
     while _later(end_ms, span_s := _span_s(end_ms, repeat, times, zone), zone) <= now_ms:
         times += 1
 
@@ -184,7 +191,7 @@ def _moved_on(said: Json, end_ms: int, repeat: Repeat, now_ms: int, zone: tzinfo
 
 
 def _span_s(end_ms: int, repeat: Repeat, times: int, zone: tzinfo) -> int:
-    """Return how long after `end_ms` an offer is over that has come again so many times."""
+    """Return the seconds from `end_ms` to the offer's expiry after `times` more occurrences."""
     months = months_in(repeat.every_s)
     if not months:
         return times * repeat.every_s
@@ -199,15 +206,15 @@ def _later(at_ms: int, span_s: int, zone: tzinfo) -> int:
     return to_ms(from_ms(at_ms, zone) + timedelta(days=days)) + seconds * 1000
 
 
-# What came back from a trade, on offer again: where it was, or in a new offer where that is over.
+# Relisting of goods that were returned after a trade.
 #
-# A lot that its lister has changed since, that has ended, or that a lost device has listed takes
-# nothing back. Then a new offer takes its place, and names the return that brought the goods: so
-# they are offered once, and everybody sees that they are.
+# Returned goods normally go back into the stock of the original offer. That is impossible if the
+# offer has been edited, has ended or belongs to a lost device. A new offer then replaces it and
+# refers to the return entry, so the goods are relisted only once and anyone can verify that.
 
 
 class BackOnOffer:
-    """Offers again what came back."""
+    """Relists returned goods whose original offer can no longer take them back."""
 
     def __init__(self, own_offers: OwnOffers, lister: Lister) -> None:
         self._own = own_offers
@@ -215,17 +222,19 @@ class BackOnOffer:
         self._chains = lister.chains
 
     async def take_back(self, lot: bytes, amount: int, returned: bytes) -> bool:
-        """Offer again what came back of a lot of this person, if that is over or was changed.
+        """Relist returned goods in a new offer, unless the original offer is still current.
 
-        The caller holds `Chains.moving_stock`.
+        The caller must hold the lock `Chains.moving_stock`.
 
         Args:
-            lot: what it was handed over from, by this device or a lost one.
-            amount: how much came back.
-            returned: the entry that brought it.
+            lot: the ID of the offer that the goods came from, published by this device or by a lost
+                device of the user.
+            amount: the quantity returned.
+            returned: the ID of the entry that recorded the return.
 
         Returns:
-            False where it can be put back into `lot` itself, and nothing was done.
+            True if a new offer was published. False if nothing was done, because the goods can go
+            back into the stock of `lot` itself.
         """
         if self._is_on(lot):
             return False
@@ -239,7 +248,7 @@ class BackOnOffer:
         left = 0 if stock is None else stock.remaining + put_by(self._chains, me, stock)
         said = listed_anew(record, now_ms) | {"amount": left + amount}
         if not is_mine:
-            said["thing"] = None  # it is the other device's
+            said["thing"] = None  # the item entry belongs to the other device
         draft = draft_of(read_listed(said), self._node.market.home, now_ms, as_told)
         new = replacing(draft, record, returned)
         if stock is None:
@@ -249,9 +258,10 @@ class BackOnOffer:
         return True
 
     def is_done(self, leg: Leg) -> bool:
-        """Tell whether what came back of a lot of this person is on offer again, or never will be.
+        """Return whether a trade leg of the user's has no returned goods left to relist.
 
-        Its owner may have taken it off for good, a ride is over, and food has gone off.
+        That is the case if nothing was returned, if the goods are on offer again, or if they never
+        will be: the offer was closed, was a ride, or is past its best-before date.
         """
         if leg.put_back is not None or leg.returned is None:
             return True
@@ -265,7 +275,10 @@ class BackOnOffer:
         return not is_good or names_return(self._chains, newest, leg.returned.id)
 
     def is_to_be_had(self, leg: Leg) -> bool:
-        """Tell whether what came back of anybody's lot was offered again, and is there still."""
+        """Return whether a trade leg's returned goods were relisted and are still available.
+
+        This works for any seller's offer, not only the user's.
+        """
         newest = self._own.newest(leg.lot)
         stock = self._chains.reader.lot(newest)
         is_there = stock is not None and stock.remaining > 0 and not self._is_over(newest)
@@ -275,7 +288,7 @@ class BackOnOffer:
         )
 
     def _is_on(self, lot: bytes) -> bool:
-        """Tell whether an own lot is on the market as it is, be it that nothing is left of it."""
+        """Return whether `lot` is a current, open offer of this device, even with no stock left."""
         record, stock = self._chains.reader.record(lot), self._chains.reader.lot(lot)
         return (
             record is not None
@@ -291,23 +304,23 @@ class BackOnOffer:
         return record is None or cell_until(record)[1] <= self._node.clock()
 
 
-# What a lost device has left on offer, listed again by another device of the same person.
+# Relisting of a lost device's listings by another device of the same user.
 #
-# An offer can be moved only by the device that signed it, so each is listed anew, as one that
-# `replaces` the old: people see one offer go on, under its first id. What was promised of it comes
-# along, to be promised again.
+# Only the device that signed an offer can change its stock, so each offer is published again with
+# `replaces` set to the old one. Users see one continuous offer under its original ID. Reserved
+# quantities are carried over so that they can be reserved again.
 #
-# The ledger alone says what was listed again, so this can be tried any number of times.
+# The ledger alone records which listings have been relisted, so the operation is safe to retry.
 
 
 class LeftLot(NamedTuple):
-    """An offer or request that nobody looks after any more.
+    """An open offer or request that was orphaned by the loss of its device.
 
     Attributes:
-        record: how it was said last.
-        free: how much of an offer is not promised; 0 of a request.
-        is_paused: whether nobody was to ask for it.
-        before: the ids under which it has stood, this one too.
+        record: the newest version of the listing.
+        free: the unreserved quantity of an offer, or 0 for a request.
+        is_paused: whether the offer was paused.
+        before: the IDs of all versions of the listing, including the newest.
     """
 
     record: Record
@@ -317,20 +330,20 @@ class LeftLot(NamedTuple):
 
     @property
     def is_offer(self) -> bool:
-        """Whether it is an offer, and no request."""
+        """Whether the listing is an offer rather than a request."""
         return self.record.entry.body.type == EntryType.OFFER
 
 
 def left_behind(
     chains: Chains, device: bytes, others: Collection[bytes], now_ms: int
 ) -> list[LeftLot]:
-    """Return what `device` still has on offer or asks for, the oldest first.
+    """Return the open listings of a lost device that have not been relisted yet, oldest first.
 
     Args:
-        chains: what is held.
-        device: another device of this person.
-        others: the person's devices that may have listed some of it again.
-        now_ms: the time.
+        chains: the ledger.
+        device: the key of the user's lost device.
+        others: the keys of the user's devices that may already have relisted some of them.
+        now_ms: the current time, for skipping expired listings.
     """
     taken = {
         said.replaces
@@ -352,14 +365,14 @@ def left_behind(
 
 
 def _opened_by(chains: Chains, author: bytes) -> Iterator[Record]:
-    """Yield the offers and requests of a chain, the oldest first."""
+    """Yield the offer and request records in an author's chain, oldest first."""
     for record in reversed(chains.reader.log(author, None, chains.head_seq(author))):
         if record.entry.body.type in (EntryType.OFFER, EntryType.REQUEST):
             yield record
 
 
 def _left(chains: Chains, records: Sequence[Record]) -> LeftLot | None:
-    """Return what is left of a lot, given all it has been; None if it is closed or sold out."""
+    """Summarise a listing from all its versions, or return None if it is closed or sold out."""
     newest = records[-1]
     entry, before = newest.entry, frozenset(record.entry.id for record in records)
     if entry.body.type == EntryType.REQUEST:
@@ -379,12 +392,15 @@ def _left(chains: Chains, records: Sequence[Record]) -> LeftLot | None:
 async def list_again(
     node: Lister, lots: Sequence[LeftLot], promised: Mapping[bytes, int]
 ) -> dict[bytes, Record]:
-    """List what was left, and return by each old id the record that stands in its place.
+    """Relist a lost device's listings, and map each old version's ID to the new record.
+
+    A listing that is no longer valid is logged and skipped.
 
     Args:
-        node: lists it.
-        lots: as `left_behind` gives them.
-        promised: how much of a lot, by any of its ids, is to be promised again.
+        node: the node that publishes the new listings.
+        lots: the orphaned listings, from `left_behind`.
+        promised: the quantities that will be reserved again, by the ID of any version. They are
+            added to the relisted amount.
     """
     drafts: list[tuple[LeftLot, Draft]] = []
     for lot in lots:
@@ -392,11 +408,11 @@ async def list_again(
         if lot.is_offer and not amount:
             continue
         try:
-            # The thing that it named is the other device's.
+            # The item entry that the offer referred to belongs to the lost device.
             said = read_listed(listing_of(lot.record, amount) | {"thing": None})
             draft = draft_of(said, node.market.home, node.clock(), as_told)
         except (RefusedError, UsageError) as error:
-            # Its hours are over, for example: its person may offer it as something else.
+            # For example, its pickup window has passed. The user can still list it again manually.
             log.warning("%s is not listed again: %s", lot.record.entry.id.hex()[:12], error)
             continue
         drafts.append((lot, replacing(draft, lot.record)))
