@@ -44,8 +44,8 @@ Such a reference is in one of the most recent versions.
 
 def first_of(record: Record | None) -> bytes | None:
     """Return a listing's original ID, from before any edits, or None if its payload is unreadable."""
-    said = said_in(record)
-    return None if said is None or record is None else said.first or record.entry.id
+    payload = said_in(record)
+    return None if payload is None or record is None else payload.first or record.entry.id
 
 
 def first_id(chains: Chains, lot: bytes) -> bytes:
@@ -56,18 +56,26 @@ def first_id(chains: Chains, lot: bytes) -> bytes:
 def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
     """Return the ID of the current version of the listing `lot`, or `lot` if there is no newer one."""
     books = (market.offers, market.requests)
-    if any((shown := book.get(lot)) is not None and shown.remaining for book in books):
+    if any((book_lot := book.get(lot)) is not None and book_lot.remaining for book in books):
         return lot
     record = chains.reader.record(lot)
     if record is None or record.entry.body.type not in PLACED_TYPES:
         return lot
     first = first_of(record) or lot
-    listers = _listers(chains, record.entry.author)
-    others = (other for book in books for lister in listers for other in book.ids_by(lister))
-    held = (record, *map(chains.reader.record, others))
-    same = [one for one in held if one is not None and first_of(one) == first]
+    listers = _allowed_replacers(chains, record.entry.author)
+    other_ids = (
+        other_id for book in books for lister in listers for other_id in book.ids_by(lister)
+    )
+    candidates = (record, *map(chains.reader.record, other_ids))
+    versions = [
+        candidate
+        for candidate in candidates
+        if candidate is not None and first_of(candidate) == first
+    ]
     # The payload may have been erased or never received, so there may be no versions.
-    return max(same, key=lambda one: (one.entry.at_ms, one.entry.seq), default=record).entry.id
+    return max(
+        versions, key=lambda version: (version.entry.at_ms, version.entry.seq), default=record
+    ).entry.id
 
 
 def names_return(chains: Chains, lot: bytes, returned: bytes) -> bool:
@@ -75,14 +83,14 @@ def names_return(chains: Chains, lot: bytes, returned: bytes) -> bool:
 
     `returned` is the ID of the entry that recorded the return.
     """
-    seen: bytes | None = lot
+    version_id: bytes | None = lot
     for _ in range(CHANGES_SEEN_MAX):
-        said = said_in(chains.reader.record(seen)) if seen else None
-        if not isinstance(said, Offer):
+        payload = said_in(chains.reader.record(version_id)) if version_id else None
+        if not isinstance(payload, Offer):
             return False
-        if said.returned == returned:
+        if payload.returned == returned:
             return True
-        seen = said.replaces
+        version_id = payload.replaces
     return False
 
 
@@ -99,35 +107,35 @@ def listed_twice(chains: Chains, lots: Iterable[bytes], others: Collection[bytes
         others: the keys of the user's other devices that are neither revoked nor frozen.
     """
     me, reader = chains.author, chains.reader
-    found: list[bytes] = []
+    duplicates: list[bytes] = []
     for lot in lots:
         record = reader.record(lot)
         first = first_of(record)
-        opened = None if first is None else reader.record(first)
-        if first is None or (opened is not None and opened.entry.author == me):
+        original = None if first is None else reader.record(first)
+        if first is None or (original is not None and original.entry.author == me):
             continue
         claims = {
-            author: said.entry.at_ms
+            author: claim.entry.at_ms
             for author in (me, *others)
-            if (said := _claim(chains, author, first)) is not None
+            if (claim := _first_claim(chains, author, first)) is not None
         }
         if me in claims and min(claims, key=lambda author: (claims[author], author)) != me:
-            found.append(lot)
-    return found
+            duplicates.append(lot)
+    return duplicates
 
 
-def _claim(chains: Chains, author: bytes, first: bytes) -> Record | None:
+def _first_claim(chains: Chains, author: bytes, first: bytes) -> Record | None:
     """Return the earliest entry by `author` for the listing with the original ID `first`, or None."""
-    before, found = chains.head_seq(author) + 1, None
-    while before > 1:
-        records = chains.reader.log(author, before, LOAD_SLICE)
+    before_seq, earliest = chains.head_seq(author) + 1, None
+    while before_seq > 1:
+        records = chains.reader.log(author, before_seq, LOAD_SLICE)
         for record in records:
             if record.entry.body.type in PLACED_TYPES and first_of(record) == first:
-                found = record
+                earliest = record
         if not records:
             break
-        before = records[-1].entry.seq
-    return found
+        before_seq = records[-1].entry.seq
+    return earliest
 
 
 class Successors:
@@ -141,44 +149,50 @@ class Successors:
 
     def __init__(self, chains: Chains) -> None:
         self._chains = chains
-        self._after: dict[bytes, bytes] = {}
+        self._successor_by_id: dict[bytes, bytes] = {}
         """Maps a listing ID to the ID of the version that this device published in its place."""
-        self._read_to = 0
+        self._indexed_seq = 0
 
     def of(self, lot: bytes) -> bytes | None:
         """Return the ID of the newest version that this device published for `lot`, or None."""
-        self._read_on()
-        found = None
-        while (after := self._after.get(lot if found is None else found)) is not None:
-            found = after
-        return found
+        self._index_new_entries()
+        newest = None
+        while (
+            successor := self._successor_by_id.get(lot if newest is None else newest)
+        ) is not None:
+            newest = successor
+        return newest
 
     def replaced(self) -> Container[bytes]:
         """Return the IDs of all listings that this device has replaced, for fast membership tests."""
-        self._read_on()
-        return self._after
+        self._index_new_entries()
+        return self._successor_by_id
 
-    def _read_on(self) -> None:
+    def _index_new_entries(self) -> None:
         """Index the entries appended to this device's chain since the last call, newest first."""
         me, head = self._chains.author, self._chains.head_seq(self._chains.author)
-        found: dict[bytes, bytes] = {}
-        left, before = head - self._read_to, head + 1
-        while left > 0:
-            records = self._chains.reader.log(me, before, min(LOAD_SLICE, left))
+        successors: dict[bytes, bytes] = {}
+        unread, before_seq = head - self._indexed_seq, head + 1
+        while unread > 0:
+            records = self._chains.reader.log(me, before_seq, min(LOAD_SLICE, unread))
             for record in records:
-                said = said_in(record) if record.entry.body.type in PLACED_TYPES else None
-                if said is not None and said.replaces and record.entry.seq > self._read_to:
-                    found.setdefault(said.replaces, record.entry.id)
-                    found.setdefault(said.first or said.replaces, record.entry.id)
+                payload = said_in(record) if record.entry.body.type in PLACED_TYPES else None
+                if (
+                    payload is not None
+                    and payload.replaces
+                    and record.entry.seq > self._indexed_seq
+                ):
+                    successors.setdefault(payload.replaces, record.entry.id)
+                    successors.setdefault(payload.first or payload.replaces, record.entry.id)
             if not records:
                 break
-            before = records[-1].entry.seq
-            left = before - 1 - self._read_to
-        self._after |= found
-        self._read_to = head
+            before_seq = records[-1].entry.seq
+            unread = before_seq - 1 - self._indexed_seq
+        self._successor_by_id |= successors
+        self._indexed_seq = head
 
 
-def _listers(chains: Chains, author: bytes) -> list[bytes]:
+def _allowed_replacers(chains: Chains, author: bytes) -> list[bytes]:
     """Return the devices that may replace a listing by `author`.
 
     These are the author and, if that device is revoked, its owner's other devices. Claims by anyone
@@ -186,7 +200,10 @@ def _listers(chains: Chains, author: bytes) -> list[bytes]:
     """
     if author not in chains.sealed:
         return [author]
-    return [author, *(one.key for one in chains.reader.devices(chains.reader.person_of(author)))]
+    return [
+        author,
+        *(device.key for device in chains.reader.devices(chains.reader.person_of(author))),
+    ]
 
 
 def put_by(chains: Chains, lister: bytes, stock: LotStock) -> int:
@@ -206,10 +223,10 @@ def put_by(chains: Chains, lister: bytes, stock: LotStock) -> int:
 def paused_by(adjust: Record) -> int:
     """Return the quantity that an `ADJUST` entry withholds for a pause, or 0 if it is no pause."""
     try:
-        said = decode_payload(adjust.payload, Adjust) if adjust.payload else None
+        payload = decode_payload(adjust.payload, Adjust) if adjust.payload else None
     except RemoteError:
         return 0  # a thief with the lost device may have written it
-    return (said.paused or 0) if said else 0
+    return (payload.paused or 0) if payload else 0
 
 
 def changed_listing(before: Json, changes: Json) -> Json:
@@ -224,8 +241,8 @@ def changed_listing(before: Json, changes: Json) -> Json:
     if until_ms and lent_s and window and not changes.keys() & {"window", "lent_s"}:
         from_ms, end_ms = window["from_ms"], window["until_ms"]
         if end_ms == before["until_ms"] and is_due_with_window(lent_s, from_ms, end_ms, from_ms):
-            days = {"from_ms": from_ms, "until_ms": until_ms}
-            return before | changes | {"window": days, "lent_s": (until_ms - from_ms) // 1000}
+            new_window = {"from_ms": from_ms, "until_ms": until_ms}
+            return before | changes | {"window": new_window, "lent_s": (until_ms - from_ms) // 1000}
     ends = {window.get("until_ms"), before.get("best_before_ms")}
     if changes.keys() & {"window", "best_before_ms"} and before["until_ms"] in ends:
         return before | {"until_ms": None} | changes
@@ -240,14 +257,14 @@ def replacing(draft: Draft, old: Record, returned: bytes | None = None) -> Draft
     """
     kind = Offer if draft.type == EntryType.OFFER else Request
     assert draft.payload is not None
-    said = msgspec.structs.replace(
+    payload = msgspec.structs.replace(
         decode_payload(draft.payload, kind),
         replaces=old.entry.id,
         first=first_of(old) or old.entry.id,
     )
-    if isinstance(said, Offer):
-        said = msgspec.structs.replace(said, returned=returned)
-    return Draft(draft.type, draft.refs, draft.facts, encode_payload(said), draft.move)
+    if isinstance(payload, Offer):
+        payload = msgspec.structs.replace(payload, returned=returned)
+    return Draft(draft.type, draft.refs, draft.facts, encode_payload(payload), draft.move)
 
 
 def listing_of(record: Record, left: int) -> Json:
@@ -258,13 +275,13 @@ def listing_of(record: Record, left: int) -> Json:
     Raises:
         RefusedError: the payload is missing or unreadable.
     """
-    said = said_in(record)
-    if said is None:
+    payload = said_in(record)
+    if payload is None:
         raise RefusedError("What this offer says is not held here (erased, or not arrived).")
-    thing = thing_named(record, said)
-    return lot_json(said) | {
-        "side": "offer" if isinstance(said, Offer) else "request",
-        "amount": left if isinstance(said, Offer) else said.amount,
+    thing = thing_named(record, payload)
+    return lot_json(payload) | {
+        "side": "offer" if isinstance(payload, Offer) else "request",
+        "amount": left if isinstance(payload, Offer) else payload.amount,
         "until_ms": cell_until(record)[1],
         "thing": thing.hex() if thing else None,
     }
@@ -324,7 +341,7 @@ ENTRIES_READ_MAX: Final = 1_000
 This is about a year's worth for a household. On a slow machine, the scan blocks the node for a
 tenth of a second.
 """
-_PAGE: Final = 250
+_PAGE_SIZE: Final = 250
 
 Why = Literal["over", "gone", "closed"]
 """The reason a listing ended: it expired ("over"), sold out ("gone") or its owner "closed" it."""
@@ -347,33 +364,33 @@ class EndedLot(NamedTuple):
 def ended(chains: Chains, now_ms: int) -> Iterator[EndedLot]:
     """Yield this device's recently ended offers and requests, newest first."""
     seen: set[bytes] = set()
-    for record in _placed(chains):
+    for record in _own_listing_records(chains):
         first = first_of(record) or record.entry.id
         if first in seen:
             continue  # replaced by a newer version
         seen.add(first)
-        why = _why(chains, record, now_ms)
-        if why is None:
+        reason = _end_reason(chains, record, now_ms)
+        if reason is None:
             continue
         try:
             lot = listed_anew(record, now_ms)
         except LocalError:  # the payload was erased
             continue
-        yield EndedLot(first, why, lot)
+        yield EndedLot(first, reason, lot)
 
 
-def _placed(chains: Chains) -> Iterator[Record]:
+def _own_listing_records(chains: Chains) -> Iterator[Record]:
     """Yield the listings among this device's latest `ENTRIES_READ_MAX` entries, newest first."""
-    before: int | None = None
-    for _ in range(ENTRIES_READ_MAX // _PAGE):
-        records = chains.reader.log(chains.author, before, _PAGE)
-        yield from (one for one in records if one.entry.body.type in PLACED_TYPES)
-        if len(records) < _PAGE:
+    before_seq: int | None = None
+    for _ in range(ENTRIES_READ_MAX // _PAGE_SIZE):
+        records = chains.reader.log(chains.author, before_seq, _PAGE_SIZE)
+        yield from (record for record in records if record.entry.body.type in PLACED_TYPES)
+        if len(records) < _PAGE_SIZE:
             return
-        before = records[-1].entry.seq
+        before_seq = records[-1].entry.seq
 
 
-def _why(chains: Chains, record: Record, now_ms: int) -> Why | None:
+def _end_reason(chains: Chains, record: Record, now_ms: int) -> Why | None:
     entry = record.entry
     is_over = cell_until(record)[1] <= now_ms
     if entry.body.type == EntryType.REQUEST:

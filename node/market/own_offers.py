@@ -69,9 +69,9 @@ REPLACED_MAX: Final = 1000
 Each is forgotten when its trades end.
 """
 
-_WITH_NEWEST: Final = 2
+_OLD_AND_NEWEST: Final = 2
 """Number of stocks involved in accepting a proposal for an edited offer: the old and the newest."""
-_PLACES: Final = frozenset({"cell", "lat", "lon", "cell_res"})
+_LOCATION_FIELDS: Final = frozenset({"cell", "lat", "lon", "cell_res"})
 log = logging.getLogger(__name__)
 
 
@@ -89,8 +89,8 @@ class OwnOffers:
         self.on_changed = Callbacks[Callable[[bytes, bytes], None]]()
         """Callbacks that receive the IDs of a replaced listing and of its replacement."""
         self._others: Callable[[], Collection[bytes]] = tuple
-        self._is_rivalled = True
-        self._chains.on_records(self._see)
+        self._may_have_duplicates = True
+        self._chains.on_records(self._on_records)
 
     def first(self, lot: bytes) -> bytes:
         """Return the original ID of a listing, from before any edits, by which users know it."""
@@ -98,8 +98,8 @@ class OwnOffers:
 
     def newest(self, lot: bytes) -> bytes:
         """Return the ID of the current version of a listing, or `lot` if it was not replaced."""
-        own = self._successors.of(lot)
-        return own or newest_id(self._chains, self._node.market, lot)
+        own_successor = self._successors.of(lot)
+        return own_successor or newest_id(self._chains, self._node.market, lot)
 
     # --- Changes requested by the user -----------------------------------------------------
 
@@ -126,41 +126,43 @@ class OwnOffers:
         old = record.entry
         stock = self._chains.reader.lot(old.id)
         is_paused = self.first(old.id) in self.paused()
-        left = 0 if stock is None else stock.remaining + self._put_by(stock)
-        before = listing_of(record, left)
-        said = changed_listing(before, changes)
+        quantity = 0 if stock is None else stock.remaining + self._put_by(stock)
+        old_fields = listing_of(record, quantity)
+        fields = changed_listing(old_fields, changes)
         if stock is not None and changes.keys() <= {"amount"}:
-            await self._set_amount(stock, read_listed(said).amount, is_paused=is_paused)
+            await self._set_amount(stock, read_listed(fields).amount, is_paused=is_paused)
             return old.id
-        if said["side"] == "offer" and not said["amount"]:
+        if fields["side"] == "offer" and not fields["amount"]:
             raise RefusedError(
                 "All of it is promised, at the old terms.",
                 "`passby trade list` shows to whom; what is free again can be changed.",
             )
         category_of = self._node.market.meanings.category
-        is_renamed = said["name"] != before["name"] and "category" not in changes
-        if is_renamed and before["category"] == category_of(before["name"]):
-            del said["category"]  # it was inferred, so infer it from the new name
-        places = changes.keys() & _PLACES
-        if places:
-            said = {name: value for name, value in said.items() if name not in _PLACES} | changes
+        is_renamed = fields["name"] != old_fields["name"] and "category" not in changes
+        if is_renamed and old_fields["category"] == category_of(old_fields["name"]):
+            del fields["category"]  # it was inferred, so infer it from the new name
+        location_changes = changes.keys() & _LOCATION_FIELDS
+        if location_changes:
+            fields = {
+                name: value for name, value in fields.items() if name not in _LOCATION_FIELDS
+            } | changes
         draft = draft_of(
-            read_listed(said, category_of),
+            read_listed(fields, category_of),
             self._node.market.home,
             self._node.clock(),
-            self._node.location_privacy.cell if places else as_told,
+            self._node.location_privacy.cell if location_changes else as_told,
         )
-        if draft.facts[1] != said["until_ms"] and changes.get("until_ms"):
+        if draft.facts[1] != fields["until_ms"] and changes.get("until_ms"):
             raise UsageError(
                 "It ends with its meeting time, or on its best-before day.",
                 "Change that as well: --window, --best-before.",
             )
-        new = await self.replace(record, stock, replacing(draft, record))
+        new_id = await self.replace(record, stock, replacing(draft, record))
         if category := changes.get("category"):
-            self._node.market.correct(said["name"], category)
+            self._node.market.correct(fields["name"], category)
         if is_paused:
             await self._tidy()
-        return new
+        return new_id
 
     async def replace(self, record: Record, stock: LotStock | None, new: Draft) -> bytes:
         """Replace one of this device's listings with the draft `new`, and return the new ID.
@@ -168,25 +170,26 @@ class OwnOffers:
         The caller must hold the lock `Chains.moving_stock`.
         """
         old = record.entry
-        is_asked = self._is_asked(old.id)
-        records = await self._node.say([*taken_off(old, stock, is_asked=is_asked), new])
+        has_proposals = self._has_proposals(old.id)
+        records = await self._node.say([*taken_off(old, stock, is_asked=has_proposals), new])
         new_id = records[-1].entry.id
-        if stock is not None and (stock.reserved or is_asked):
+        if stock is not None and (stock.reserved or has_proposals):
             self._remember(replaced={old.id.hex(): new_id.hex()})
-        for tell in self.on_changed:
-            tell(old.id, new_id)
+        for callback in self.on_changed:
+            callback(old.id, new_id)
         return new_id
 
     async def _set_amount(self, stock: LotStock, amount: int, *, is_paused: bool) -> None:
         if is_paused:
             # A paused offer has no stock to withhold, so raise it first. Both entries are appended
             # together, so the offer never appears available.
-            more, none = (
-                Change(stock.lot_seq, left) for left in (stock.remaining + max(amount, 1), 0)
+            increase, to_zero = (
+                Change(stock.lot_seq, quantity)
+                for quantity in (stock.remaining + max(amount, 1), 0)
             )
-            up = Draft(EntryType.ADJUST, (stock.lot_id,), move=more)
-            gone = Draft(EntryType.ADJUST, (stock.lot_id,), move=none)
-            await self._node.say([up, pausing(stock, amount) if amount else gone])
+            raise_draft = Draft(EntryType.ADJUST, (stock.lot_id,), move=increase)
+            empty_draft = Draft(EntryType.ADJUST, (stock.lot_id,), move=to_zero)
+            await self._node.say([raise_draft, pausing(stock, amount) if amount else empty_draft])
         elif amount != stock.remaining:
             move = Change(stock.lot_seq, amount)
             await self._node.say([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
@@ -208,23 +211,23 @@ class OwnOffers:
             raise RefusedError("Only offers can be paused.", "`passby close` ends a request.")
         if until_ms and until_ms <= self._node.clock():
             raise UsageError("That pause would be over already.", "Give a time still to come.")
-        first, kept = self.first(record.entry.id), self._file.read().paused
-        if first.hex() not in kept and len(kept) >= PAUSED_MAX:
+        first, pauses = self.first(record.entry.id), self._file.read().paused
+        if first.hex() not in pauses and len(pauses) >= PAUSED_MAX:
             raise RefusedError(
                 _("{paused_max} offers are paused already.", paused_max=PAUSED_MAX),
                 "Resume or close some.",
             )
-        now_until_ms = kept.get(first.hex(), -1)
-        if now_until_ms == 0 and from_ms:
+        current_until_ms = pauses.get(first.hex(), -1)
+        if current_until_ms == 0 and from_ms:
             return first  # already paused indefinitely
-        if from_ms > max(self._node.clock(), now_until_ms):
-            self._plan({**self.paused_ahead(), first: (from_ms, until_ms)})
+        if from_ms > max(self._node.clock(), current_until_ms):
+            self._save_scheduled_pauses({**self.paused_ahead(), first: (from_ms, until_ms)})
             self._due.set()
             return first
-        ahead = self.paused_ahead()
-        if not 0 < until_ms < ahead.get(first, (0, 0))[0]:
-            ahead.pop(first, None)
-        self._plan(ahead)
+        scheduled = self.paused_ahead()
+        if not 0 < until_ms < scheduled.get(first, (0, 0))[0]:
+            scheduled.pop(first, None)
+        self._save_scheduled_pauses(scheduled)
         self._remember(paused={first.hex(): until_ms})
         self._due.set()  # a new end time appends no entry that would wake `run`
         await self.tidy()
@@ -236,9 +239,9 @@ class OwnOffers:
         Raises:
             RefusedError: the offer is not paused and has no scheduled pause.
         """
-        first, ahead = self.first(lot), self.paused_ahead()
-        if ahead.pop(first, None):
-            self._plan(ahead)
+        first, scheduled = self.first(lot), self.paused_ahead()
+        if scheduled.pop(first, None):
+            self._save_scheduled_pauses(scheduled)
             if first not in self.paused():
                 return first
         if first not in self.paused():
@@ -253,20 +256,22 @@ class OwnOffers:
 
     def paused_ahead(self) -> dict[bytes, tuple[int, int]]:
         """Map each offer's original ID to the start and end times of its scheduled pause."""
-        ahead = self._file.read().ahead
-        return {bytes.fromhex(lot): (start, end) for lot, (start, end) in ahead.items()}
+        scheduled = self._file.read().ahead
+        return {bytes.fromhex(lot): (start, end) for lot, (start, end) in scheduled.items()}
 
-    def _plan(self, ahead: dict[bytes, tuple[int, int]]) -> None:
-        kept = {lot.hex(): times for lot, times in list(ahead.items())[-PAUSED_MAX:]}
-        self._file.write(msgspec.structs.replace(self._file.read(), ahead=kept))
+    def _save_scheduled_pauses(self, scheduled: dict[bytes, tuple[int, int]]) -> None:
+        latest = {lot.hex(): times for lot, times in list(scheduled.items())[-PAUSED_MAX:]}
+        self._file.write(msgspec.structs.replace(self._file.read(), ahead=latest))
 
     def _begin_pauses(self) -> None:
         """Mark offers as paused whose scheduled pause is due to start."""
-        ahead, now_ms = self.paused_ahead(), self._node.clock()
-        begun = {lot: end for lot, (start, end) in ahead.items() if start <= now_ms}
+        scheduled, now_ms = self.paused_ahead(), self._node.clock()
+        begun = {lot: end for lot, (start, end) in scheduled.items() if start <= now_ms}
         if begun:
             self._remember(paused={lot.hex(): end for lot, end in begun.items()})
-            self._plan({lot: times for lot, times in ahead.items() if lot not in begun})
+            self._save_scheduled_pauses(
+                {lot: times for lot, times in scheduled.items() if lot not in begun}
+            )
 
     # --- Background maintenance --------------------------------------------------------------
 
@@ -300,13 +305,16 @@ class OwnOffers:
 
         Listings that were published at any other location are not moved.
         """
-        home, before = self._node.market.home, self._file.read().home
+        home, previous_home = self._node.market.home, self._file.read().home
         moved = 0
-        if before not in (0, home):
-            for lot in self._listed():
+        if previous_home not in (0, home):
+            for lot in self._own_lot_ids():
                 record = self._chains.reader.record(lot)
-                said = said_in(record)
-                if said is None or parent_at(before, resolution_of(said.cell)) != said.cell:
+                payload = said_in(record)
+                if (
+                    payload is None
+                    or parent_at(previous_home, resolution_of(payload.cell)) != payload.cell
+                ):
                     continue
                 cell = cell_text(self._node.location_privacy.cell(home))
                 try:
@@ -316,11 +324,11 @@ class OwnOffers:
                     raise  # the chain is not writable yet, so move everything later
                 except (RefusedError, UsageError) as error:
                     log.info("%s stays where it was: %s", lot.hex()[:12], error)
-        if before != home:
+        if previous_home != home:
             self._file.write(msgspec.structs.replace(self._file.read(), home=home))
         return moved
 
-    def _listed(self) -> list[bytes]:
+    def _own_lot_ids(self) -> list[bytes]:
         """Return the IDs of this device's open listings, including paused and fully reserved ones."""
         me, market = self._chains.author, self._node.market
         listed = [lot for book in (market.offers, market.requests) for lot in book.ids_by(me)]
@@ -334,14 +342,17 @@ class OwnOffers:
 
     async def _tidy(self) -> None:
         self._begin_pauses()
-        kept = self._file.read()
+        notes = self._file.read()
         steps = [
-            *(partial(self._give_way, lot) for lot in self._listed_twice()),
+            *(partial(self._withdraw_duplicate, lot) for lot in self._find_duplicates()),
             *(
                 partial(self._bring_back, bytes.fromhex(old), bytes.fromhex(new))
-                for old, new in kept.replaced.items()
+                for old, new in notes.replaced.items()
             ),
-            *(partial(self._keep_paused, first, until) for first, until in self.paused().items()),
+            *(
+                partial(self._maintain_pause, first, until)
+                for first, until in self.paused().items()
+            ),
         ]
         for step in steps:
             try:
@@ -352,7 +363,7 @@ class OwnOffers:
                 # One offer that cannot be updated must not block the others.
                 log.warning("an own offer stays as it is: %s", error)
 
-    async def _keep_paused(self, first: bytes, until_ms: int) -> None:
+    async def _maintain_pause(self, first: bytes, until_ms: int) -> None:
         """Withhold any available stock of a paused offer, or resume it if the pause has ended."""
         newest = self.newest(first)
         stock = self._chains.reader.lot(newest)
@@ -378,30 +389,30 @@ class OwnOffers:
         """Schedule a check for duplicate relistings if `authors` includes another own device."""
         others = self._others()
         if others and any(author in others for author in authors):
-            self._is_rivalled = True
+            self._may_have_duplicates = True
             self._due.set()
 
-    def _listed_twice(self) -> list[bytes]:
-        if not self._is_rivalled:
+    def _find_duplicates(self) -> list[bytes]:
+        if not self._may_have_duplicates:
             return []
-        self._is_rivalled = False
-        others = [one for one in self._others() if not self._chains.is_closed(one)]
-        return listed_twice(self._chains, self._listed(), others)
+        self._may_have_duplicates = False
+        others = [device for device in self._others() if not self._chains.is_closed(device)]
+        return listed_twice(self._chains, self._own_lot_ids(), others)
 
-    async def _give_way(self, lot: bytes) -> None:
+    async def _withdraw_duplicate(self, lot: bytes) -> None:
         record, stock = self._own(lot, newest=False), self._chains.reader.lot(lot)
         if stock is None or not stock.closed:
             log.info("%s is listed by another device of yours as well", lot.hex()[:12])
             try:
                 await self._node.say(taken_off(record.entry, stock, is_asked=False))
             except LocalError:
-                self._is_rivalled = True  # retry on the next pass
+                self._may_have_duplicates = True  # retry on the next pass
                 raise
 
     async def _resume(self, first: bytes) -> None:
         stock = self._chains.reader.lot(self.newest(first))
-        if stock is not None and not stock.closed and (put_by := self._put_by(stock)):
-            move = Change(stock.lot_seq, stock.remaining + put_by)
+        if stock is not None and not stock.closed and (withheld := self._put_by(stock)):
+            move = Change(stock.lot_seq, stock.remaining + withheld)
             await self._node.say([Draft(EntryType.ADJUST, (stock.lot_id,), move=move)])
         self._forget(paused=first)
 
@@ -414,24 +425,24 @@ class OwnOffers:
         if stock is None or stock.closed or not self._is_mine(old):
             self._forget(replaced=old)
             return
-        is_asked = self._is_asked(old)
-        if not stock.remaining and (stock.reserved or is_asked):
+        has_proposals = self._has_proposals(old)
+        if not stock.remaining and (stock.reserved or has_proposals):
             return
-        drafts = taken_off(self._own(old, newest=False).entry, stock, is_asked=is_asked)
+        drafts = taken_off(self._own(old, newest=False).entry, stock, is_asked=has_proposals)
         if stock.remaining:
             lot = self.newest(new)
-            to = self._chains.reader.lot(lot)
-            if to is not None and not to.closed:
-                put_by = self._put_by(to)
-                free = to.remaining + put_by + stock.remaining
-                drafts.append(Draft(EntryType.ADJUST, (lot,), move=Change(to.lot_seq, free)))
-                if put_by:
-                    drafts.append(pausing(to, free))
+            target = self._chains.reader.lot(lot)
+            if target is not None and not target.closed:
+                withheld = self._put_by(target)
+                total = target.remaining + withheld + stock.remaining
+                drafts.append(Draft(EntryType.ADJUST, (lot,), move=Change(target.lot_seq, total)))
+                if withheld:
+                    drafts.append(pausing(target, total))
         await self._node.say(drafts)
-        if not stock.reserved and not is_asked:
+        if not stock.reserved and not has_proposals:
             self._forget(replaced=old)
 
-    def _is_asked(self, lot: bytes) -> bool:
+    def _has_proposals(self, lot: bytes) -> bool:
         return any(asked_for(self._chains, lot, self._node.clock()))
 
     async def give_back(self, trade: Trade) -> None:
@@ -442,18 +453,18 @@ class OwnOffers:
         releasing it. Otherwise the stock returns to the newest version.
         """
         for leg in trade.legs:
-            stocks = self._giving(leg.lot)
-            if len(stocks) < _WITH_NEWEST or not self._is_mine(leg.lot):
+            stocks = self._source_stocks(leg.lot)
+            if len(stocks) < _OLD_AND_NEWEST or not self._is_mine(leg.lot):
                 continue
-            old, now = stocks
-            lacking = leg.amount - old.remaining
-            if 0 < lacking <= now.remaining:
-                less = Change(now.lot_seq, now.remaining - lacking)
-                more = Change(old.lot_seq, old.remaining + lacking)
+            old, newest = stocks
+            shortfall = leg.amount - old.remaining
+            if 0 < shortfall <= newest.remaining:
+                decrease = Change(newest.lot_seq, newest.remaining - shortfall)
+                increase = Change(old.lot_seq, old.remaining + shortfall)
                 await self._node.say(
                     [
-                        Draft(EntryType.ADJUST, (now.lot_id,), move=less),
-                        Draft(EntryType.ADJUST, (old.lot_id,), move=more),
+                        Draft(EntryType.ADJUST, (newest.lot_id,), move=decrease),
+                        Draft(EntryType.ADJUST, (old.lot_id,), move=increase),
                     ]
                 )
 
@@ -463,53 +474,59 @@ class OwnOffers:
         This includes the stock that `give_back` can take from the newest version. With `is_freed`,
         it also includes stock that is reserved for other trades.
         """
-        stocks = self._giving(lot)
-        return sum(one.remaining + (one.reserved if is_freed else 0) for one in stocks)
+        stocks = self._source_stocks(lot)
+        return sum(stock.remaining + (stock.reserved if is_freed else 0) for stock in stocks)
 
-    def _giving(self, lot: bytes) -> list[LotStock]:
+    def _source_stocks(self, lot: bytes) -> list[LotStock]:
         """Return the stocks that can serve a proposal for `lot`: its own and its newest version's."""
-        found = list[LotStock]()
-        for one in dict.fromkeys((lot, self.newest(lot))):
-            stock = self._chains.reader.lot(one)
-            if stock is None or stock.closed or self._kind(one) != self._kind(lot):
+        stocks = list[LotStock]()
+        for version_id in dict.fromkeys((lot, self.newest(lot))):
+            stock = self._chains.reader.lot(version_id)
+            if (
+                stock is None
+                or stock.closed
+                or self._author_and_unit(version_id) != self._author_and_unit(lot)
+            ):
                 break
-            found.append(stock)
-        return found
+            stocks.append(stock)
+        return stocks
 
-    def _kind(self, lot: bytes) -> tuple[bytes, Unit] | None:
+    def _author_and_unit(self, lot: bytes) -> tuple[bytes, Unit] | None:
         """Return a listing's author and unit, or None if it is unreadable."""
         record = self._chains.reader.record(lot)
-        said = said_in(record)
-        return None if record is None or said is None else (record.entry.author, said.unit)
+        payload = said_in(record)
+        return None if record is None or payload is None else (record.entry.author, payload.unit)
 
     def look(self) -> None:
         """Schedule a re-check of the replaced offers. Call this when a trade changes state."""
         if self._file.read().replaced:
             self._due.set()
 
-    def _see(self, records: Sequence[Record]) -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         """Schedule maintenance when this device's stock changes and any offer is being tracked."""
         me = self._chains.author
-        moved = [one for one in records if one.entry.author == me and one.entry.body.stock]
-        if not moved:
+        stock_records = [
+            record for record in records if record.entry.author == me and record.entry.body.stock
+        ]
+        if not stock_records:
             return
         # A file import may have replaced an offer that has reserved stock.
-        if replaced := dict(filter(None, map(self._promised_before, moved))):
+        if replaced := dict(filter(None, map(self._replacement_with_reservations, stock_records))):
             try:
                 self._remember(replaced=replaced)
             except LocalError as error:
                 log.warning("what is let go of stays on an offer's old terms: %s", error)
-        kept = self._file.read()
-        if kept.replaced or kept.paused:
+        notes = self._file.read()
+        if notes.replaced or notes.paused:
             self._due.set()
 
-    def _promised_before(self, opened: Record) -> tuple[str, str] | None:
+    def _replacement_with_reservations(self, record: Record) -> tuple[str, str] | None:
         """Return (old ID, new ID) in hex if `opened` replaces an offer with reserved stock."""
-        said = said_in(opened) if opened.entry.body.type == EntryType.OFFER else None
-        stock = self._chains.reader.lot(said.replaces) if said and said.replaces else None
+        payload = said_in(record) if record.entry.body.type == EntryType.OFFER else None
+        stock = self._chains.reader.lot(payload.replaces) if payload and payload.replaces else None
         if stock is None or not stock.reserved:
             return None
-        return stock.lot_id.hex(), opened.entry.id.hex()
+        return stock.lot_id.hex(), record.entry.id.hex()
 
     def _is_mine(self, lot: bytes) -> bool:
         record = self._chains.reader.record(lot)
@@ -533,19 +550,19 @@ class OwnOffers:
     def _remember(
         self, replaced: dict[str, str] | None = None, paused: dict[str, int] | None = None
     ) -> None:
-        kept = self._file.read()
-        after = {**kept.replaced, **(replaced or {})}
-        while len(after) > REPLACED_MAX:
-            after.pop(next(iter(after)))
-        now = {**kept.paused, **(paused or {})}
-        self._file.write(msgspec.structs.replace(kept, replaced=after, paused=now))
+        notes = self._file.read()
+        all_replaced = {**notes.replaced, **(replaced or {})}
+        while len(all_replaced) > REPLACED_MAX:
+            all_replaced.pop(next(iter(all_replaced)))
+        all_paused = {**notes.paused, **(paused or {})}
+        self._file.write(msgspec.structs.replace(notes, replaced=all_replaced, paused=all_paused))
 
     def _forget(self, replaced: bytes = b"", paused: bytes = b"") -> None:
-        kept = self._file.read()
+        notes = self._file.read()
         self._file.write(
             msgspec.structs.replace(
-                kept,
-                replaced={old: new for old, new in kept.replaced.items() if old != replaced.hex()},
-                paused={lot: until for lot, until in kept.paused.items() if lot != paused.hex()},
+                notes,
+                replaced={old: new for old, new in notes.replaced.items() if old != replaced.hex()},
+                paused={lot: until for lot, until in notes.paused.items() if lot != paused.hex()},
             )
         )

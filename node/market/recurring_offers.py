@@ -82,7 +82,7 @@ class Repeats:
         self._offers = offers
         self._chains = chains
         self._clock = clock
-        self._news = trio.Event()
+        self._wakeup = trio.Event()
 
     def held(self) -> dict[bytes, Repeat]:
         """Return the schedule of each recurring offer, by the offer's original ID."""
@@ -109,16 +109,16 @@ class Repeats:
             raise RefusedError("This is no offer of yours.", "`passby book --own` lists them.")
         if stock.closed:
             raise RefusedError("This offer is closed.", "List it again first.")
-        held, first = self._file.read(), self._offers.first(lot)
-        if first.hex() not in held and len(held) >= REPEATS_MAX:
+        schedules, first = self._file.read(), self._offers.first(lot)
+        if first.hex() not in schedules and len(schedules) >= REPEATS_MAX:
             raise RefusedError(
                 _("{repeats_max} offers come again already.", repeats_max=REPEATS_MAX),
                 "End one of them.",
             )
-        left = stock.remaining + stock.reserved
+        quantity = stock.remaining + stock.reserved
         day = from_ms(cell_until(record)[1], local_zone()).day
-        self._file.write({**held, first.hex(): Repeat(every_s, max(left, 1), day)})
-        self._news.set()
+        self._file.write({**schedules, first.hex(): Repeat(every_s, max(quantity, 1), day)})
+        self._wakeup.set()
         return first
 
     def stop(self, lot: bytes) -> bytes:
@@ -128,16 +128,18 @@ class Repeats:
             RefusedError: the offer is not recurring.
         """
         first = self._offers.first(lot)
-        held = self._file.read()
-        if first.hex() not in held:
+        schedules = self._file.read()
+        if first.hex() not in schedules:
             raise RefusedError("This offer does not come again by itself.")
-        self._file.write({kept: repeat for kept, repeat in held.items() if kept != first.hex()})
+        self._file.write(
+            {lot_hex: repeat for lot_hex, repeat in schedules.items() if lot_hex != first.hex()}
+        )
         return first
 
     async def run(self) -> None:
         """Relist recurring offers as they expire, until cancelled."""
         while True:
-            self._news = trio.Event()
+            self._wakeup = trio.Event()
             try:
                 next_ms = await self.look()
             except LocalError as error:
@@ -145,11 +147,11 @@ class Repeats:
                 next_ms = None
             rest_s = float("inf") if next_ms is None else (next_ms - self._clock()) / 1000
             with trio.move_on_after(max(1, min(rest_s, REPEAT_CHECK_S))):
-                await self._news.wait()
+                await self._wakeup.wait()
 
     async def look(self) -> int | None:
         """Relist the expired recurring offers, and return the next expiry time, if there is one."""
-        ends = []
+        expiries = []
         for first, repeat in self.held().items():
             record = self._chains.reader.record(self._offers.newest(first))
             stock = None if record is None else self._chains.reader.lot(record.entry.id)
@@ -159,34 +161,40 @@ class Repeats:
             end_ms = cell_until(record)[1]
             if end_ms <= self._clock():
                 try:
-                    said = listing_of(record, 0)
-                    changes = _moved_on(said, end_ms, repeat, self._clock(), local_zone())
+                    fields = listing_of(record, 0)
+                    changes = _next_occurrence_changes(
+                        fields, end_ms, repeat, self._clock(), local_zone()
+                    )
                     await self._offers.change(first, changes)
                 except (RefusedError, UsageError) as error:
                     log.warning("%s does not come again: %s", first.hex()[:12], error)
                     continue  # carry on with the other offers
                 end_ms = changes["until_ms"]
-            ends.append(end_ms)
-        return min(ends, default=None)
+            expiries.append(end_ms)
+        return min(expiries, default=None)
 
 
-def _moved_on(said: Json, end_ms: int, repeat: Repeat, now_ms: int, zone: tzinfo) -> Json:
+def _next_occurrence_changes(
+    fields: Json, end_ms: int, repeat: Repeat, now_ms: int, zone: tzinfo
+) -> Json:
     """Return the field changes that shift an offer that expired at `end_ms` to its next period."""
-    times = max(1, (now_ms - end_ms) // (repeat.every_s * 1000))
+    periods = max(1, (now_ms - end_ms) // (repeat.every_s * 1000))
     # Preserve the local time of day, even across a daylight saving change.
-    while _later(end_ms, span_s := _span_s(end_ms, repeat, times, zone), zone) <= now_ms:
-        times += 1
+    while (
+        _shift_local_time(end_ms, span_s := _span_s(end_ms, repeat, periods, zone), zone) <= now_ms
+    ):
+        periods += 1
 
-    def later(at_ms: int) -> int:
-        return _later(at_ms, span_s, zone)
+    def shift(at_ms: int) -> int:
+        return _shift_local_time(at_ms, span_s, zone)
 
     changes: Json = {"amount": repeat.amount}
-    changes |= {name: later(said[name]) for name in MOMENTS if said.get(name) is not None}
-    if said["window"]:
-        changes["window"] = {name: later(at_ms) for name, at_ms in said["window"].items()}
-    if said["price"].get("knots"):
-        knots = [[later(at_ms), minor] for at_ms, minor in said["price"]["knots"]]
-        changes["price"] = said["price"] | {"knots": knots}
+    changes |= {name: shift(fields[name]) for name in MOMENTS if fields.get(name) is not None}
+    if fields["window"]:
+        changes["window"] = {name: shift(at_ms) for name, at_ms in fields["window"].items()}
+    if fields["price"].get("knots"):
+        knots = [[shift(at_ms), minor] for at_ms, minor in fields["price"]["knots"]]
+        changes["price"] = fields["price"] | {"knots": knots}
     return changes
 
 
@@ -196,12 +204,12 @@ def _span_s(end_ms: int, repeat: Repeat, times: int, zone: tzinfo) -> int:
     if not months:
         return times * repeat.every_s
     end = from_ms(end_ms, zone)
-    is_cut = end.day == monthrange(end.year, end.month)[1] and repeat.day > end.day
-    then = months_later(end, times * months, repeat.day if is_cut else 0)
-    return (then.date() - end.date()).days * _DAY_S
+    is_clamped = end.day == monthrange(end.year, end.month)[1] and repeat.day > end.day
+    next_end = months_later(end, times * months, repeat.day if is_clamped else 0)
+    return (next_end.date() - end.date()).days * _DAY_S
 
 
-def _later(at_ms: int, span_s: int, zone: tzinfo) -> int:
+def _shift_local_time(at_ms: int, span_s: int, zone: tzinfo) -> int:
     days, seconds = divmod(span_s, _DAY_S)
     return to_ms(from_ms(at_ms, zone) + timedelta(days=days)) + seconds * 1000
 
@@ -236,7 +244,7 @@ class BackOnOffer:
             True if a new offer was published. False if nothing was done, because the goods can go
             back into the stock of `lot` itself.
         """
-        if self._is_on(lot):
+        if self._is_current(lot):
             return False
         record = self._chains.reader.record(self._own.newest(lot))
         assert record is not None
@@ -245,16 +253,16 @@ class BackOnOffer:
         stock = self._chains.reader.lot(record.entry.id) if is_mine else None
         if stock is not None and stock.closed:
             stock = None
-        left = 0 if stock is None else stock.remaining + put_by(self._chains, me, stock)
-        said = listed_anew(record, now_ms) | {"amount": left + amount}
+        quantity = 0 if stock is None else stock.remaining + put_by(self._chains, me, stock)
+        fields = listed_anew(record, now_ms) | {"amount": quantity + amount}
         if not is_mine:
-            said["thing"] = None  # the item entry belongs to the other device
-        draft = draft_of(read_listed(said), self._node.market.home, now_ms, as_told)
-        new = replacing(draft, record, returned)
+            fields["thing"] = None  # the item entry belongs to the other device
+        draft = draft_of(read_listed(fields), self._node.market.home, now_ms, as_told)
+        replacement = replacing(draft, record, returned)
         if stock is None:
-            await self._node.say([new])
+            await self._node.say([replacement])
         else:
-            await self._own.replace(record, stock, new)
+            await self._own.replace(record, stock, replacement)
         return True
 
     def is_done(self, leg: Leg) -> bool:
@@ -265,14 +273,14 @@ class BackOnOffer:
         """
         if leg.put_back is not None or leg.returned is None:
             return True
-        if self._is_on(leg.lot):
+        if self._is_current(leg.lot):
             return False
         reader, newest = self._chains.reader, self._own.newest(leg.lot)
-        said, stock = said_in(reader.record(newest)), reader.lot(newest)
-        if not isinstance(said, Offer) or stock is None or stock.closed or said.carriage:
+        payload, stock = said_in(reader.record(newest)), reader.lot(newest)
+        if not isinstance(payload, Offer) or stock is None or stock.closed or payload.carriage:
             return True
-        is_good = said.best_before_ms is None or said.best_before_ms > self._node.clock()
-        return not is_good or names_return(self._chains, newest, leg.returned.id)
+        is_unexpired = payload.best_before_ms is None or payload.best_before_ms > self._node.clock()
+        return not is_unexpired or names_return(self._chains, newest, leg.returned.id)
 
     def is_to_be_had(self, leg: Leg) -> bool:
         """Return whether a trade leg's returned goods were relisted and are still available.
@@ -281,13 +289,13 @@ class BackOnOffer:
         """
         newest = self._own.newest(leg.lot)
         stock = self._chains.reader.lot(newest)
-        is_there = stock is not None and stock.remaining > 0 and not self._is_over(newest)
-        return is_there and (
+        is_available = stock is not None and stock.remaining > 0 and not self._is_expired(newest)
+        return is_available and (
             leg.put_back is not None
             or (leg.returned is not None and names_return(self._chains, newest, leg.returned.id))
         )
 
-    def _is_on(self, lot: bytes) -> bool:
+    def _is_current(self, lot: bytes) -> bool:
         """Return whether `lot` is a current, open offer of this device, even with no stock left."""
         record, stock = self._chains.reader.record(lot), self._chains.reader.lot(lot)
         return (
@@ -295,11 +303,11 @@ class BackOnOffer:
             and record.entry.author == self._chains.author
             and stock is not None
             and not stock.closed
-            and not self._is_over(lot)
+            and not self._is_expired(lot)
             and self._own.newest(lot) == lot
         )
 
-    def _is_over(self, lot: bytes) -> bool:
+    def _is_expired(self, lot: bytes) -> bool:
         record = self._chains.reader.record(lot)
         return record is None or cell_until(record)[1] <= self._node.clock()
 
@@ -345,26 +353,28 @@ def left_behind(
         others: the keys of the user's devices that may already have relisted some of them.
         now_ms: the current time, for skipping expired listings.
     """
-    taken = {
-        said.replaces
+    relisted = {
+        payload.replaces
         for other in others
         if other != device
-        for record in _opened_by(chains, other)
-        if (said := said_in(record)) is not None
+        for record in _listing_records(chains, other)
+        if (payload := said_in(record)) is not None
     }
-    same: dict[bytes, list[Record]] = {}
-    for record in _opened_by(chains, device):
+    versions: dict[bytes, list[Record]] = {}
+    for record in _listing_records(chains, device):
         if (first := first_of(record)) is not None:
-            same.setdefault(first, []).append(record)
-    found = (_left(chains, records) for records in same.values())
+            versions.setdefault(first, []).append(record)
+    candidates = (_left(chains, records) for records in versions.values())
     return [
-        left
-        for left in found
-        if left is not None and not left.before & taken and cell_until(left.record)[1] > now_ms
+        orphan
+        for orphan in candidates
+        if orphan is not None
+        and not orphan.before & relisted
+        and cell_until(orphan.record)[1] > now_ms
     ]
 
 
-def _opened_by(chains: Chains, author: bytes) -> Iterator[Record]:
+def _listing_records(chains: Chains, author: bytes) -> Iterator[Record]:
     """Yield the offer and request records in an author's chain, oldest first."""
     for record in reversed(chains.reader.log(author, None, chains.head_seq(author))):
         if record.entry.body.type in (EntryType.OFFER, EntryType.REQUEST):
@@ -374,19 +384,25 @@ def _opened_by(chains: Chains, author: bytes) -> Iterator[Record]:
 def _left(chains: Chains, records: Sequence[Record]) -> LeftLot | None:
     """Summarise a listing from all its versions, or return None if it is closed or sold out."""
     newest = records[-1]
-    entry, before = newest.entry, frozenset(record.entry.id for record in records)
+    entry, version_ids = newest.entry, frozenset(record.entry.id for record in records)
     if entry.body.type == EntryType.REQUEST:
-        is_over = bool(chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author))
-        return None if is_over else LeftLot(newest, 0, is_paused=False, before=before)
-    stocks = [stock for one in before if (stock := chains.reader.lot(one)) and not stock.closed]
-    now = next((stock for stock in stocks if stock.lot_id == entry.id), None)
-    if now is None:
+        is_withdrawn = bool(chains.reader.noted(EntryType.WITHDRAW, entry.id, entry.author))
+        return None if is_withdrawn else LeftLot(newest, 0, is_paused=False, before=version_ids)
+    stocks = [
+        stock
+        for version_id in version_ids
+        if (stock := chains.reader.lot(version_id)) and not stock.closed
+    ]
+    newest_stock = next((stock for stock in stocks if stock.lot_id == entry.id), None)
+    if newest_stock is None:
         return None
-    paused = put_by(chains, entry.author, now)
+    paused = put_by(chains, entry.author, newest_stock)
     free = sum(stock.remaining for stock in stocks) + paused
     if not free and not any(stock.reserved for stock in stocks):
         return None
-    return LeftLot(newest, free, is_paused=paused > 0 and not now.remaining, before=before)
+    return LeftLot(
+        newest, free, is_paused=paused > 0 and not newest_stock.remaining, before=version_ids
+    )
 
 
 async def list_again(
@@ -404,13 +420,13 @@ async def list_again(
     """
     drafts: list[tuple[LeftLot, Draft]] = []
     for lot in lots:
-        amount = lot.free + sum(promised.get(one, 0) for one in lot.before)
+        amount = lot.free + sum(promised.get(version_id, 0) for version_id in lot.before)
         if lot.is_offer and not amount:
             continue
         try:
             # The item entry that the offer referred to belongs to the lost device.
-            said = read_listed(listing_of(lot.record, amount) | {"thing": None})
-            draft = draft_of(said, node.market.home, node.clock(), as_told)
+            listing = read_listed(listing_of(lot.record, amount) | {"thing": None})
+            draft = draft_of(listing, node.market.home, node.clock(), as_told)
         except (RefusedError, UsageError) as error:
             # For example, its pickup window has passed. The user can still list it again manually.
             log.warning("%s is not listed again: %s", lot.record.entry.id.hex()[:12], error)
@@ -418,8 +434,8 @@ async def list_again(
         drafts.append((lot, replacing(draft, lot.record)))
     listed: dict[bytes, Record] = {}
     for start in range(0, len(drafts), API_LOTS_MAX):
-        some = drafts[start : start + API_LOTS_MAX]
-        records = await node.say([draft for _, draft in some])
-        for (lot, __), record in zip(some, records, strict=True):
+        batch = drafts[start : start + API_LOTS_MAX]
+        records = await node.say([draft for _, draft in batch])
+        for (lot, __), record in zip(batch, records, strict=True):
             listed |= dict.fromkeys(lot.before, record)
     return listed
