@@ -302,7 +302,7 @@ def _round_down_to_allowed(match: Match, quantity: int) -> int:
 
 
 class _Flow:
-    """A minimum-cost flow from offers through matches to requests, with scores as negative costs."""
+    """A minimum-cost flow from offers to requests, with match scores as negative edge costs."""
 
     def __init__(self, matches: Sequence[Match]) -> None:
         self._matches = matches
@@ -339,7 +339,7 @@ class _Flow:
         return True
 
     def _best_paths(self) -> tuple[dict[bytes, int], dict[bytes, tuple[int, bool]]]:
-        """Return the highest path score to each listing and that path's last edge (Bellman-Ford)."""
+        """Return each listing's best path score and that path's last edge (Bellman-Ford)."""
         path_scores = {offer: 0 for offer, left in sorted(self._left.items()) if left}
         last_edges: dict[bytes, tuple[int, bool]] = {}
         queue = deque(path_scores)

@@ -258,7 +258,7 @@ def amounts_of(minimum: int, step: int, most: int) -> list[int]:
 
 
 class Told(NamedTuple):
-    """A status message for the bidder `who`: whether their bid is winning, and the current floors."""
+    """A status message for a bidder: whether their bid is winning, and the prices to beat."""
 
     who: bytes
     held: bool

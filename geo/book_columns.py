@@ -296,7 +296,7 @@ class SlotsByKey:
             bucket.append(slot)
 
     def remove(self, key: int, slot: int) -> None:
-        """Remove `slot`, which must be present, from the bucket of `key`. May reorder the bucket."""
+        """Remove `slot`, which must be present, from the bucket of `key`. Order may change."""
         bucket = self._buckets[key]
         if isinstance(bucket, bytes):
             assert int.from_bytes(bucket, sys.byteorder) == slot
@@ -311,7 +311,7 @@ class SlotsByKey:
             self._buckets[key] = bucket.tobytes()
 
     def fill(self, keys: NDArray[np.int64], slots: NDArray[np.uint64]) -> None:
-        """Bulk-load the map with each `slots[i]` under `keys[i]`, replacing any previous contents."""
+        """Bulk-load the map with each `slots[i]` under `keys[i]`, replacing its contents."""
         order = np.argsort(keys, kind="stable")
         keys, slots = keys[order], slots[order]
         starts = np.flatnonzero(np.diff(keys, prepend=keys[:1] - 1))

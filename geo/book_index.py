@@ -94,7 +94,7 @@ def grid_of(lot: BookLot) -> int:
 
 
 def cell_in(grid: Grid, cell: int) -> int:
-    """Return the compact ID of the cell of `grid` that contains the centre of the H3 cell `cell`."""
+    """Return the compact ID of the `grid` cell that contains the centre of the H3 `cell`."""
     if grid.reach_m is None:
         return 0
     return _compact_cell(index_cell(cell, grid.resolution), grid.resolution)
@@ -146,7 +146,7 @@ def cells_in_reach(grid: Grid, cell: int, radius_m: int) -> Cells | None:
 
 
 class _Surroundings(NamedTuple):
-    """The cells of a neighbourhood, and their centres as unit vectors in an array of shape (3, n)."""
+    """The cells of a neighbourhood, and their centres as unit vectors of shape (3, n)."""
 
     cells: Cells
     centres: NDArray[np.float64]

@@ -149,7 +149,7 @@ def resolution_of(cell: int) -> int:
 
 
 def parent_at(cell: int, resolution: int) -> int:
-    """Return the ancestor of `cell` at `resolution`, or `cell` itself if it is not finer than that."""
+    """Return the ancestor of `cell` at `resolution`, or `cell` itself if it is no finer."""
     if h3.get_resolution(cell) <= resolution:
         return cell
     return int(h3.cell_to_parent(cell, resolution))
@@ -248,7 +248,7 @@ The maximum measured over 20,000 cells is 1.103 * sqrt(3).
 
 
 def disk(cell: int, ring_k: int) -> tuple[int, ...]:
-    """Return the cells within `ring_k` grid steps of `cell`, including `cell`, in ascending order."""
+    """Return `cell` and the cells within `ring_k` grid steps of it, in ascending order."""
     assert 0 <= ring_k <= RING_K_MAX
     return tuple(sorted(h3.grid_disk(cell, ring_k)))
 
@@ -378,8 +378,8 @@ def coarsen(cell: int, authors: Mapping[int, int], k_authors: int) -> Coarsened:
         count = authors.get(candidate, 0)
         if count >= k_authors:
             reason = (
-                f"{count} authors are visible in cell {cell_text(candidate)}, at least the {k_authors} "
-                "asked for"
+                f"{count} authors are visible in cell {cell_text(candidate)}, "
+                f"at least the {k_authors} asked for"
             )
             if level < finest:
                 finer_cell = parent_at(start, level + 1)

@@ -344,7 +344,7 @@ class _Search(NamedTuple):
         ]
 
     def candidates(self) -> Marked:
-        """Return the marked slots of nearby listings that pass the label, unit and price filters."""
+        """Return the marked slots of nearby listings with a suitable label, unit and price."""
         book, lot, now_ms = self.book, self.lot, self.now_ms
         assert book.side != lot.side
         if lot.until_ms < now_ms:

@@ -109,7 +109,7 @@ class Book:
         self._price_curves: dict[int, Price] = {}
         """The prices that change over time, by slot."""
         self._due = SlotsByKey()
-        """Slots grouped by the hour in which they expire. `_expiry_hours` is a heap of these hours."""
+        """Slots grouped by their hour of expiry. `_expiry_hours` is a heap of these hours."""
         self._expiry_hours: list[int] = []
         self.changes = 0
         """The total number of insertions and removals so far."""
@@ -474,13 +474,15 @@ class Book:
     def lot_at(self, slot: int) -> BookLot:
         """Build a `BookLot` from the rows at `slot`, which must be occupied."""
         (
-            *integer_fields, minor, _, _, _, author_number, _, _, margin_s, currency_number, condition_rank,
+            *integer_fields, minor, _, _, _, author_number, _, _, margin_s,
+            currency_number, condition_rank,
         ) = self._matched[slot].item()  # fmt: skip
         (
             at_ms, until_ms, remaining, minimum, step, per_amount, from_ms, _, day_ms,
         ) = map(int, integer_fields)  # fmt: skip
         (
-            cell, window_until_ms, gtin, category_number, brand_number, radius_m, unit_number, kind_number, _,
+            cell, window_until_ms, gtin, category_number, brand_number, radius_m,
+            unit_number, kind_number, _,
         ) = self._rest[slot].item()  # fmt: skip
         author = self.authors.word(author_number)
         category = self.categories.word(category_number)

@@ -238,7 +238,7 @@ def is_same(offer: BookLot, request: BookLot) -> bool:
 
 
 def is_of(kind: str, category: str, asked: str) -> bool:
-    """Return whether a listing of this `kind` and `category` satisfies the requested kind `asked`."""
+    """Return whether a listing of this `kind` and `category` matches the requested kind."""
     if is_whole(asked):
         asked_category = asked.removesuffix(SEPARATOR)
         is_candidate = takes_in(asked_category, category) or takes_in(
@@ -258,7 +258,7 @@ class AskedCategory(NamedTuple):
     """The product that the category is named after ("food/eggs"), or else the whole category."""
 
     def takes(self, category: str, kind: str | None) -> bool:
-        """Return whether a listing belongs here, either by its chosen `category` or by its `kind`."""
+        """Return whether a listing passes this filter, by its `category` or by its `kind`."""
         return takes_in(self.category, category) or (
             kind is not None and is_of(kind, category, self.kind)
         )

@@ -188,7 +188,7 @@ def topics_along(way: Way, aside_m: int) -> frozenset[int]:
 
 
 def farthest_m(limit_s: int, speed_km_h: float) -> int:
-    """Return the farthest distance from a route, in metres, that a detour of `limit_s` can reach."""
+    """Return how many metres from a route a detour of `limit_s` seconds can reach at most."""
     return round((limit_s * speed_km_h / 3.6 + REJOIN_MAX_M) / (2 * CIRCUITY))
 
 

@@ -85,8 +85,8 @@ class ThingNames:
 
     Args:
         readers: one matcher for each underlying name list, highest priority first.
-        whole: maps phrases that mean a whole category, normalised by `_category_phrase_key`, to that
-            category.
+        whole: maps phrases that mean a whole category, normalised by `_category_phrase_key`, to
+            that category.
     """
 
     def __init__(self, readers: tuple[Adverts, ...], whole: dict[str, str]) -> None:
@@ -187,7 +187,7 @@ def _key(name: str) -> str:
 
 
 def _category_phrase_key(name: str) -> str:
-    """Normalise a phrase so that "garden things" and "something for our garden" get the same key."""
+    """Normalise a phrase so that "garden things" and "something for our garden" share a key."""
     name_words = words(name)
     if _ANYTHING.isdisjoint(name_words):
         return "".join(map(stem, name_words))

@@ -11,7 +11,7 @@ from itertools import accumulate
 
 
 class PackedWords:
-    """An immutable sequence of strings, stored as one concatenated string and an array of offsets."""
+    """An immutable sequence of strings, stored as one long string and an array of offsets."""
 
     def __init__(self, words: Sequence[str]) -> None:
         self._text = "".join(words)

@@ -181,7 +181,7 @@ It is scaled by the word's share of occurrences outside the product's category. 
 bed" is hardly a bed.
 """
 _FOREIGN_SCALE: Final = 1.5
-"""Factor that scales `_FOREIGN_PENALTY` by how often the head noun itself occurs in other categories.
+"""Factor that scales `_FOREIGN_PENALTY` by how often the head noun occurs in other categories.
 
 A head noun that is specific to one category needs less penalty: any kind of soup is food.
 """

@@ -80,11 +80,10 @@ async def put_away(path: Path, books: Books, read_by: str = "") -> None:
     """
     temp_path = path.with_suffix(".new")
     try:
-        # a quick open
         with (
-            open(temp_path, "wb", opener=_open_private) as file,
+            open(temp_path, "wb", opener=_open_private) as file,  # noqa: ASYNC230 - a quick open
             zipfile.ZipFile(file, "w") as archive,
-        ):  # noqa: ASYNC230
+        ):
             for book in books:
                 for chunk in book.copied(SHELF_STEP):
                     await trio.to_thread.run_sync(_write, archive, book.side, chunk)

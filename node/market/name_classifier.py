@@ -191,13 +191,13 @@ class NameClassifier:
         return self.category(name) != OTHER or self.names.meaning(name).thing is not None
 
     def read_ahead(self, names: Iterable[object]) -> None:
-        """Warm the cache for `category`, at a few milliseconds per name. Non-strings are skipped."""
+        """Warm the cache for `category`, at a few milliseconds per name. Skips non-strings."""
         for name in names:
             if isinstance(name, str):
                 self.category(name)
 
     def category(self, name: str) -> str:
-        """Return the category of a name, preferring the user's correction, or `OTHER` if unknown."""
+        """Return a name's category, preferring the user's correction, or `OTHER` if unknown."""
         return (
             self._corrections.categories.get(_key(name))
             or self.names.meaning(name).category

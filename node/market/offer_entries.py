@@ -43,7 +43,7 @@ Such a reference is in one of the most recent versions.
 
 
 def first_of(record: Record | None) -> bytes | None:
-    """Return a listing's original ID, from before any edits, or None if its payload is unreadable."""
+    """Return a listing's original ID, from before any edits, or None if it is unreadable."""
     payload = said_in(record)
     return None if payload is None or record is None else payload.first or record.entry.id
 
@@ -54,7 +54,7 @@ def first_id(chains: Chains, lot: bytes) -> bytes:
 
 
 def newest_id(chains: Chains, market: Market, lot: bytes) -> bytes:
-    """Return the ID of the current version of the listing `lot`, or `lot` if there is no newer one."""
+    """Return the ID of the current version of the listing `lot`, or `lot` if none is newer."""
     books = (market.offers, market.requests)
     if any((book_lot := book.get(lot)) is not None and book_lot.remaining for book in books):
         return lot
@@ -125,7 +125,7 @@ def listed_twice(chains: Chains, lots: Iterable[bytes], others: Collection[bytes
 
 
 def _first_claim(chains: Chains, author: bytes, first: bytes) -> Record | None:
-    """Return the earliest entry by `author` for the listing with the original ID `first`, or None."""
+    """Return the earliest entry by `author` for the listing originally known as `first`."""
     before_seq, earliest = chains.head_seq(author) + 1, None
     while before_seq > 1:
         records = chains.reader.log(author, before_seq, LOAD_SLICE)
@@ -164,7 +164,7 @@ class Successors:
         return newest
 
     def replaced(self) -> Container[bytes]:
-        """Return the IDs of all listings that this device has replaced, for fast membership tests."""
+        """Return the IDs of the listings that this device has replaced, for membership tests."""
         self._index_new_entries()
         return self._successor_by_id
 

@@ -329,7 +329,7 @@ class OwnOffers:
         return moved
 
     def _own_lot_ids(self) -> list[bytes]:
-        """Return the IDs of this device's open listings, including paused and fully reserved ones."""
+        """Return the IDs of this device's open listings, even if paused or fully reserved."""
         me, market = self._chains.author, self._node.market
         listed = [lot for book in (market.offers, market.requests) for lot in book.ids_by(me)]
         # A rebuilt order book omits offers with no available stock.
@@ -478,7 +478,7 @@ class OwnOffers:
         return sum(stock.remaining + (stock.reserved if is_freed else 0) for stock in stocks)
 
     def _source_stocks(self, lot: bytes) -> list[LotStock]:
-        """Return the stocks that can serve a proposal for `lot`: its own and its newest version's."""
+        """Return the stocks of `lot` and its newest version, which can serve a proposal."""
         stocks = list[LotStock]()
         for version_id in dict.fromkeys((lot, self.newest(lot))):
             stock = self._chains.reader.lot(version_id)
