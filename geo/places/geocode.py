@@ -329,22 +329,22 @@ def _search(text: str, home: Point | None) -> tuple[list[Place], _Origin]:
     if len(fold(text)) < 2:
         return [], around
     if parts := code_and_rest(text):
-        if found := _find_qualified_postcode(*parts, around):
-            return found, around
+        if candidates := _find_qualified_postcode(*parts, around):
+            return candidates, around
     elif is_postcode(text):
         places = (place_of_code(text, country) for country in countries_of(text, around.at))
         return around.likeliest(place for place in places if place), around
-    if found := _find_by_name(text, around):
-        return found, around
+    if candidates := _find_by_name(text, around):
+        return candidates, around
     for split in reversed(list(_QUALIFIER_SEPARATOR.finditer(text))):
         name, qualifier = text[: split.start()], text[split.end() :]
         if country := _country(qualifier):
-            if found := around.likeliest(_find_in_tables(name, [table(country)])):
-                return found, around
+            if candidates := around.likeliest(_find_in_tables(name, [table(country)])):
+                return candidates, around
         elif fold(name) and (centres := _search(qualifier, home)[0]):
             near = _Origin(centres[0].at, pull=5)
-            if found := _find_by_name(name, near):
-                return found, near
+            if candidates := _find_by_name(name, near):
+                return candidates, near
     # If the user's location is known, a typo is more likely than a village abroad.
     fallbacks = (
         [_find_misspelt, _find_in_all_countries]
@@ -352,7 +352,9 @@ def _search(text: str, home: Point | None) -> tuple[list[Place], _Origin]:
         else [_find_in_all_countries, _find_misspelt]
     )
     fallbacks.append(_find_by_some_words)
-    return next((found for fallback in fallbacks if (found := fallback(text, around))), []), around
+    return next(
+        (candidates for fallback in fallbacks if (candidates := fallback(text, around))), []
+    ), around
 
 
 def _country(text: str) -> str:
