@@ -59,12 +59,16 @@ class WhenRule(
     """Condition: the item will expire, or run out at the current rate, within this many days."""
     is_open: bool = False
     unused_days: _Days | None = None
-    """Condition: no event has been recorded for the item in this many days."""
+    """Condition: the item has not been used for this many days."""
     then: Literal["ask", "offer", "give", "remind"] = "remind"
     wanted: _Text | None = None
     """The product to request, if it is not the item itself. For example, water for a barrel."""
     amount: _Text | None = None
-    """The quantity to request or give away. Defaults to the original or the remaining amount."""
+    """The quantity to request or offer.
+
+    By default, a request refills the item to its original amount, and an offer is for all that is
+    left.
+    """
     price: _Text | None = None
     alone: bool = False
     per_month: _Text | None = None
