@@ -1,4 +1,4 @@
-"""The lab: a demo that plays a story, whole towns on virtual time, and measurements.
+"""Tools for trying passby out: the scripted demo, the network simulator and the benchmarks.
 
-It stands above everything else, and nothing of the rest imports it.
+This package is the top layer. It may import any other package, and no other package imports it.
 """

@@ -1,19 +1,29 @@
-"""Benchmarks: each figure beside a reference that was measured in the same run.
+"""The benchmarks that `passby bench` runs.
 
-`passby bench` runs them, and each module says at its head what it measures and against what:
+Most benchmarks measure a baseline in the same run, so that results can be compared across machines.
+Each module's docstring describes its workload and baseline, and docs/reference/benchmarks.md lists
+the results.
 
-- `ledger`: taking entries in, appending own ones, audits; `two_processes`: by two at once.
-- `sync`: two daemons, one of which has everything to learn, and what it costs two that have met
-  before to find out what has changed.
-- `market`: the best lots for a wish, by its name and by words; `restart` (until a full node is
-  ready), `passers_by` (stops beside real trips) and `welfare` (what a town makes of its goods).
-- `answers`: whether a node answers while it works; `watched_loop` tells what kept it from that.
-- `mesh`: thirty nodes against the gossip of py-libp2p as it comes; `mesh_churn`: daemons that are
-  killed and frozen all the time. The other modules `mesh_*` are the nodes and what they say.
-- `guests`: a host with fifty guests.
-- `things`: the history of a thing, checked; many serial numbers at once.
-- `small_machine`: the time to start, and memory at rest and on a busy day.
-- `soak`: a night in short, for what must not grow.
+- `ledger`: ingesting, appending and auditing entries. `parallel_ingest` ingests with two processes.
+- `sync`: the initial sync between two daemons, and the cost of finding out which chains have
+  changed when they reconnect.
+- `market`: matching by category, by product name and by full-text search. It also runs `restart`
+  (start-up time with a large ledger), `route_matching` (offers along real GPS trips) and
+  `market_efficiency` (allocation of scarce goods).
+- `api_latency`: API response times under load. `event_loop_monitor` records which functions block
+  the event loop.
+- `web_latency`: response times and page sizes of the web app.
+- `mesh`: propagation of entries among 30 nodes, compared with py-libp2p's own GossipSub.
+  `mesh_churn` keeps killing and freezing daemons. The other `mesh_*` modules provide the nodes and
+  the load.
+- `guest_hosting`: the cost of hosting many guests.
+- `item_histories`: verifying an item history, and minting serial numbers.
+- `sensor_readings`: processing and storing sensor readings.
+- `learn`: accuracy and cost of the demand, price and recommendation models.
+- `name_classification` and `photo_recognition`: accuracy of recognising products by name and by
+  photo.
+- `footprint`: start-up time and memory use.
+- `soak`: resource growth in a long-running node.
 
-`measuring` serves all of them.
+`harness` contains the helpers that the benchmarks share.
 """

@@ -1,14 +1,21 @@
-"""Whether a node answers while it works: how soon it says how it is, and what held its event loop.
+"""Benchmark of API response times while a node is under load (`passby bench answers`).
 
-A daemon has LOTS open offers of LISTERS neighbours. READERS read its book without a pause: half of
-them pages, as browsers do, the others what commands ask for. One more asks for `/v1/status`, at
-most ASKS_PER_S times a second. `status_ms` is what that one waits; `held_ms` how long the event
-loop was held at the longest, and `held_by` in which functions, see `watched_loop`.
+A daemon stores `LOTS` open offers from `LISTERS` sellers. `READERS` threads query the offers
+continuously: half of them fetch web pages, and the other half send the API requests that the CLI
+sends. One more thread polls `/v1/status` at most `ASKS_PER_S` times a second.
 
-Beside `reading` stands the same while the node also does something else, for WITHIN_S at most:
-photos, an audit of all, an import of ROWS rows, and ENTRIES entries that a neighbour brings.
-`first_search`, right after the start, is without readers. `up_s` is until the node answers,
-`whole_s` until all offers are in its book, which it has to read from the ledger.
+Each phase reports these fields, among others:
+
+- `status_ms`: the response time of the status requests.
+- `held_ms`: the longest time for which the event loop was blocked.
+- `held_by`: the functions that blocked it (see `event_loop_monitor`).
+
+The `reading` phase has no other load. The other phases add photo uploads, a full audit, an import
+of `ROWS` rows, or a sync of `ENTRIES` entries from a peer. The last three are cut off after
+`WITHIN_S` seconds. `first_search` runs right after start-up, without readers.
+
+`up_s` is the time until the node first responds. `whole_s` is the time until it has loaded all
+offers from the ledger into its order book.
 """
 
 from __future__ import annotations
@@ -57,7 +64,7 @@ _COMMANDS: Final = (
 
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
-    """Return the figures."""
+    """Set up two nodes in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as name:
         folder, now_ms = Path(name), machine_clock()
         place = cell_text(cell_at(*CENTRE))
@@ -78,9 +85,10 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
 def measured(
     node: Household, neighbour: Household, progress: Callable[[str], None]
 ) -> dict[str, Any]:
-    """Return the figures of a node whose ledger has LOTS open offers, and which does not run yet.
+    """Start both nodes, run every load phase against `node` and return the results.
 
-    It gets the ENTRIES in the ledger of `neighbour`.
+    Neither node may be running yet. The ledger of `node` must contain `LOTS` open offers, and the
+    ledger of `neighbour` the `ENTRIES` entries to be synced.
     """
     notes = node.home.path.with_suffix(".held")
     rows, photos = _write_rows(node.home.path.with_suffix(".csv")), _photos()
@@ -116,11 +124,11 @@ def measured(
 
 
 def _while(work: Callable[[], object], node: Household, notes: Path, readers: int) -> Any:
-    """Return how soon the node answered while it did some work."""
+    """Call `work` while `readers` threads query the node, and return latency statistics."""
     over, answered, waits = threading.Event(), [0] * readers, list[float]()
 
     def ask() -> None:
-        while not over.is_set() or len(waits) < 2:  # as p99 needs
+        while not over.is_set() or len(waits) < 2:  # p99 needs two samples
             started_s = time.perf_counter()
             _read(node, "/v1/status")
             waits.append(time.perf_counter() - started_s)
@@ -129,7 +137,7 @@ def _while(work: Callable[[], object], node: Household, notes: Path, readers: in
     def read(number: int) -> None:
         paths = _PAGES if number % 2 else _COMMANDS
         get = Browser(node).get if number % 2 else lambda path: _read(node, path)
-        for path in islice(cycle(paths), number // 2, None):  # each begins with another one
+        for path in islice(cycle(paths), number // 2, None):  # staggered start
             if over.is_set():
                 break
             get(path)
@@ -162,7 +170,7 @@ def _while(work: Callable[[], object], node: Household, notes: Path, readers: in
 
 
 def _read(node: Household, path: str) -> None:
-    """Fetch an answer as the command line does: over the socket, a connection for each."""
+    """Send a GET request as the CLI does, on a new connection to the node's Unix socket."""
     with socket.socket(socket.AF_UNIX) as link:
         link.connect(str(node.home.reachable_socket()))
         link.sendall(f"GET {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n\r\n".encode())
@@ -174,7 +182,7 @@ def _read(node: Household, path: str) -> None:
 
 
 def _photos() -> list[bytes]:
-    """Return photos of twelve million pixels, as phones take them."""
+    """Return `PHOTOS` copies of a 12-megapixel JPEG, the size that phone cameras produce."""
     from PIL import Image
 
     photo = BytesIO()
@@ -192,7 +200,7 @@ def _write_rows(path: Path) -> Path:
 
 
 def _command(node: Household, *words: str) -> None:
-    """Run a command of passby to its end, or for WITHIN_S."""
+    """Run a passby command on the node, terminating it if it takes over `WITHIN_S` seconds."""
     home = ("--home", str(node.home.path))
     running = subprocess.Popen(  # noqa: S603  # our own interpreter and module
         [sys.executable, "-m", "passby.node.cli", *home, *words],
@@ -208,7 +216,7 @@ def _command(node: Household, *words: str) -> None:
 
 
 def _bring(node: Household, neighbour: Household) -> None:
-    """Let the neighbour bring what the node lacks: all of it, or for WITHIN_S."""
+    """Connect to `neighbour` and wait up to `WITHIN_S` seconds for its entries to sync."""
     until_s = time.monotonic() + WITHIN_S
     held = node.get("/v1/status")["entries"]
     node.post("/v1/join", {"address": neighbour.address})

@@ -1,8 +1,9 @@
-"""A node whose event loop is watched.
+"""Runs a passby command and logs the task steps that block its event loop.
 
-`python -m passby.node.lab.bench.event_loop_monitor FILE COMMAND ...` runs a command of passby.
-Whatever
-keeps the loop from everybody else for HELD_MIN_S is a line in FILE: a `Hold` as JSON.
+Usage: `python -m passby.node.lab.bench.event_loop_monitor FILE COMMAND ...`
+
+Each trio task step that takes at least `HELD_MIN_S` seconds is appended to FILE as one line, a
+`Hold` encoded as JSON.
 """
 
 from __future__ import annotations
@@ -28,13 +29,16 @@ _SHOWN_FRAMES: Final = 3
 
 
 class Hold(msgspec.Struct, frozen=True):
-    """One step of a task that held the loop.
+    """A trio task step that blocked the event loop for at least `HELD_MIN_S` seconds.
 
     Attributes:
-        began_s: by `time.monotonic`, which all processes of a machine share.
-        took_s: until others had their turn.
-        cpu_s: processor time that this thread used meanwhile; others used the rest.
-        by: the functions that it was found in most often, the innermost last.
+        began_s: start time according to `time.monotonic`, which is comparable between processes on
+            one machine.
+        took_s: wall-clock duration of the step.
+        cpu_s: CPU time that the event loop's thread used during the step. For the rest of the
+            duration, the thread was waiting.
+        by: the most frequently sampled call stack, innermost function last, or the task name if
+            there was no sample.
     """
 
     began_s: float
@@ -44,7 +48,7 @@ class Hold(msgspec.Struct, frozen=True):
 
 
 class _LoopWatch(trio.abc.Instrument):
-    """Notes what holds the loop; an alarm of the system has it look where a long step is."""
+    """Trio instrument that logs slow task steps and samples their stacks on SIGALRM."""
 
     def __init__(self, path: Path) -> None:
         self._notes = path.open("ab", buffering=0)
@@ -54,12 +58,12 @@ class _LoopWatch(trio.abc.Instrument):
         gc.callbacks.append(self._collect)
 
     def before_task_step(self, _task: trio.lowlevel.Task) -> None:
-        """Begin to count."""
+        """Record the step's start time and start the stack sampling timer."""
         self._cpu_s, self._began_s = time.thread_time(), time.monotonic()
         signal.setitimer(signal.ITIMER_REAL, _LOOK_EVERY_S, _LOOK_EVERY_S)
 
     def after_task_step(self, task: trio.lowlevel.Task) -> None:
-        """Write down a step that was long."""
+        """Stop sampling, and log the step if it took at least `HELD_MIN_S` seconds."""
         signal.setitimer(signal.ITIMER_REAL, 0)
         took_s = time.monotonic() - self._began_s
         if took_s >= HELD_MIN_S:
@@ -73,7 +77,7 @@ class _LoopWatch(trio.abc.Instrument):
         self._seen[" > ".join([*_own(frame)][:_SHOWN_FRAMES][::-1])] += 1
 
     def _collect(self, phase: str, _what: dict[str, int]) -> None:
-        """Note what Python itself does now and then, which holds up every thread."""
+        """Count a garbage collection pause, which blocks all threads, as stack samples."""
         if phase == "start":
             self._collecting_s = time.monotonic()
         elif (took_s := time.monotonic() - self._collecting_s) >= _LOOK_EVERY_S:
@@ -81,7 +85,7 @@ class _LoopWatch(trio.abc.Instrument):
 
 
 def _own(frame: FrameType | None) -> Iterator[str]:
-    """Yield the functions of passby that are running, from the innermost."""
+    """Yield the qualified names of the passby functions on the stack, innermost first."""
     while frame is not None:
         module = frame.f_globals.get("__name__", "")
         if module.startswith("passby.") and not module.startswith(__name__):
@@ -90,13 +94,16 @@ def _own(frame: FrameType | None) -> Iterator[str]:
 
 
 def holds(path: Path, since_s: float) -> list[Hold]:
-    """Return what has held the loop since then."""
+    """Return the event loop stalls logged in `path` that began at or after `since_s`.
+
+    `since_s` is a value of `time.monotonic`.
+    """
     found = [msgspec.json.decode(line, type=Hold) for line in path.read_bytes().splitlines()]
     return [hold for hold in found if hold.began_s >= since_s]
 
 
 def main() -> None:
-    """Run a command of passby, and watch the loops that it starts."""
+    """Run the passby command given in `sys.argv`, monitoring each trio loop that it starts."""
     path = Path(sys.argv.pop(1))
     trio.run = partial(trio.run, instruments=[_LoopWatch(path)])  # type: ignore[assignment]
     runpy.run_module("passby.node.cli", run_name="__main__", alter_sys=True)

@@ -1,9 +1,12 @@
-"""A host with many guests: what each takes, and how soon all see what one of them offers.
+"""Benchmark of a node that hosts many guests (`passby bench guests`).
 
-`memory_mib` is each guest's share of the machine's memory (PSS): what several processes have in
-common is divided among them. `seen_s` is from before one guest offers something until the last of
-the others has it among what is near. `idle_cpu` is the share of a core that one guest's node takes
-while nobody says anything, and `operator_idle_cpu` that of the node with which they all speak.
+Main output fields:
+
+- `memory_mib`: each guest's proportional set size (PSS), which divides shared pages among the
+  processes that use them.
+- `seen_s`: the time from just before one guest publishes an offer until all other guests have it.
+- `idle_cpu`: the fraction of a core that one guest's node uses while no entries are written.
+- `operator_idle_cpu`: the same for the host's own node, to which all guests connect.
 """
 
 from __future__ import annotations
@@ -30,12 +33,12 @@ from passby.protocol.keys import Certificate, SigningKey
 UP_WITHIN_S: Final = 600.0
 IDLE_S: Final = 30.0
 REST_S: Final = 20.0
-"""Until what came with the start is said: new neighbours are asked who they are."""
+"""Seconds to wait for start-up traffic, such as identifying new peers, to die down."""
 OFFERS: Final = 5
 
 
 def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
-    """Return the figures."""
+    """Start a host with `count` guests, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         port, browsers = free_ports(2)
         operator = Household(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
@@ -93,7 +96,7 @@ def _is_settled(node: Client) -> bool:
 
 
 def _idle_cpu(pids: Sequence[int]) -> list[float]:
-    """Return the share of a core that each process takes."""
+    """Return the fraction of a core that each process uses during the next `IDLE_S` seconds."""
     before, started = [cpu_s(pid) for pid in pids], time.monotonic()
     time.sleep(IDLE_S)
     span = time.monotonic() - started
@@ -101,7 +104,7 @@ def _idle_cpu(pids: Sequence[int]) -> list[float]:
 
 
 def _seen_s(nodes: list[Client], number: int) -> float:
-    """Return how long after one guest's offer the last of the others has it."""
+    """Publish an offer from guest `number`, and return the seconds until all guests have it."""
     lister, *others = nodes[number:] + nodes[:number]
     started = time.monotonic()
     lot = {**LOT, "name": f"Lantern {number}"}

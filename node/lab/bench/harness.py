@@ -1,6 +1,7 @@
-"""What benchmarks share: daemons that live somewhere, what processes use, and how times are told.
+"""Helpers shared by the benchmarks: sample data, process statistics and time formatting.
 
-What a process uses, Linux tells in /proc; see proc(5). Of one that is gone, it is nothing.
+Process statistics are read from Linux's /proc (see proc(5)). They are zero or empty for a process
+that has exited.
 """
 
 from __future__ import annotations
@@ -27,17 +28,20 @@ LOT: Final[dict[str, Any]] = {
 
 
 def follow(node: Household, authors: Iterable[bytes], now_ms: int) -> None:
-    """Let a node that does not run yet follow authors: of strangers it would keep little."""
+    """Add authors to the follow list of a node that is not running yet.
+
+    Without this, the node would treat the authors as strangers and store few of their entries.
+    """
     following = FollowedAuthors(node.home.followed_path)
     for author in authors:
         following.add(author, now_ms)
 
 
-# What processes use, as Linux tells it in /proc; see proc(5). Of one that is gone, nothing.
+# --- Process statistics ---
 
 
 def children(pid: int) -> list[int]:
-    """Return the processes that a process has started and that still run."""
+    """Return the PIDs of a process's direct child processes."""
     found: list[int] = []
     for task in Path(f"/proc/{pid}/task").glob("*/children"):
         with suppress(OSError):
@@ -46,7 +50,7 @@ def children(pid: int) -> list[int]:
 
 
 def cpu_s(pid: int) -> float:
-    """Return the processor time that a process has used."""
+    """Return the user and system CPU seconds that a process has used, or 0 if it has exited."""
     with suppress(OSError):
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
@@ -54,7 +58,7 @@ def cpu_s(pid: int) -> float:
 
 
 def stolen_cpu_s() -> float:
-    """Return the processor time that a virtual machine has lost to others on its host."""
+    """Return the steal time since boot: CPU seconds the hypervisor gave to other VMs."""
     with suppress(OSError, IndexError):
         fields = Path("/proc/stat").read_text().splitlines()[0].split()
         return int(fields[8]) / os.sysconf("SC_CLK_TCK")
@@ -62,12 +66,12 @@ def stolen_cpu_s() -> float:
 
 
 def memory_mib(pid: int) -> float:
-    """Return what a process has in memory now."""
+    """Return a process's current resident set size in MiB, or 0 if it has exited."""
     return _status_mib(pid, "VmRSS:")
 
 
 def peak_memory_mib(pid: int) -> float:
-    """Return the most that a process ever had in memory."""
+    """Return a process's peak resident set size in MiB, or 0 if it has exited."""
     return _status_mib(pid, "VmHWM:")
 
 
@@ -80,41 +84,41 @@ def _status_mib(pid: int, name: str, file: str = "status") -> float:
 
 
 def rollup_mib(pid: int, kind: str) -> float:
-    """Return one kind of a process's memory, as its `smaps_rollup` names it."""
+    """Return the field `kind` (such as "Rss") of /proc/PID/smaps_rollup, in MiB."""
     return _status_mib(pid, f"{kind}:", "smaps_rollup")
 
 
 def open_files(pid: int) -> int:
-    """Return how many files, sockets and pipes a process has open."""
+    """Return the number of file descriptors that a process has open, or 0 if it has exited."""
     with suppress(OSError):
         return sum(1 for _ in Path(f"/proc/{pid}/fd").iterdir())
     return 0
 
 
-# --- How a benchmark says what it is at ----------------------------------------------------------
+# --- Progress reporting ---
 
 Progress = Callable[[str], None]
-"""Takes one line for people."""
+"""Callback that receives one line of human-readable progress text."""
 
 
-# --- How measured times are summed up and written ------------------------------------------------
+# --- Summarising and formatting times ---
 
 
 def p99(times: Sequence[float]) -> float:
-    """Return the 99th percentile; of two times at least."""
+    """Return the 99th percentile of `times`, which must contain at least two values."""
     return statistics.quantiles(times, n=100)[98]
 
 
 def as_us(seconds: float) -> float:
-    """Return microseconds, as a figure tells them."""
+    """Convert seconds to microseconds, rounded to one decimal place."""
     return round(seconds * 1e6, 1)
 
 
 def spread_us(times: Sequence[float]) -> dict[str, float]:
-    """Return the median and the 99th percentile of seconds, as a figure tells them."""
+    """Return the median ("p50") and "p99" of durations in seconds, as microseconds."""
     return {"p50": as_us(statistics.median(times)), "p99": as_us(p99(times))}
 
 
 def as_ms(seconds: float) -> float:
-    """Return milliseconds, as a figure tells them."""
+    """Convert seconds to milliseconds, rounded to one decimal place."""
     return round(seconds * 1e3, 1)

@@ -1,9 +1,12 @@
-"""How soon a thing's history is checked, and how soon many serial numbers are made.
+"""Benchmark of item history verification and serial number minting (`passby bench things`).
 
-A bottle has had OWNERS owners, whose hand-overs are all signed, and EVENTS events. `check_ms` is
-all that `ledger.thing_history.check` does with the bytes that a neighbour gives; beside it stands
-libsodium's bare check of the same signatures. `mint_s` is the tree over SERIALS serial numbers with
-a proof for each; beside it stand as many SHA-256 of a leaf.
+The test item has about `EVENTS` events and has had `OWNERS` owners, with a signed handover between
+each pair.
+
+- `check_ms` is the time to parse the history as received from a peer and verify it with
+  `ledger.item_provenance.check`. The baseline only verifies the same signatures.
+- `mint_s` is the time to build a Merkle tree over `SERIALS` serial numbers and an inclusion proof
+  for each. The baseline only computes the SHA-256 leaf hashes.
 """
 
 from __future__ import annotations
@@ -37,7 +40,7 @@ TRIES: Final = 9
 
 
 def run(progress: Callable[[str], None]) -> dict[str, Any]:
-    """Return the figures, times as medians of TRIES."""
+    """Run the benchmark and return its results. Verification times are medians of `TRIES` runs."""
     progress(f"a history of {EVENTS:,} events")
     data = encode_history(_history())
     history = read_history(data)
@@ -73,7 +76,11 @@ def _mint() -> None:
 
 
 class _HistoryOwner:
-    """Signs what a hand-over needs, and no more; nobody follows the rest of the chain."""
+    """A synthetic item owner that signs only the entries that an item history needs.
+
+    The entries are not hash-linked, because verifying a history does not read the rest of the
+    chain.
+    """
 
     def __init__(self) -> None:
         self.key = SigningKey(os.urandom(32))
@@ -87,7 +94,7 @@ class _HistoryOwner:
 
 
 def _history() -> ThingHistory:
-    """Return a thing that went from owner to owner, with as many events between."""
+    """Return a valid item history with `OWNERS` owners, each of whom records equally many repairs."""
     product = Product(name="A bicycle")
     steps = [next_step(None, 1, Happened.REGISTERED, product, os.urandom(16), amount=1)]
     shown: list[Entry] = []

@@ -1,12 +1,16 @@
-"""A simulated neighbourhood over a year: does advice find somebody for what would have expired?
+"""Simulates a neighbourhood for a year to measure whether recommendations reduce waste.
 
-HOMES live their habits: each wants things of its own kinds now and then, more in their season, and
-has others left over, which go bad in a few days. Homes are of a few sorts, as families with small
-children, and some change: a family comes to be. People look at what is near every few days; some
-ask for what they want. The same year is played twice, with the same wants, things and looks, once
-with each node choosing hints for its own person by `features.learning.advice`. The town knows
-nothing of that module: what people want comes from rates that no node sees, at times as regular as
-purchases are (Chatfield and Goodhardt, 1973).
+Each of `HOMES` households wants certain products at its own seasonal rates, and has leftovers that
+expire within a few days. Households belong to a few types, such as families with small children,
+and some change type during the year. People browse nearby offers now and then, and publish requests
+for some of their wants.
+
+The same year is simulated twice, with identical wants, leftovers and browsing. In the second run,
+each node uses `features.learning.recommendations` to choose hints (notifications about offers) for
+its user. The simulation is independent of that model: wants come from rates that no node sees, at
+intervals as regular as those of real purchases (Chatfield and Goodhardt, 1973).
+
+The last section measures the time and memory that training takes on a large ledger.
 """
 
 from __future__ import annotations
@@ -53,29 +57,29 @@ KINDS: Final = 150
 SORTS: Final = 6
 DAYS: Final = 365
 WANTED_DAYS: Final = 5
-"""A want that is not met by then was met in a shop."""
+"""Days for which a household wants a product before buying it in a shop instead."""
 KEEPS_DAYS: Final = (2, 9)
 LOOKS_ONE_DAY_IN: Final = 14
 SEEN: Final = 15
-"""So many offers somebody looks at."""
+"""Number of most recent offers that a household sees when it browses."""
 ASKS: Final = 0.2
-"""This share of wants is asked for on the market, where every node finds it by itself."""
+"""Fraction of wants that are published as requests, and so are matched without a hint."""
 READS: Final = 0.7
-"""This share of hints is looked at."""
+"""Fraction of hints that the user reads."""
 CHANGES: Final = 0.2
-"""This share of homes becomes one of another sort within the year."""
+"""Fraction of households that are assigned a new random household type during the year."""
 _LEARN_DAYS: Final = 14
 
 
 @dataclass(frozen=True, slots=True)
 class Year:
-    """What happens in a year, whoever is told of what.
+    """The random events of one simulated year, which are the same with and without hints.
 
     Attributes:
-        wants: (days, homes, kinds): wanted since that day.
-        left: (day, home, kind, last day) of each thing that is left over.
-        looks: (days, homes): who looks at what is near.
-        asks: (days, homes, kinds): whether a want is asked for.
+        wants: indexed by (day, household, product). True if a want begins on that day.
+        left: (day, household, product, expiry day) of each leftover item.
+        looks: indexed by (day, household). True if the household browses nearby offers.
+        asks: indexed by (day, household, product). True if a want is published as a request.
     """
 
     wants: NDArray[np.bool_]
@@ -85,7 +89,7 @@ class Year:
 
 
 def year(dice: np.random.Generator) -> Year:
-    """Return what the homes of a neighbourhood want and have left over in a year."""
+    """Generate the households' wants, leftover items, browsing and requests for one year."""
     by_sort = dice.gamma(0.25, 1.0, (SORTS, KINDS))
     own = dice.gamma(0.5, 2.0, (HOMES, KINDS))
     sort = dice.integers(SORTS, size=HOMES)
@@ -99,7 +103,7 @@ def year(dice: np.random.Generator) -> Year:
         now = np.where(day < changes, sort, later)
         season = 1 + height * np.cos(2 * np.pi * (day - top) / DAYS)
         rate = 0.012 * by_sort[now] * own * season
-        # Every second event is a want: the times between follow Erlang's distribution.
+        # Only every second event is a want, so the intervals have an Erlang distribution.
         event = dice.random((HOMES, KINDS)) < 2 * rate
         wants[day] = event & is_half
         is_half ^= event
@@ -115,7 +119,7 @@ def year(dice: np.random.Generator) -> Year:
 
 
 class _PlayedYear:
-    """The same year, played with or without advice."""
+    """One simulation of a `Year`, with hints enabled (`advised`) or disabled."""
 
     def __init__(self, happens: Year, dice: np.random.Generator, *, advised: bool) -> None:
         self._happens = happens
@@ -128,12 +132,12 @@ class _PlayedYear:
         self._got: list[tuple[int, int]] = []
         self._together: Together | None = None
         self.hinted: list[tuple[int, int]] = []
-        """(day, home) of each hint."""
+        """(day, household) of each hint that was shown."""
         self.found: set[int] = set()
-        """The numbers of the things that found somebody."""
+        """Indices into `Year.left` of the leftover items that found a taker."""
 
     def play(self) -> None:
-        """Live through the year."""
+        """Simulate every day of the year, filling in `found` and `hinted`."""
         coming = sorted(range(len(self._happens.left)), key=lambda at: self._happens.left[at][0])
         here: list[int] = []
         for day in range(DAYS):
@@ -153,7 +157,7 @@ class _PlayedYear:
             ]
 
     def _shop(self, day: int) -> None:
-        """Have homes buy elsewhere what they did not find in time; their nodes hear of it."""
+        """Record a shop purchase for each want that expires today. The models learn from these."""
         for home, kind in np.argwhere(self._until == day).tolist():
             self._gets(home, kind, day)
 
@@ -171,7 +175,7 @@ class _PlayedYear:
         return True
 
     def _offer(self, thing: int, day: int) -> None:
-        """Put a thing up: who asked for it hears of it, and who is told of it may want it."""
+        """Publish a leftover item, offering it first to requesters and then through hints."""
         _, owner, kind, _ = self._happens.left[thing]
         for home in np.flatnonzero(self._asked[:, kind] & (self._until[:, kind] >= day)).tolist():
             if self._takes(thing, home, day):
@@ -194,7 +198,7 @@ class _PlayedYear:
 
 
 def most_in_a_week(hinted: list[tuple[int, int]]) -> int:
-    """Return how many hints the home that got most had in any seven days."""
+    """Return the largest number of hints that any one household received within seven days."""
     by_home: dict[int, list[int]] = {}
     for day, home in hinted:
         by_home.setdefault(home, []).append(day)
@@ -209,7 +213,7 @@ def most_in_a_week(hinted: list[tuple[int, int]]) -> int:
 
 
 def figures(seed: int) -> dict[str, Any]:
-    """Return what came of a year's things, with advice and without."""
+    """Simulate one year with and without hints, and return how many leftovers found a taker."""
     happens = year(np.random.default_rng(seed))
     plain, advised = (
         _PlayedYear(happens, np.random.default_rng(seed + 1), advised=advised)
@@ -228,13 +232,14 @@ def figures(seed: int) -> dict[str, Any]:
     }
 
 
-# --- What it takes to learn from a year of a busy street, and from one more day ------------------
-# The ledger is made by the store itself. `train` runs as the node runs it, as a process of its own;
-# its memory is the most that the system ever gave that process.
+# --- Training cost for a year of a busy neighbourhood, and for one more day ---
+#
+# The ledger is written through the real store. `train` runs in a separate process, as it does in a
+# node, and the reported memory is the peak resident set size of that process.
 
 ENTRIES: Final = 1_000_000
 SAID: Final = 500
-"""Entries of each home in a year."""
+"""Number of entries that each household writes in a year."""
 BUSY_KINDS: Final = 2_000
 NEWER: Final = 1 / 365
 _RESOLUTION: Final = 8
@@ -244,7 +249,10 @@ _OPEN_DAYS: Final = 14
 
 
 def busy_figures(entries: int = ENTRIES) -> dict[str, Any]:
-    """Return seconds, also of a core, and MiB for a whole year, and for the day after it."""
+    """Return the cost of training on a year of entries, and of updating after one more day.
+
+    Each cost consists of wall-clock seconds (`s`), CPU seconds (`core_s`) and peak memory (`mib`).
+    """
     with TemporaryDirectory(prefix="passby-bench-") as folder:
         now_ms = machine_clock()
         place = cell_text(cell_at(*CENTRE, _RESOLUTION))
@@ -262,7 +270,7 @@ def _trained(home: Path, now_ms: int) -> dict[str, float]:
     process = subprocess.Popen(  # noqa: S603  # our own interpreter and module
         [sys.executable, "-P", "-m", train.__name__, str(home), str(now_ms)]
     )
-    # So the system tells of this process alone.
+    # `wait4` reports the resource usage of this child alone.
     _, status, used = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     if process.returncode:
@@ -276,7 +284,10 @@ def _trained(home: Path, now_ms: int) -> dict[str, float]:
 
 
 def year_records(entries: int, now_ms: int) -> Iterator[Record]:
-    """Yield the chains of homes that offer, ask for and take things for a year, SAID of each."""
+    """Yield `entries` signed offers, requests and proposals, spread over the year to `now_ms`.
+
+    The records form one chain per household, of up to `SAID` entries including the genesis entry.
+    """
     dice = random.Random(entries)  # noqa: S311  # a workload, not a secret
     names = [ways[0] for category in listed_categories() for ways in names_in(category).values()]
     names = dice.sample(names, BUSY_KINDS)
