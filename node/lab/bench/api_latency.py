@@ -53,9 +53,9 @@ ROWS: Final = 10_000
 ENTRIES: Final = 100_000
 AUTHORS: Final = 200
 PHOTOS: Final = 12
-_WATCH: Final = "passby.node.lab.bench.event_loop_monitor"
-_PAGES: Final = ("/", "/near", "/near?q=ladder", "/near?res=7", "/near?only=tools")
-_COMMANDS: Final = (
+_MONITOR_MODULE: Final = "passby.node.lab.bench.event_loop_monitor"
+_PAGE_PATHS: Final = ("/", "/near", "/near?q=ladder", "/near?res=7", "/near?only=tools")
+_API_PATHS: Final = (
     "/v1/book?side=offer&limit=50",
     "/v1/book?side=offer&own=0&limit=1000",
     "/v1/book?side=offer&text=ladder&limit=50",
@@ -67,18 +67,18 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
     """Set up two nodes in a temporary directory, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as name:
         folder, now_ms = Path(name), machine_clock()
-        place = cell_text(cell_at(*CENTRE))
+        cell = cell_text(cell_at(*CENTRE))
         node, neighbour = (
-            Household(folder / name, name, place, port, now_ms)
+            Household(folder / name, name, cell, port, now_ms)
             for name, port in zip(("ada", "ben"), free_ports(2), strict=True)
         )
         progress(f"{LOTS:,} offers of {LISTERS} neighbours")
-        named = [(None, name) for name in everyday_names()]
-        put_in(node.home.database_path, listed_records(LOTS, now_ms, named, LOTS // LISTERS))
-        brought = workload(ENTRIES, run=RUN_MAX, authors=AUTHORS)
-        put_in(neighbour.home.database_path, iter(brought))
-        for each in (node, neighbour):
-            follow(each, sorted({record.entry.author for record in brought}), now_ms)
+        products = [(None, name) for name in everyday_names()]
+        put_in(node.home.database_path, listed_records(LOTS, now_ms, products, LOTS // LISTERS))
+        peer_records = workload(ENTRIES, run=RUN_MAX, authors=AUTHORS)
+        put_in(neighbour.home.database_path, iter(peer_records))
+        for household in (node, neighbour):
+            follow(household, sorted({record.entry.author for record in peer_records}), now_ms)
         return measured(node, neighbour, progress)
 
 
@@ -90,20 +90,20 @@ def measured(
     Neither node may be running yet. The ledger of `node` must contain `LOTS` open offers, and the
     ledger of `neighbour` the `ENTRIES` entries to be synced.
     """
-    notes = node.home.path.with_suffix(".held")
+    stall_log = node.home.path.with_suffix(".held")
     rows, photos = _write_rows(node.home.path.with_suffix(".csv")), _photos()
     audit = ("audit", "--all", "--quiet")
-    works: dict[str, Callable[[], object]] = {
+    workloads: dict[str, Callable[[], object]] = {
         "reading": lambda: time.sleep(WITHIN_S),
         "reading_and_photos": lambda: [
             node.client.call("POST", "/v1/pictures", body=photo) for photo in photos
         ],
-        "reading_and_audit": lambda: _command(node, *audit),
-        "reading_and_import": lambda: _command(node, "import", str(rows)),
-        "reading_and_bulk": lambda: _bring(node, neighbour),
+        "reading_and_audit": lambda: _run_command(node, *audit),
+        "reading_and_import": lambda: _run_command(node, "import", str(rows)),
+        "reading_and_bulk": lambda: _sync_from(node, neighbour),
     }
     began_s = time.monotonic()
-    node.start(_WATCH, str(notes))
+    node.start(_MONITOR_MODULE, str(stall_log))
     neighbour.start()
     try:
         node.wait_until_up()
@@ -111,73 +111,77 @@ def measured(
         neighbour.wait_until_up()
         wait_for("all offers", lambda: node.get("/v1/status")["lots_open"] >= LOTS, UP_WITHIN_S)
         figures["whole_s"] = round(time.monotonic() - began_s, 1)
-        figures["first_search"] = _while(
-            lambda: node.get("/v1/book", text="ladder"), node, notes, readers=0
+        figures["first_search"] = _measure_during(
+            lambda: node.get("/v1/book", text="ladder"), node, stall_log, readers=0
         )
-        for name, work in works.items():
+        for name, work in workloads.items():
             progress(name.replace("_", " "))
-            figures[name] = _while(work, node, notes, READERS)
+            figures[name] = _measure_during(work, node, stall_log, READERS)
         return figures | {"memory_mib": round(memory_mib(node.pid or 0))}
     finally:
-        for each in (node, neighbour):
-            each.stop()
+        for household in (node, neighbour):
+            household.stop()
 
 
-def _while(work: Callable[[], object], node: Household, notes: Path, readers: int) -> Any:
+def _measure_during(
+    work: Callable[[], object], node: Household, stall_log: Path, readers: int
+) -> Any:
     """Call `work` while `readers` threads query the node, and return latency statistics."""
-    over, answered, waits = threading.Event(), [0] * readers, list[float]()
+    finished, response_counts, latencies = threading.Event(), [0] * readers, list[float]()
 
-    def ask() -> None:
-        while not over.is_set() or len(waits) < 2:  # p99 needs two samples
+    def poll_status() -> None:
+        while not finished.is_set() or len(latencies) < 2:  # p99 needs two samples
             started_s = time.perf_counter()
-            _read(node, "/v1/status")
-            waits.append(time.perf_counter() - started_s)
-            over.wait(max(0.0, 1 / ASKS_PER_S - waits[-1]))
+            _api_get(node, "/v1/status")
+            latencies.append(time.perf_counter() - started_s)
+            finished.wait(max(0.0, 1 / ASKS_PER_S - latencies[-1]))
 
     def read(number: int) -> None:
-        paths = _PAGES if number % 2 else _COMMANDS
-        get = Browser(node).get if number % 2 else lambda path: _read(node, path)
+        paths = _PAGE_PATHS if number % 2 else _API_PATHS
+        get = Browser(node).get if number % 2 else lambda path: _api_get(node, path)
         for path in islice(cycle(paths), number // 2, None):  # staggered start
-            if over.is_set():
+            if finished.is_set():
                 break
             get(path)
-            answered[number] += 1
+            response_counts[number] += 1
 
-    tasks = [threading.Thread(target=read, args=(number,)) for number in range(readers)]
-    tasks.append(threading.Thread(target=ask))
+    threads = [threading.Thread(target=read, args=(number,)) for number in range(readers)]
+    threads.append(threading.Thread(target=poll_status))
     began_s = time.monotonic()
-    for task in tasks:
-        task.start()
+    for thread in threads:
+        thread.start()
     try:
         work()
         took_s = time.monotonic() - began_s
     finally:
-        over.set()
-        for task in tasks:
-            task.join()
-    longest = max(holds(notes, began_s), key=lambda hold: hold.took_s, default=None)
+        finished.set()
+        for thread in threads:
+            thread.join()
+    longest = max(holds(stall_log, began_s), key=lambda hold: hold.took_s, default=None)
     return {
         "took_s": round(took_s, 1),
         "status_ms": {
-            "p50": as_ms(statistics.median(waits)),
-            "p99": as_ms(min(p99(waits), max(waits))),
-            "worst": as_ms(max(waits)),
+            "p50": as_ms(statistics.median(latencies)),
+            "p99": as_ms(min(p99(latencies), max(latencies))),
+            "worst": as_ms(max(latencies)),
         },
-        "answered_per_s": round(sum(answered) / took_s, 1),
+        "answered_per_s": round(sum(response_counts) / took_s, 1),
         "held_ms": as_ms(longest.took_s) if longest else 0.0,
         "held_by": longest.by if longest else "",
     }
 
 
-def _read(node: Household, path: str) -> None:
+def _api_get(node: Household, path: str) -> None:
     """Send a GET request as the CLI does, on a new connection to the node's Unix socket."""
-    with socket.socket(socket.AF_UNIX) as link:
-        link.connect(str(node.home.reachable_socket()))
-        link.sendall(f"GET {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n\r\n".encode())
-        begun = link.recv(2**18)
-        if b" 200 " not in begun[:16]:
-            raise AssertionError(f"{path}: {begun!r}")
-        while link.recv(2**18):
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(node.home.reachable_socket()))
+        connection.sendall(
+            f"GET {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n\r\n".encode()
+        )
+        first_chunk = connection.recv(2**18)
+        if b" 200 " not in first_chunk[:16]:
+            raise AssertionError(f"{path}: {first_chunk!r}")
+        while connection.recv(2**18):
             pass
 
 
@@ -195,30 +199,33 @@ def _write_rows(path: Path) -> Path:
     with path.open("w", encoding="utf-8", newline="") as file:
         table = csv.writer(file)
         table.writerow(("name", "price", "amount"))
-        table.writerows((f"{next(names)} {at}", f"{at % 90 + 1} EUR", 1) for at in range(ROWS))
+        table.writerows((f"{next(names)} {row}", f"{row % 90 + 1} EUR", 1) for row in range(ROWS))
     return path
 
 
-def _command(node: Household, *words: str) -> None:
+def _run_command(node: Household, *arguments: str) -> None:
     """Run a passby command on the node, terminating it if it takes over `WITHIN_S` seconds."""
     home = ("--home", str(node.home.path))
-    running = subprocess.Popen(  # noqa: S603  # our own interpreter and module
-        [sys.executable, "-m", "passby.node.cli", *home, *words],
+    process = subprocess.Popen(  # noqa: S603  # our own interpreter and module
+        [sys.executable, "-m", "passby.node.cli", *home, *arguments],
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
     )
     try:
-        if running.wait(WITHIN_S) != 0:
-            raise AssertionError(f"`passby {' '.join(words)}` has failed")
+        if process.wait(WITHIN_S) != 0:
+            raise AssertionError(f"`passby {' '.join(arguments)}` has failed")
     except subprocess.TimeoutExpired:
-        running.terminate()
-        running.wait()
+        process.terminate()
+        process.wait()
 
 
-def _bring(node: Household, neighbour: Household) -> None:
+def _sync_from(node: Household, neighbour: Household) -> None:
     """Connect to `neighbour` and wait up to `WITHIN_S` seconds for its entries to sync."""
-    until_s = time.monotonic() + WITHIN_S
-    held = node.get("/v1/status")["entries"]
+    deadline_s = time.monotonic() + WITHIN_S
+    initial_entries = node.get("/v1/status")["entries"]
     node.post("/v1/join", {"address": neighbour.address})
-    while node.get("/v1/status")["entries"] < held + ENTRIES and time.monotonic() < until_s:
+    while (
+        node.get("/v1/status")["entries"] < initial_entries + ENTRIES
+        and time.monotonic() < deadline_s
+    ):
         time.sleep(1 / ASKS_PER_S)

@@ -24,7 +24,7 @@ import msgspec
 import trio
 
 HELD_MIN_S: Final = 0.01
-_LOOK_EVERY_S: Final = 0.005
+_SAMPLE_INTERVAL_S: Final = 0.005
 _SHOWN_FRAMES: Final = 3
 
 
@@ -47,44 +47,44 @@ class Hold(msgspec.Struct, frozen=True):
     by: str
 
 
-class _LoopWatch(trio.abc.Instrument):
+class _LoopMonitor(trio.abc.Instrument):
     """Trio instrument that logs slow task steps and samples their stacks on SIGALRM."""
 
     def __init__(self, path: Path) -> None:
         self._notes = path.open("ab", buffering=0)
-        self._began_s = self._cpu_s = self._collecting_s = 0.0
-        self._seen: Counter[str] = Counter()
-        signal.signal(signal.SIGALRM, self._look)
-        gc.callbacks.append(self._collect)
+        self._began_s = self._cpu_s = self._gc_started_s = 0.0
+        self._samples: Counter[str] = Counter()
+        signal.signal(signal.SIGALRM, self._sample_stack)
+        gc.callbacks.append(self._on_gc)
 
     def before_task_step(self, _task: trio.lowlevel.Task) -> None:
         """Record the step's start time and start the stack sampling timer."""
         self._cpu_s, self._began_s = time.thread_time(), time.monotonic()
-        signal.setitimer(signal.ITIMER_REAL, _LOOK_EVERY_S, _LOOK_EVERY_S)
+        signal.setitimer(signal.ITIMER_REAL, _SAMPLE_INTERVAL_S, _SAMPLE_INTERVAL_S)
 
     def after_task_step(self, task: trio.lowlevel.Task) -> None:
         """Stop sampling, and log the step if it took at least `HELD_MIN_S` seconds."""
         signal.setitimer(signal.ITIMER_REAL, 0)
         took_s = time.monotonic() - self._began_s
         if took_s >= HELD_MIN_S:
-            seen = self._seen.most_common(1)
-            by = seen[0][0] if seen else task.name
-            hold = Hold(self._began_s, took_s, time.thread_time() - self._cpu_s, by)
+            top_stacks = self._samples.most_common(1)
+            culprit = top_stacks[0][0] if top_stacks else task.name
+            hold = Hold(self._began_s, took_s, time.thread_time() - self._cpu_s, culprit)
             self._notes.write(msgspec.json.encode(hold) + b"\n")
-        self._seen.clear()
+        self._samples.clear()
 
-    def _look(self, _signal: int, frame: FrameType | None) -> None:
-        self._seen[" > ".join([*_own(frame)][:_SHOWN_FRAMES][::-1])] += 1
+    def _sample_stack(self, _signal: int, frame: FrameType | None) -> None:
+        self._samples[" > ".join([*_passby_frames(frame)][:_SHOWN_FRAMES][::-1])] += 1
 
-    def _collect(self, phase: str, _what: dict[str, int]) -> None:
+    def _on_gc(self, phase: str, _info: dict[str, int]) -> None:
         """Count a garbage collection pause, which blocks all threads, as stack samples."""
         if phase == "start":
-            self._collecting_s = time.monotonic()
-        elif (took_s := time.monotonic() - self._collecting_s) >= _LOOK_EVERY_S:
-            self._seen["garbage collection"] += round(took_s / _LOOK_EVERY_S)
+            self._gc_started_s = time.monotonic()
+        elif (took_s := time.monotonic() - self._gc_started_s) >= _SAMPLE_INTERVAL_S:
+            self._samples["garbage collection"] += round(took_s / _SAMPLE_INTERVAL_S)
 
 
-def _own(frame: FrameType | None) -> Iterator[str]:
+def _passby_frames(frame: FrameType | None) -> Iterator[str]:
     """Yield the qualified names of the passby functions on the stack, innermost first."""
     while frame is not None:
         module = frame.f_globals.get("__name__", "")
@@ -98,14 +98,14 @@ def holds(path: Path, since_s: float) -> list[Hold]:
 
     `since_s` is a value of `time.monotonic`.
     """
-    found = [msgspec.json.decode(line, type=Hold) for line in path.read_bytes().splitlines()]
-    return [hold for hold in found if hold.began_s >= since_s]
+    logged = [msgspec.json.decode(line, type=Hold) for line in path.read_bytes().splitlines()]
+    return [hold for hold in logged if hold.began_s >= since_s]
 
 
 def main() -> None:
     """Run the passby command given in `sys.argv`, monitoring each trio loop that it starts."""
     path = Path(sys.argv.pop(1))
-    trio.run = partial(trio.run, instruments=[_LoopWatch(path)])  # type: ignore[assignment]
+    trio.run = partial(trio.run, instruments=[_LoopMonitor(path)])  # type: ignore[assignment]
     runpy.run_module("passby.node.cli", run_name="__main__", alter_sys=True)
 
 

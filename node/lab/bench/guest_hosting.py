@@ -40,14 +40,14 @@ OFFERS: Final = 5
 def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
     """Start a host with `count` guests, run the benchmark and return its results."""
     with TemporaryDirectory(prefix="passby-bench-") as folder:
-        port, browsers = free_ports(2)
+        port, gateway_port = free_ports(2)
         operator = Household(Path(folder) / "ada", "Ada", CELL, port, machine_clock())
         text = operator.home.config_path.read_text("utf-8")
-        operator.home.write_config(with_value(text, "guests", f"127.0.0.1:{browsers}"))
+        operator.home.write_config(with_value(text, "guests", f"127.0.0.1:{gateway_port}"))
         guests = Guests(operator.home.path)
         names = [f"Guest {number}" for number in range(1, count + 1)]
         for name in names:
-            _move_in(guests, name)
+            _register_guest(guests, name)
         progress(f"{count} guests come")
         started = time.monotonic()
         operator.start()
@@ -55,7 +55,7 @@ def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
             operator.wait_until_up()
             nodes = [Client(guests.home(name), "") for name in names]
             for node in nodes:
-                wait_for("a guest", partial(_is_settled, node), UP_WITHIN_S)
+                wait_for("a guest", partial(_has_mailbox, node), UP_WITHIN_S)
             up_s = time.monotonic() - started
             progress("what they take at rest")
             time.sleep(REST_S)
@@ -63,8 +63,8 @@ def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
             idle = _idle_cpu([operator.pid or 0, *pids])
             memory = sorted(memory_of(pid) / 2**20 for pid in pids)
             progress("an offer of one")
-            seen = [_seen_s(nodes, number) for number in range(OFFERS)]
-            status = sorted(_status_s(node) for node in nodes)
+            propagation_times = [_propagation_s(nodes, number) for number in range(OFFERS)]
+            status_times = sorted(_status_s(node) for node in nodes)
             return {
                 "guests": count,
                 "up_s": round(up_s, 1),
@@ -72,14 +72,20 @@ def run(progress: Callable[[str], None], count: int) -> dict[str, Any]:
                 "operator_memory_mib": memory_of(operator.pid or 0) / 2**20,
                 "idle_cpu": {"p50": statistics.median(idle[1:]), "worst": max(idle[1:])},
                 "operator_idle_cpu": idle[0],
-                "seen_s": {"p50": statistics.median(seen), "worst": max(seen)},
-                "status_ms": {"p50": as_ms(statistics.median(status)), "worst": as_ms(status[-1])},
+                "seen_s": {
+                    "p50": statistics.median(propagation_times),
+                    "worst": max(propagation_times),
+                },
+                "status_ms": {
+                    "p50": as_ms(statistics.median(status_times)),
+                    "worst": as_ms(status_times[-1]),
+                },
             }
         finally:
             operator.stop()
 
 
-def _move_in(guests: Guests, name: str) -> None:
+def _register_guest(guests: Guests, name: str) -> None:
     now_ms = machine_clock()
     guest = guests.invited_by(guests.invite(name, now_ms), now_ms)
     assert guest is not None
@@ -88,7 +94,7 @@ def _move_in(guests: Guests, name: str) -> None:
     guests.move_in(guest, Certificate.issue(root, guest.device(), now_ms), config, now_ms)
 
 
-def _is_settled(node: Client) -> bool:
+def _has_mailbox(node: Client) -> bool:
     try:
         return node.call("GET", "/v1/mailbox")["uses"] is not None
     except LocalError:
@@ -97,24 +103,27 @@ def _is_settled(node: Client) -> bool:
 
 def _idle_cpu(pids: Sequence[int]) -> list[float]:
     """Return the fraction of a core that each process uses during the next `IDLE_S` seconds."""
-    before, started = [cpu_s(pid) for pid in pids], time.monotonic()
+    initial_cpu, started = [cpu_s(pid) for pid in pids], time.monotonic()
     time.sleep(IDLE_S)
-    span = time.monotonic() - started
-    return [(cpu_s(pid) - was) / span for pid, was in zip(pids, before, strict=True)]
+    elapsed_s = time.monotonic() - started
+    return [
+        (cpu_s(pid) - initial_s) / elapsed_s
+        for pid, initial_s in zip(pids, initial_cpu, strict=True)
+    ]
 
 
-def _seen_s(nodes: list[Client], number: int) -> float:
+def _propagation_s(nodes: list[Client], number: int) -> float:
     """Publish an offer from guest `number`, and return the seconds until all guests have it."""
     lister, *others = nodes[number:] + nodes[:number]
     started = time.monotonic()
     lot = {**LOT, "name": f"Lantern {number}"}
-    offered = lister.call("POST", "/v1/lots", body={"lots": [lot]})["results"][0]["id"]
+    offer_id = lister.call("POST", "/v1/lots", body={"lots": [lot]})["results"][0]["id"]
     for node in others:
-        wait_for("the offer", partial(_has, node, offered))
+        wait_for("the offer", partial(_has_lot, node, offer_id))
     return time.monotonic() - started
 
 
-def _has(node: Client, lot: str) -> bool:
+def _has_lot(node: Client, lot: str) -> bool:
     try:
         node.call("GET", f"/v1/lots/{lot}")
     except LocalError:

@@ -42,11 +42,11 @@ def follow(node: Household, authors: Iterable[bytes], now_ms: int) -> None:
 
 def children(pid: int) -> list[int]:
     """Return the PIDs of a process's direct child processes."""
-    found: list[int] = []
+    pids: list[int] = []
     for task in Path(f"/proc/{pid}/task").glob("*/children"):
         with suppress(OSError):
-            found += map(int, task.read_text().split())
-    return found
+            pids += map(int, task.read_text().split())
+    return pids
 
 
 def cpu_s(pid: int) -> float:

@@ -45,21 +45,25 @@ def run(progress: Callable[[str], None]) -> dict[str, Any]:
     data = encode_history(_history())
     history = read_history(data)
     entries = (history.thing, *history.entries)
-    checked = [_timed(lambda: check(read_history(data))) for _ in range(TRIES)]
-    bare = [_timed(lambda: [verify(one.author, one.raw) for one in entries]) for _ in range(TRIES)]
+    check_times = [_timed(lambda: check(read_history(data))) for _ in range(TRIES)]
+    baseline_times = [
+        _timed(lambda: [verify(entry.author, entry.raw) for entry in entries]) for _ in range(TRIES)
+    ]
     progress(f"{SERIALS:,} serial numbers")
-    minted = _timed(_mint)
-    leaves = _timed(lambda: [serial_leaf(None, None, f"A{at}") for at in range(SERIALS)])
+    mint_s = _timed(_mint)
+    baseline_mint_s = _timed(
+        lambda: [serial_leaf(None, None, f"A{number}") for number in range(SERIALS)]
+    )
     return {
         "events": len(history.steps),
         "owners": OWNERS,
         "signatures": len(entries),
         "bytes": len(data),
-        "check_ms": as_ms(sorted(checked)[TRIES // 2]),
-        "reference_check_ms": as_ms(sorted(bare)[TRIES // 2]),
+        "check_ms": as_ms(sorted(check_times)[TRIES // 2]),
+        "reference_check_ms": as_ms(sorted(baseline_times)[TRIES // 2]),
         "serials": SERIALS,
-        "mint_s": round(minted, 2),
-        "reference_mint_s": round(leaves, 2),
+        "mint_s": round(mint_s, 2),
+        "reference_mint_s": round(baseline_mint_s, 2),
     }
 
 
@@ -70,7 +74,7 @@ def _timed(work: Callable[[], object]) -> float:
 
 
 def _mint() -> None:
-    tree = SerialTree([serial_leaf(None, None, f"A{at}") for at in range(SERIALS)])
+    tree = SerialTree([serial_leaf(None, None, f"A{number}") for number in range(SERIALS)])
     for index in range(SERIALS):
         tree.path(index)
 
@@ -97,35 +101,35 @@ def _history() -> ThingHistory:
     """Return a valid item history with `OWNERS` owners, each of whom records equally many repairs."""
     product = Product(name="A bicycle")
     steps = [next_step(None, 1, Happened.REGISTERED, product, os.urandom(16), amount=1)]
-    shown: list[Entry] = []
-    owner, came_by = _HistoryOwner(), b""
+    evidence: list[Entry] = []
+    owner, handover_id = _HistoryOwner(), b""
 
-    def happened(kind: Happened, said: Detail, **more: Any) -> None:
-        steps.append(next_step(steps[-1].id, 2, kind, said, os.urandom(16), **more))
+    def add_event(kind: Happened, detail: Detail, **more: Any) -> None:
+        steps.append(next_step(steps[-1].id, 2, kind, detail, os.urandom(16), **more))
 
     for number in range(OWNERS):
         for _ in range(EVENTS // OWNERS - 1):
-            happened(Happened.REPAIRED, Detail(text="A new chain, and the brakes set right."))
-        refs = (came_by,) if came_by else ()
+            add_event(Happened.REPAIRED, Detail(text="A new chain, and the brakes set right."))
+        refs = (handover_id,) if handover_id else ()
         thing = owner.say(EntryType.THING, refs, facts=(steps[0].id, steps[-1].id, 1))
-        shown.append(thing)
+        evidence.append(thing)
         if number < OWNERS - 1:
             taker = _HistoryOwner()
-            handover = _hand_over(owner, taker, thing, shown)
-            happened(Happened.RECEIVED, Detail(), amount=1, refs=(handover.id,))
-            owner, came_by = taker, handover.id
-    return ThingHistory(steps, shown.pop(), shown)
+            handover = _hand_over(owner, taker, thing, evidence)
+            add_event(Happened.RECEIVED, Detail(), amount=1, refs=(handover.id,))
+            owner, handover_id = taker, handover.id
+    return ThingHistory(steps, evidence.pop(), evidence)
 
 
 def _hand_over(
-    giver: _HistoryOwner, taker: _HistoryOwner, thing: Entry, shown: list[Entry]
+    giver: _HistoryOwner, taker: _HistoryOwner, thing: Entry, evidence: list[Entry]
 ) -> Entry:
     offer = giver.say(EntryType.OFFER, (thing.id,), facts=(1, 1))
     propose, secret = hashlib.sha256(offer.id).digest(), os.urandom(16)
-    promised = secret_hash(propose, giver.key.public, taker.key.public, secret)
-    confirm = taker.say(EntryType.CONFIRM, (propose, offer.id), facts=(1, promised))
+    commitment = secret_hash(propose, giver.key.public, taker.key.public, secret)
+    confirm = taker.say(EntryType.CONFIRM, (propose, offer.id), facts=(1, commitment))
     refs = (propose, bytes(32), confirm.id)
     stock = (offer.seq, offer.seq, offer.seq, 1, 0, 0)
     handover = giver.say(EntryType.HANDOVER, refs, stock=stock, facts=(secret, 1))
-    shown += [offer, confirm, handover]
+    evidence += [offer, confirm, handover]
     return handover

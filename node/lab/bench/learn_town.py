@@ -91,46 +91,48 @@ class Year:
 def year(dice: np.random.Generator) -> Year:
     """Generate the households' wants, leftover items, browsing and requests for one year."""
     by_sort = dice.gamma(0.25, 1.0, (SORTS, KINDS))
-    own = dice.gamma(0.5, 2.0, (HOMES, KINDS))
-    sort = dice.integers(SORTS, size=HOMES)
-    later = np.where(dice.random(HOMES) < CHANGES, dice.integers(SORTS, size=HOMES), sort)
-    changes = dice.integers(60, DAYS - 60, size=HOMES)
-    height, top = dice.beta(1, 3, KINDS), dice.integers(DAYS, size=KINDS)
+    preference = dice.gamma(0.5, 2.0, (HOMES, KINDS))
+    initial_sort = dice.integers(SORTS, size=HOMES)
+    later_sort = np.where(
+        dice.random(HOMES) < CHANGES, dice.integers(SORTS, size=HOMES), initial_sort
+    )
+    change_day = dice.integers(60, DAYS - 60, size=HOMES)
+    amplitude, peak_day = dice.beta(1, 3, KINDS), dice.integers(DAYS, size=KINDS)
     wants = np.zeros((DAYS, HOMES, KINDS), np.bool_)
-    is_half = dice.random((HOMES, KINDS)) < 0.5
-    left: list[tuple[int, int, int, int]] = []
+    is_primed = dice.random((HOMES, KINDS)) < 0.5
+    leftover_items: list[tuple[int, int, int, int]] = []
     for day in range(DAYS):
-        now = np.where(day < changes, sort, later)
-        season = 1 + height * np.cos(2 * np.pi * (day - top) / DAYS)
-        rate = 0.012 * by_sort[now] * own * season
+        current_sort = np.where(day < change_day, initial_sort, later_sort)
+        season = 1 + amplitude * np.cos(2 * np.pi * (day - peak_day) / DAYS)
+        rate = 0.012 * by_sort[current_sort] * preference * season
         # Only every second event is a want, so the intervals have an Erlang distribution.
         event = dice.random((HOMES, KINDS)) < 2 * rate
-        wants[day] = event & is_half
-        is_half ^= event
-        has = np.argwhere(dice.random((HOMES, KINDS)) < 0.12 * rate.mean(axis=0))
-        for home, kind in has.tolist():
-            left.append((day, home, kind, day + int(dice.integers(*KEEPS_DAYS))))
+        wants[day] = event & is_primed
+        is_primed ^= event
+        leftovers = np.argwhere(dice.random((HOMES, KINDS)) < 0.12 * rate.mean(axis=0))
+        for home, kind in leftovers.tolist():
+            leftover_items.append((day, home, kind, day + int(dice.integers(*KEEPS_DAYS))))
     return Year(
         wants,
-        left,
+        leftover_items,
         dice.random((DAYS, HOMES)) < 1 / LOOKS_ONE_DAY_IN,
         dice.random((DAYS, HOMES, KINDS)) < ASKS,
     )
 
 
-class _PlayedYear:
+class _YearSimulation:
     """One simulation of a `Year`, with hints enabled (`advised`) or disabled."""
 
     def __init__(self, happens: Year, dice: np.random.Generator, *, advised: bool) -> None:
-        self._happens = happens
-        self._dice = dice
+        self._events = happens
+        self._rng = dice
         self._advised = advised
-        self._until = np.full((HOMES, KINDS), -1)
-        self._asked = np.zeros((HOMES, KINDS), np.bool_)
+        self._wanted_until = np.full((HOMES, KINDS), -1)
+        self._requested = np.zeros((HOMES, KINDS), np.bool_)
         self._habits = [HomeHabits() for _ in range(HOMES)]
         self._hints = [Hints() for _ in range(HOMES)]
-        self._got: list[tuple[int, int]] = []
-        self._together: Together | None = None
+        self._acquisitions: list[tuple[int, int]] = []
+        self._recommender: Together | None = None
         self.hinted: list[tuple[int, int]] = []
         """(day, household) of each hint that was shown."""
         self.found: set[int] = set()
@@ -138,63 +140,69 @@ class _PlayedYear:
 
     def play(self) -> None:
         """Simulate every day of the year, filling in `found` and `hinted`."""
-        coming = sorted(range(len(self._happens.left)), key=lambda at: self._happens.left[at][0])
-        here: list[int] = []
+        upcoming = sorted(
+            range(len(self._events.left)), key=lambda index: self._events.left[index][0]
+        )
+        on_offer: list[int] = []
         for day in range(DAYS):
-            new = self._happens.wants[day]
-            self._until[new] = day + WANTED_DAYS
-            self._asked[new] = self._happens.asks[day][new]
+            new_wants = self._events.wants[day]
+            self._wanted_until[new_wants] = day + WANTED_DAYS
+            self._requested[new_wants] = self._events.asks[day][new_wants]
             self._shop(day)
-            if self._advised and day % _LEARN_DAYS == 0 and self._got:
-                homes, kinds = zip(*self._got, strict=True)
-                self._together = learn_together(homes, kinds)
-            while coming and self._happens.left[coming[0]][0] == day:
-                here.append(coming.pop(0))
-                self._offer(here[-1], day)
-            self._look(here, day)
-            here = [
-                one for one in here if one not in self.found and self._happens.left[one][3] > day
+            if self._advised and day % _LEARN_DAYS == 0 and self._acquisitions:
+                homes, kinds = zip(*self._acquisitions, strict=True)
+                self._recommender = learn_together(homes, kinds)
+            while upcoming and self._events.left[upcoming[0]][0] == day:
+                on_offer.append(upcoming.pop(0))
+                self._offer(on_offer[-1], day)
+            self._browse(on_offer, day)
+            on_offer = [
+                item
+                for item in on_offer
+                if item not in self.found and self._events.left[item][3] > day
             ]
 
     def _shop(self, day: int) -> None:
         """Record a shop purchase for each want that expires today. The models learn from these."""
-        for home, kind in np.argwhere(self._until == day).tolist():
-            self._gets(home, kind, day)
+        for home, kind in np.argwhere(self._wanted_until == day).tolist():
+            self._acquire(home, kind, day)
 
-    def _gets(self, home: int, kind: int, day: int) -> None:
-        self._until[home, kind] = -1
+    def _acquire(self, home: int, kind: int, day: int) -> None:
+        self._wanted_until[home, kind] = -1
         self._habits[home].got(kind, day)
-        self._got.append((home, kind))
+        self._acquisitions.append((home, kind))
 
-    def _takes(self, thing: int, home: int, day: int) -> bool:
-        _, owner, kind, _ = self._happens.left[thing]
-        if home == owner or self._until[home, kind] < day or thing in self.found:
+    def _try_take(self, item: int, home: int, day: int) -> bool:
+        _, owner, kind, _ = self._events.left[item]
+        if home == owner or self._wanted_until[home, kind] < day or item in self.found:
             return False
-        self.found.add(thing)
-        self._gets(home, kind, day)
+        self.found.add(item)
+        self._acquire(home, kind, day)
         return True
 
-    def _offer(self, thing: int, day: int) -> None:
+    def _offer(self, item: int, day: int) -> None:
         """Publish a leftover item, offering it first to requesters and then through hints."""
-        _, owner, kind, _ = self._happens.left[thing]
-        for home in np.flatnonzero(self._asked[:, kind] & (self._until[:, kind] >= day)).tolist():
-            if self._takes(thing, home, day):
+        _, owner, kind, _ = self._events.left[item]
+        for home in np.flatnonzero(
+            self._requested[:, kind] & (self._wanted_until[:, kind] >= day)
+        ).tolist():
+            if self._try_take(item, home, day):
                 return
         if not self._advised:
             return
-        for home in self._dice.permutation(HOMES).tolist():
+        for home in self._rng.permutation(HOMES).tolist():
             if home == owner:
                 continue
-            suits = self._habits[home].suits(kind, day, self._together)
-            if self._hints[home].is_worth(suits.chance, day):
+            relevance = self._habits[home].suits(kind, day, self._recommender)
+            if self._hints[home].is_worth(relevance.chance, day):
                 self.hinted.append((day, home))
-                if self._dice.random() < READS:
-                    self._takes(thing, home, day)
+                if self._rng.random() < READS:
+                    self._try_take(item, home, day)
 
-    def _look(self, here: list[int], day: int) -> None:
-        for home in np.flatnonzero(self._happens.looks[day]).tolist():
-            for thing in here[-SEEN:]:
-                self._takes(thing, home, day)
+    def _browse(self, on_offer: list[int], day: int) -> None:
+        for home in np.flatnonzero(self._events.looks[day]).tolist():
+            for item in on_offer[-SEEN:]:
+                self._try_take(item, home, day)
 
 
 def most_in_a_week(hinted: list[tuple[int, int]]) -> int:
@@ -214,16 +222,16 @@ def most_in_a_week(hinted: list[tuple[int, int]]) -> int:
 
 def figures(seed: int) -> dict[str, Any]:
     """Simulate one year with and without hints, and return how many leftovers found a taker."""
-    happens = year(np.random.default_rng(seed))
+    events = year(np.random.default_rng(seed))
     plain, advised = (
-        _PlayedYear(happens, np.random.default_rng(seed + 1), advised=advised)
+        _YearSimulation(events, np.random.default_rng(seed + 1), advised=advised)
         for advised in (False, True)
     )
     plain.play()
     advised.play()
-    expired = len(happens.left) - len(plain.found)
+    expired = len(events.left) - len(plain.found)
     return {
-        "things": len(happens.left),
+        "things": len(events.left),
         "found": len(plain.found),
         "found_advised": len(advised.found),
         "saved_of_expired": (len(advised.found) - len(plain.found)) / expired,
@@ -243,7 +251,7 @@ SAID: Final = 500
 BUSY_KINDS: Final = 2_000
 NEWER: Final = 1 / 365
 _RESOLUTION: Final = 8
-_ASIDE: Final = 0.02
+_SPREAD_DEG: Final = 0.02
 _PLACES: Final = 200
 _OPEN_DAYS: Final = 14
 
@@ -259,27 +267,27 @@ def busy_figures(entries: int = ENTRIES) -> dict[str, Any]:
         home, _ = create_home(Path(folder) / "home", Config(name="Ada", cell=place), now_ms=now_ms)
         records = year_records(entries + round(entries * NEWER), now_ms)
         put_in(home.database_path, islice(records, entries))
-        year = _trained(home.path, now_ms)
+        year = _training_cost(home.path, now_ms)
         put_in(home.database_path, records)
-        day = _trained(home.path, now_ms)
+        day = _training_cost(home.path, now_ms)
     return {"entries": entries, "year": year, "one_more_day": day}
 
 
-def _trained(home: Path, now_ms: int) -> dict[str, float]:
+def _training_cost(home: Path, now_ms: int) -> dict[str, float]:
     started = time.perf_counter()
     process = subprocess.Popen(  # noqa: S603  # our own interpreter and module
         [sys.executable, "-P", "-m", train.__name__, str(home), str(now_ms)]
     )
     # `wait4` reports the resource usage of this child alone.
-    _, status, used = os.wait4(process.pid, 0)
+    _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     if process.returncode:
         raise LocalError("Nothing could be learnt.", "See what was printed above.")
-    in_a_mib = 2**20 if sys.platform == "darwin" else 2**10
+    units_per_mib = 2**20 if sys.platform == "darwin" else 2**10
     return {
         "s": round(time.perf_counter() - started, 1),
-        "core_s": round(used.ru_utime + used.ru_stime, 1),
-        "mib": round(used.ru_maxrss / in_a_mib),
+        "core_s": round(usage.ru_utime + usage.ru_stime, 1),
+        "mib": round(usage.ru_maxrss / units_per_mib),
     }
 
 
@@ -288,50 +296,56 @@ def year_records(entries: int, now_ms: int) -> Iterator[Record]:
 
     The records form one chain per household, of up to `SAID` entries including the genesis entry.
     """
-    dice = random.Random(entries)  # noqa: S311  # a workload, not a secret
-    names = [ways[0] for category in listed_categories() for ways in names_in(category).values()]
-    names = dice.sample(names, BUSY_KINDS)
-    often = [1 / (at + 10) for at in range(BUSY_KINDS)]
-    north, east = CENTRE
+    rng = random.Random(entries)  # noqa: S311  # a workload, not a secret
+    names = [
+        synonyms[0] for category in listed_categories() for synonyms in names_in(category).values()
+    ]
+    names = rng.sample(names, BUSY_KINDS)
+    weights = [1 / (rank + 10) for rank in range(BUSY_KINDS)]
+    latitude, longitude = CENTRE
     cells = [
-        cell_at(north + dice.gauss(0, _ASIDE), east + dice.gauss(0, _ASIDE), _RESOLUTION)
+        cell_at(
+            latitude + rng.gauss(0, _SPREAD_DEG), longitude + rng.gauss(0, _SPREAD_DEG), _RESOLUTION
+        )
         for _ in range(_PLACES)
     ]
     offers: list[tuple[bytes, int]] = []
     for start in range(0, entries, SAID):
-        key, cell = SigningKey(dice.randbytes(32)), dice.choice(cells)
+        key, cell = SigningKey(rng.randbytes(32)), rng.choice(cells)
         count = min(SAID, entries - start)
-        times = sorted(now_ms - dice.randrange(365 * DAY_MS) for _ in range(count))
+        times = sorted(now_ms - rng.randrange(365 * DAY_MS) for _ in range(count))
         last = Record(sign(key, Body(key.public, 1, None, times[0], EntryType.GENESIS,
-                                     (), (), (dice.randbytes(32),))))  # fmt: skip
+                                     (), (), (rng.randbytes(32),))))  # fmt: skip
         yield last
-        for at_ms, name in zip(times[1:], dice.choices(names, often, k=count - 1), strict=True):
+        for at_ms, name in zip(times[1:], rng.choices(names, weights, k=count - 1), strict=True):
             seq = last.entry.seq + 1
-            deed = dice.choice((EntryType.OFFER, EntryType.REQUEST, EntryType.PROPOSE))
-            if deed is EntryType.PROPOSE and offers:
-                lot, until_ms = dice.choice(offers)
-                terms = (dice.randbytes(32), at_ms + DAY_MS, 1, 0, until_ms)
-                body = Body(key.public, seq, last.entry.id, at_ms, deed, (lot,), (), terms)
+            entry_type = rng.choice((EntryType.OFFER, EntryType.REQUEST, EntryType.PROPOSE))
+            if entry_type is EntryType.PROPOSE and offers:
+                lot, until_ms = rng.choice(offers)
+                terms = (rng.randbytes(32), at_ms + DAY_MS, 1, 0, until_ms)
+                body = Body(key.public, seq, last.entry.id, at_ms, entry_type, (lot,), (), terms)
                 last = Record(sign(key, body))
                 yield last
                 continue
             until_ms = at_ms + _OPEN_DAYS * DAY_MS
-            price = Price(dice.randrange(100, 2_000), 1, "EUR")
-            if deed is EntryType.REQUEST:
+            price = Price(rng.randrange(100, 2_000), 1, "EUR")
+            if entry_type is EntryType.REQUEST:
                 payload = encode_payload(Request(name=name, category="goods", unit=Unit.PIECE,
                                                  amount=1, price=price, cell=cell))  # fmt: skip
                 stock: tuple[int, ...] = ()
             else:
-                deed = EntryType.OFFER
+                entry_type = EntryType.OFFER
                 payload = encode_payload(
                     Offer(name=name, category="goods", unit=Unit.PIECE, price=price, cell=cell)
                 )
                 stock = (seq, 0, 0, 1, 1, 0)
-            salt = dice.randbytes(SALT_BYTES)
+            salt = rng.randbytes(SALT_BYTES)
             facts = (topic_cell(cell), until_ms)
-            hashed = len(payload), payload_hash(salt, payload)
-            body = Body(key.public, seq, last.entry.id, at_ms, deed, (), stock, facts, *hashed)
+            payload_fields = len(payload), payload_hash(salt, payload)
+            body = Body(
+                key.public, seq, last.entry.id, at_ms, entry_type, (), stock, facts, *payload_fields
+            )
             last = Record(sign(key, body), salt, payload)
-            if deed is EntryType.OFFER:
+            if entry_type is EntryType.OFFER:
                 offers.append((last.entry.id, until_ms))
             yield last
