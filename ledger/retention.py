@@ -1,10 +1,10 @@
-"""Retention: what of others' chains a node need not hold any longer.
+"""Decide which parts of other authors' chains a node may prune.
 
-History goes in whole blocks of 256 entries, the leaves under one node of the chain's tree, and
-only behind a checkpoint that is kept: the root of the block stays, so that what is left of the
-chain still comes to the root that the author signed and witnesses cosigned. A block is kept
-whole for any entry in it that something may still depend on. What goes can be had again from
-the author, who never prunes its own chain.
+History is pruned in whole blocks of 256 entries, the leaves under one node of the chain's Merkle
+tree, and only where a stored checkpoint covers it. The root of each pruned block is kept, so the
+rest of the chain still hashes to the root that the author signed and witnesses cosigned. A block is
+kept whole if any entry in it may still be needed. Pruned entries can be fetched again from the
+author, who never prunes their own chain.
 """
 
 from __future__ import annotations
@@ -26,20 +26,27 @@ from passby.protocol.limits import CREDIT_MAX
 from passby.protocol.stock_accounting import LotStock, carries_stock
 from passby.protocol.trade import OPEN_STATES, TradeState, fold
 
-# Pruning as a store does it: which of the blocks asked for may go, held against the checkpoint.
+# The store's safety checks on the blocks that it is asked to prune. A block may be pruned if:
 #
-# a block may go if the kept checkpoint covers it, every entry of it is here, and the tree over
-# what is held, with the roots of what went before, has the root that the author signed the one
-# before must end, if it is held, in an entry whose own signature is valid: what vouched for it
-# was behind it, and a relay may have swapped the inner signatures for garbage. If it does not,
-# the block stays
+# - The stored checkpoint covers it, and all of its entries are stored.
+# - The stored entries and the roots of previously pruned blocks hash to the root that the author
+#   signed.
+# - The preceding block, if still stored, ends in an entry whose own signature is valid. The later
+#   signature that authenticated that entry will be gone, and a relaying peer may have garbled the
+#   signatures inside a run.
 
 
 class Dropped(msgspec.Struct, frozen=True):
-    """A block to drop: its last seq, root and records, and the lots that these moved.
+    """A block that may be pruned, with the data that the store needs to delete it.
 
-    `under` is the checkpoint that covers it, `vouched` the seq of the entry before it, whose own
-    signature was just verified, where that one is held.
+    Attributes:
+        last: the seq of the block's last entry.
+        root: the block's Merkle root.
+        records: the records in the block.
+        lots: the seqs of the offers whose stock those records change.
+        under: the checkpoint that covers the block.
+        vouched: the seq of the preceding entry, whose signature was just verified, or None if that
+            entry was already pruned.
     """
 
     last: int
@@ -51,10 +58,12 @@ class Dropped(msgspec.Struct, frozen=True):
 
 
 def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Iterator[Dropped]:
-    """Yield those of `blocks`, by their last seqs, that may go; the caller drops each.
+    """Yield those of `blocks` (given by last seq) that are safe to prune.
+
+    The caller must delete each block that is yielded.
 
     Raises:
-        DamagedError: the chain does not come to the root of its checkpoint.
+        DamagedError: the chain does not hash to the root of its checkpoint.
     """
     head, signed = reader.head(author), reader.checkpoint(author)
     if head is None or signed is None or signed.head.size > head.seq:
@@ -102,17 +111,20 @@ _ALWAYS: Final = frozenset(
         EntryType.NAME,
     }
 )
-"""Who the author is and how it is reached, and whom it or its root speaks for, holds whatever the
-date."""
+"""Entry types that are never pruned, because they do not expire.
+
+They state the author's identity and mailbox, its vouches and its root key's statements.
+"""
 
 
 class Retention:
-    """One look at a ledger, for what may go of each chain.
+    """Finds the blocks of each chain that are old enough to prune and no longer needed.
 
     Args:
-        reader: the ledger; it must not change meanwhile.
-        before_ms: what is dated, or lasts, until here or longer stays.
-        now_ms: for the states of trades that a deadline moves.
+        reader: the ledger. It must not change while this object is in use.
+        before_ms: the cutoff in Unix milliseconds. Entries dated or expiring at or after it are
+            kept.
+        now_ms: the current time, for trade states that depend on deadlines.
     """
 
     def __init__(self, reader: SqliteReader, before_ms: int, now_ms: int) -> None:
@@ -121,7 +133,7 @@ class Retention:
         self._now_ms = now_ms
         self._stands_in = stand_ins(reader.sealed(), reader.person_of)
         self._over: dict[bytes, bool] = {}
-        # What a late trade is about stays with it, however old the offer.
+        # Keep the offers that recent trades refer to, however old those offers are.
         self._named = {
             lot
             for propose_id in reader.trades(before_ms)
@@ -130,15 +142,15 @@ class Retention:
         }
 
     def blocks(self, author: bytes, size: int) -> dict[int, int]:
-        """Return what may go under a checkpoint of `size`: last seq of a block -> its bytes.
+        """Return the prunable blocks within the first `size` entries, as last seq -> bytes.
 
-        Whether the checkpoint is to be believed, and whether anything may go of this author, is
-        the caller's business. Raises DamagedError as `reader` does.
+        The caller decides whether to trust the checkpoint of that size, and whether this author's
+        chain may be pruned at all. Raises DamagedError if the ledger is corrupt.
         """
         head = self._reader.head(author)
         if head is None or self._reader.evidence(author):
             return {}
-        # The first block shows who the author is, that of the head what comes next.
+        # Always keep the first block (the author's identity) and the block with the head.
         last = min(size, head.seq - 1) // BLOCK * BLOCK
         lots = self._reader.derived(author).lots
         needed = {BLOCK}
@@ -147,7 +159,7 @@ class Retention:
             entry = record.entry
             block = block_of(entry.seq)
             if entry.at_ms >= self._before_ms:
-                # Dates never fall along a chain.
+                # Timestamps never decrease along a chain, so all later entries are recent too.
                 needed.add(block)
                 break
             found[block] = found.get(block, 0) + record.size
@@ -180,7 +192,7 @@ class Retention:
         return False
 
     def _is_open(self, entry: Entry, lots: dict[int, LotStock]) -> bool:
-        """Tell whether the entry's lot can go on, so that its stock is to be followed from it."""
+        """Return whether the entry's offer is still open, so that its stock history is needed."""
         lot = lots.get(entry.body.stock[0])
         if lot is None or lot.closed:
             return False
@@ -192,9 +204,9 @@ class Retention:
         return isinstance(until_ms, int) and until_ms >= self._before_ms
 
     def _is_over(self, propose_id: bytes) -> bool:
-        """Tell whether a trade has ended, in no dispute and by nobody's fault.
+        """Return whether a trade has ended without a dispute or a breach.
 
-        Of a trade whose propose is not held nobody here can tell anything.
+        A trade whose propose entry is not stored cannot be evaluated, and counts as ended.
         """
         over = self._over.get(propose_id)
         if over is None:
@@ -214,6 +226,6 @@ class Retention:
         if trade.faults or trade.unshown or trade.state is TradeState.DISPUTED:
             return False
         if trade.state is TradeState.DELIVERED:
-            # Many are paid in cash, and nobody writes it down.
+            # Many trades are paid in cash and never get a receipt for the payment.
             return all(entry.at_ms < self._before_ms for entry in entries.values())
         return trade.state not in OPEN_STATES

@@ -1,4 +1,4 @@
-"""Rows of the ledger file, written and taken out within a transaction of the store."""
+"""Insert and delete rows of the ledger database, inside a transaction opened by the store."""
 
 from __future__ import annotations
 
@@ -21,25 +21,26 @@ from passby.protocol.entry_types import NOTED_TYPES, TRADE_TYPES, EntryType, not
 from passby.protocol.errors import RemoteError
 from passby.protocol.stock_accounting import LotStock, Reserve
 
-# By name: a member of an enum is looked up for longer than a row takes.
+# Module-level aliases for speed: looking up an enum member takes longer than building a row.
 _OFFER: Final = EntryType.OFFER
 _REQUEST: Final = EntryType.REQUEST
 _PROPOSE: Final = EntryType.PROPOSE
 
 
 class Table:
-    """Rows for one table, one flat list of values, written by as few statements as may be."""
+    """Bulk-inserts rows into one table, using as few multi-row INSERT statements as possible."""
 
     def __init__(self, into: str, width: int, conflict: str = "") -> None:
         self._width = width
         row = f"({','.join('?' * width)})"
         self._sql = {
-            size: f"INSERT INTO {into} VALUES {','.join([row] * size)} {conflict}"  # noqa: S608  # constants
+            # constants
+            size: f"INSERT INTO {into} VALUES {','.join([row] * size)} {conflict}"  # noqa: S608
             for size in CHUNKS
         }
 
     def insert(self, db: Connection, values: Sequence[Any]) -> None:
-        """Insert `values`, row after row; a loop of single inserts is many times slower."""
+        """Insert rows given as one flat list of values. Much faster than one INSERT per row."""
         start, width = 0, self._width
         for size, sql in self._sql.items():
             step = size * width
@@ -75,7 +76,10 @@ HEADS: Final = Table(
 
 
 class Folds:
-    """What entries come to besides stock: rows for the tables that are looked up by meaning."""
+    """Collects the rows of the derived tables for trades, proposes, requests and vouches.
+
+    The expiry time of each offer is written into `last_days`, by place, for `put_stock`.
+    """
 
     def __init__(self, last_days: dict[int, int]) -> None:
         self._last_days = last_days
@@ -85,7 +89,7 @@ class Folds:
         self._vouches: list[Any] = []
 
     def take(self, place: int, entry: Entry) -> None:
-        """Note what `entry` is about."""
+        """Collect the derived rows for an entry that is stored at `place`."""
         body = entry.body
         kind = body.type
         if kind in TRADE_TYPES:
@@ -102,7 +106,7 @@ class Folds:
             self._vouches += (place, *body.facts)
 
     def write(self, db: Connection) -> None:
-        """Write what was noted."""
+        """Insert the collected rows into their tables."""
         _TRADES.insert(db, self._trades)
         _PROPOSES.insert(db, self._proposes)
         _REQUESTS.insert(db, self._requests)
@@ -116,19 +120,19 @@ def put_stock(
     reserves: Mapping[tuple[bytes, int], Reserve],
     last_days: Mapping[int, int],
 ) -> None:
-    """Write lots and reserves as they are now, by author and seq.
+    """Insert or update the current stock of offers and the state of reservations.
 
     Args:
-        db: in a transaction.
-        number_of: gives the number of an author.
-        lots: some are there already, and change.
-        reserves: the same.
-        last_days: by place, of the offers that `Folds` has taken.
+        db: a connection with an open transaction.
+        number_of: returns an author's number in the database.
+        lots: the new or changed stock of offers, by (author, seq).
+        reserves: the new or changed reservations, by (author, seq).
+        last_days: the expiry time of each new offer by place, as collected by `Folds`.
     """
     rows: list[Any] = []
     for (author, _), lot in lots.items():
         place = number_of(author) << SEQ_BITS | lot.lot_seq
-        # Only an offer sets the last day; for a lot already there the value is not used.
+        # Only a new offer sets the expiry. The value is ignored when a row is updated.
         until = last_days.get(place, 0)
         rows += (place, until, lot.lot_id, lot.last_seq, lot.remaining, lot.reserved, lot.closed)
     LOTS.insert(db, rows)
@@ -145,7 +149,10 @@ def put_heads(
     heads: Mapping[bytes, Head],
     unchecked: Mapping[bytes, int],
 ) -> None:
-    """Write the heads of chains; `unchecked` has the first seq whose own signature was not."""
+    """Write the new heads of chains.
+
+    `unchecked` maps an author to the first new seq whose own signature was not verified.
+    """
     rows: list[Any] = []
     for author, head in heads.items():
         checked_to = unchecked.get(author, head.seq + 1) - 1
@@ -154,12 +161,15 @@ def put_heads(
 
 
 def put_evidence(db: Connection, number: int, evidence: Evidence) -> None:
-    """Write what proves the author with this number false, unless a better proof is there."""
+    """Store a misbehaviour proof and freeze the author with this number.
+
+    An existing proof is kept if it freezes the author from the same or an earlier seq.
+    """
     db.execute(
         "INSERT INTO evidence (author, seq, proof, rule, elements) VALUES (?, ?, ?, ?, ?)"
         " ON CONFLICT (author) DO UPDATE SET seq = excluded.seq, proof = excluded.proof,"
         " rule = excluded.rule, elements = excluded.elements WHERE excluded.seq < evidence.seq"
-        # What is proven beside a healed fork takes its place.
+        # A new proof also replaces the proof of a fork that has been resolved.
         " OR (SELECT frozen_from IS NULL FROM authors WHERE number = evidence.author)",
         (number, evidence.seq, evidence.proof, evidence.rule, pack_elements(evidence)),
     )
@@ -170,20 +180,25 @@ def put_evidence(db: Connection, number: int, evidence: Evidence) -> None:
 
 
 IMPORT_STEPS_MAX: Final = 100_000
-"""Rows of the last imports that can be taken back: some 30 MB when that is done. A full shop's of
-a week."""
+"""Maximum number of imported rows that can be undone, about a week's worth for a large shop.
+
+Undoing that many takes about 30 MB.
+"""
 
 
 CALLS_KEPT_MAX: Final = 4096
-"""Commands of which it is noted that they wrote entries: a program whose answer was lost asks again
-within minutes, and a busy shop gives some thousand in a day."""
+"""Maximum number of idempotency keys remembered for commands that appended entries.
+
+A client that lost a response retries within minutes, and a busy shop runs a few thousand commands a
+day.
+"""
 
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 
 
 def put_notes(db: Connection, changes: NoteChanges) -> None:
-    """Write changes, in the open transaction."""
+    """Apply changes to the private tables of imports and commands, in the open transaction."""
     gone = [place for place, row in changes.rows.items() if row is None]
     kept = [
         (*place, *msgspec.structs.astuple(row))
@@ -219,7 +234,7 @@ def put_notes(db: Connection, changes: NoteChanges) -> None:
 
 
 def put_checkpoint(db: Connection, number: int, kept: SignedCheckpoint) -> None:
-    """Put a checkpoint in the place of the author's."""
+    """Store a checkpoint for the author with this number, replacing any previous one."""
     db.execute(
         "INSERT OR REPLACE INTO checkpoints (author, size, root, note) VALUES (?, ?, ?, ?)",
         (number, kept.head.size, kept.head.root, kept.encode()),
@@ -227,10 +242,10 @@ def put_checkpoint(db: Connection, number: int, kept: SignedCheckpoint) -> None:
 
 
 def put_blocks(db: Connection, number: int, roots: Iterable[bytes]) -> None:
-    """Keep the roots of the author's first blocks, where they are not kept.
+    """Store the Merkle roots of the author's first blocks, skipping those already stored.
 
-    Kept as entries are appended, they would slow down the taking in of every chain, and most
-    are never asked for. Behind a checkpoint the author has signed what they come to.
+    Roots are stored with a checkpoint, which authenticates them, rather than on append. Storing
+    them on append would slow down the ingest of every chain, and most are never needed.
     """
     rows: list[Any] = []
     for at, root in enumerate(roots, 1):
@@ -239,7 +254,7 @@ def put_blocks(db: Connection, number: int, roots: Iterable[bytes]) -> None:
 
 
 def put_witnessed(db: Connection, origin: str, new: CosignedTree) -> None:
-    """Put what was witnessed of a log in the place of what was before."""
+    """Store the largest tree cosigned for a log, replacing the previous one."""
     db.execute(
         "INSERT INTO witnessed (origin, size, root, note, at_s) VALUES (?, ?, ?, ?, ?)"
         " ON CONFLICT (origin) DO UPDATE SET size = excluded.size, root = excluded.root,"
@@ -248,17 +263,17 @@ def put_witnessed(db: Connection, origin: str, new: CosignedTree) -> None:
     )
 
 
-# What was set aside with a damaged stretch of its chain, and links on again.
+# Restoring quarantined entries that link to their chain again.
 
 
 def record_in(place: int, raw: Any, carried: Any, forgotten: Collection[bytes]) -> Record | None:
-    """Return a row as the record it is, or None where it is not what was written.
+    """Parse a possibly damaged row into a record, or return None if it is corrupt.
 
     Args:
-        place: where the row lies.
-        raw: its entry, if it is one.
-        carried: salt and payload; None or empty where they are not held.
-        forgotten: ids of entries whose payloads were erased.
+        place: the row's key, which encodes the author's number and the seq.
+        raw: the column that should contain the signed entry.
+        carried: the salt and payload, or None or empty if they are not stored.
+        forgotten: the ids of the entries whose payloads were erased. Those payloads are omitted.
     """
     try:
         entry = parse_entry(raw)
@@ -271,19 +286,19 @@ def record_in(place: int, raw: Any, carried: Any, forgotten: Collection[bytes]) 
     if not isinstance(carried, bytes):
         return None
     salt, payload = carried[:SALT_BYTES], carried[SALT_BYTES:]
-    # Without its payload the entry would be held, and nobody be asked for it again.
+    # If the entry were kept without its payload, it would not be fetched again.
     if payload_hash(salt, payload) != entry.body.payload_hash:
         return None
     return Record(entry, salt, payload)
 
 
 def linking_on(db: Connection, forgotten: Collection[bytes], most: int) -> list[Record]:
-    """Return entries of the quarantine that go on where chains end now, at most so many.
+    """Return up to `most` quarantined records that extend the current head of their chain.
 
-    Only links are looked at: whoever takes them verifies them as it would a peer's. What a heal
-    gave up is not among them.
+    Signatures are not checked, so the caller must validate the records like a peer's. Entries of a
+    branch abandoned by a fork resolution are excluded.
     """
-    # Numbers alone, since sorting whole rows would take as much room as they do.
+    # Select only the keys, since sorting whole rows would need as much space as the rows do.
     rows = db.execute(
         "SELECT q.number, q.place, a.seq, a.head_id, a.key FROM quarantine q"
         " JOIN authors a ON a.number = q.place >> ?1"
@@ -310,26 +325,30 @@ def linking_on(db: Connection, forgotten: Collection[bytes], most: int) -> list[
     return found
 
 
-# Here is all that deletes entries and what was made of them: pruned blocks, what lies behind a
-# cut, whole chains, and folds that are about to be made again.
+# All deletion of entries and derived rows is below: pruning blocks, truncating chains, deleting
+# whole chains, and clearing derived tables before a rebuild.
 
 _REMADE: Final = {
     "lots": "NOT pruned",
-    # Of the reserves, those of lots that can be followed from their offers.
+    # Only reservations of offers that have no pruned entries.
     "reserves": "NOT EXISTS (SELECT 1 FROM lots l WHERE l.pruned AND"
     " l.place = (reserves.place >> 32 << 32) + reserves.lot_seq)",
 }
-"""Which rows of a fold can be made again from the entries that are held; of the others, all."""
+"""SQL conditions that select the rows of a derived table that can be rebuilt from the entries.
+
+All rows of the other derived tables can be rebuilt.
+"""
 
 
 def drop_block(db: Connection, number: int, dropped: Dropped) -> None:
-    """Drop a block of the author with this number, in the open transaction."""
+    """Delete a pruned block's entries but keep its Merkle root, in the open transaction."""
     last = number << SEQ_BITS | dropped.last
     first = last - len(dropped.records) + 1
     for table in ("entries", *FOLDS):
-        # What lots and reserves came to is all that tells what may follow.
+        # Keep the stock and reservations, which are needed to validate later entries.
         if table not in _REMADE:
-            db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (first, last))  # noqa: S608  # constants
+            # constants
+            db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (first, last))  # noqa: S608
     db.execute("UPDATE erasures SET place = 0 WHERE place BETWEEN ? AND ?", (first, last))
     db.execute(
         "INSERT INTO blocks (place, root, pruned) VALUES (?, ?, 1)"
@@ -349,9 +368,9 @@ def drop_block(db: Connection, number: int, dropped: Dropped) -> None:
 
 
 def clear_folds(db: Connection, number: int | None = None, *, whole: bool = False) -> None:
-    """Delete the folds of one chain, or all, in the open transaction.
+    """Delete the derived rows of one chain, or of all if None, in the open transaction.
 
-    Those that pruned entries came to stay, unless `whole`.
+    Rows derived from pruned entries cannot be rebuilt, so they are kept unless `whole` is true.
     """
     first, last = 0, 2**63 - 1
     if number is not None:
@@ -361,22 +380,24 @@ def clear_folds(db: Connection, number: int | None = None, *, whole: bool = Fals
     for table in FOLDS:
         which = "TRUE" if whole else _REMADE.get(table, "TRUE")
         db.execute(
-            f"DELETE FROM {table} WHERE place BETWEEN ? AND ? AND {which}",  # noqa: S608  # constants
+            # constants
+            f"DELETE FROM {table} WHERE place BETWEEN ? AND ? AND {which}",  # noqa: S608
             (first, last),
         )
 
 
 def clear_spoken(db: Connection, number: int | None = None) -> None:
-    """Delete the topic cells in which the author with this number speaks, or everybody's."""
+    """Delete the topic cell activity of the author with this number, or of all if None."""
     which, values = ("TRUE", ()) if number is None else ("author = ?", (number,))
     for table in ("spoken", "awaited"):
-        db.execute(f"DELETE FROM {table} WHERE {which}", values)  # noqa: S608  # constants
+        db.execute(f"DELETE FROM {table} WHERE {which}", values)  # noqa: S608 - constants
 
 
 def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
-    """Put the entries behind `after_seq` into the table `quarantine`.
+    """Truncate a chain, moving its entries after `after_seq` to the `quarantine` table.
 
-    All folds of the chain go, and its head: to be made again from what is left of it.
+    The chain's head and derived rows are cleared too. The caller must rebuild them from the
+    remaining entries.
     """
     behind, last = (number << SEQ_BITS | after_seq) + 1, number << SEQ_BITS | SEQ_MASK
     db.execute(
@@ -385,7 +406,8 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
         (why, behind, last),
     )
     for table in ("entries", "blocks"):
-        db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (behind, last))  # noqa: S608  # constants
+        # constants
+        db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (behind, last))  # noqa: S608
     clear_folds(db, number, whole=after_seq == 0)
     clear_spoken(db, number)
     db.execute(
@@ -396,16 +418,17 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
 
 
 def forget_chain(db: Connection, number: int) -> None:
-    """Delete all that is held of an author, but for its number and the ids of what was erased."""
+    """Delete all data about an author except its number and the ids of erased payloads."""
     chain = (number << SEQ_BITS, number << SEQ_BITS | SEQ_MASK)
     for table in ("entries", "blocks", "quarantine"):
-        db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", chain)  # noqa: S608  # constants
+        # constants
+        db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", chain)  # noqa: S608
     clear_folds(db, number, whole=True)
     clear_spoken(db, number)
     db.execute("UPDATE erasures SET place = 0 WHERE place BETWEEN ? AND ?", chain)
     for table in ("evidence", "checkpoints", "prunings"):
-        db.execute(f"DELETE FROM {table} WHERE author = ?", (number,))  # noqa: S608  # constants
-    # The row stays: another process may know the author by its number.
+        db.execute(f"DELETE FROM {table} WHERE author = ?", (number,))  # noqa: S608 - constants
+    # Keep the row, because another process may have cached the author's number.
     db.execute(
         "UPDATE authors SET seq = 0, head_id = NULL, at_ms = 0, frozen_from = NULL,"
         " sealed_at = NULL, checked_to = 0, known_ms = NULL WHERE number = ?",

@@ -1,9 +1,10 @@
-"""The database file: its tables, how an old one becomes a new one, and whose fault an error is.
+"""The ledger's SQLite database: tables, migrations, connections and error translation.
 
-Authors are numbered, and an entry's place is `number << 32 | seq`: one integer key gives the
-order of every chain and the uniqueness of (author, seq) without a second index. An id is
-looked up by its first eight bytes in an index that need not be unique. Lots, reserves, requests,
-proposes, trades, vouches and cells spoken in are folds that `SqliteStore.rebuild` makes again.
+Each author has a number, and an entry's key, called its `place`, is `number << 32 | seq`. This
+single integer orders every chain and makes (author, seq) unique without a second index. Entries are
+looked up by id through a non-unique index on the id's first eight bytes. The tables of offers,
+reserves, requests, proposes, trades, vouches and topic cells are derived from the entries ("folds"
+in the code), and `SqliteStore.rebuild` recreates them.
 """
 
 from __future__ import annotations
@@ -22,18 +23,18 @@ from passby.protocol.errors import ConfigError, DamagedError, Exit, LocalError
 from passby.protocol.i18n import gettext as _
 from passby.protocol.keys import SIGNATURE_BYTES
 
-# Ledgers on a disk that nobody can write on, such as a snapshot or a mounted backup.
+# Reading a ledger on a read-only filesystem, such as a snapshot or a mounted backup.
 
 
 def reading_options(path: Path) -> str:
-    """Return the part of SQLite's URI that opens the database at `path` for reading.
+    """Return the SQLite URI parameters that open the database at `path` read-only.
 
-    SQLite keeps a file beside a database with a log. Where there is none and none can be made, it
-    must be told that nothing changes (sqlite.org/wal.html, "Read-Only Databases"), and then it
-    does not look at the log.
+    A database in WAL mode needs a `-shm` file. If that file is missing and cannot be created,
+    SQLite must be told that the database is immutable (sqlite.org/wal.html, "Read-Only Databases").
+    It then ignores the write-ahead log.
 
     Raises:
-        LocalError: there is something in that log.
+        LocalError: the write-ahead log would be ignored, but is not empty.
     """
     if _beside(path, "-shm").exists() or not _is_still(path):
         return "mode=ro"
@@ -59,14 +60,14 @@ if TYPE_CHECKING:
     import sqlite3
     from types import TracebackType
 else:
-    # The system's SQLite may still lose a WAL at its reset (3.7.0 to 3.51.2); pysqlite3
-    # brings a later one. sqlite-utils chooses the same way.
+    # The system's SQLite may have the WAL-reset bug (3.7.0 to 3.51.2), which can lose data.
+    # pysqlite3 bundles a later version. sqlite-utils makes the same choice.
     try:
         from pysqlite3 import dbapi2 as sqlite3
     except ImportError:
         import sqlite3
-# Without an adapter of its own, each such value that is bound costs a vain search for one: a
-# microsecond, of which an entry with its stock has a dozen.
+# Without a registered adapter, binding a value of these types triggers a futile search for one.
+# Each search takes a microsecond, and an entry with stock binds a dozen such values.
 sqlite3.register_adapter(bytes, bytes)
 sqlite3.register_adapter(bool, int)
 sqlite3.register_adapter(type(None), lambda none: none)
@@ -74,22 +75,25 @@ sqlite3.register_adapter(type(None), lambda none: none)
 Connection = sqlite3.Connection
 SqliteError = sqlite3.DatabaseError
 APPLICATION_ID: Final = 0x50427931
-"""In the file's header, so that somebody else's database is not taken for ours."""
+"""The SQLite `application_id` of a ledger, so that other databases are not mistaken for one."""
 SEQ_BITS: Final = 32
 SEQ_MASK: Final = 2**SEQ_BITS - 1
 GARBLED: Final = 2
-"""In entries.checked, whose other values are 0 and 1: the own signature does not verify."""
+"""Value of `entries.checked` for an invalid signature. 0 means unchecked, and 1 means valid."""
 LACKING: Final = "checked = 2 OR (carried IS NULL AND substr(raw, -34, 2) = x'c420')"
-"""Of entries: not held whole. The same text makes the index and the query that uses it."""
+"""SQL condition for entries that have an invalid signature or a missing payload.
+
+The partial index and the query that uses it must share exactly this text.
+"""
 STATEMENTS_KEPT: Final = 128
-"""Prepared statements of one connection: each insert in a few sizes, and the queries."""
+"""Size of a connection's prepared statement cache: each insert in a few sizes, plus queries."""
 
 migrations = Migrations("passby")
 
 
 @migrations()
 def m001_chains(db: Database) -> None:
-    """Authors with their heads, entries with their payloads, evidence."""
+    """Create the tables of authors and their heads, entries, and misbehaviour proofs."""
     db.table("authors").create(
         {
             "number": int,
@@ -104,7 +108,7 @@ def m001_chains(db: Database) -> None:
         strict=True,
     )
     db.table("authors").create_index(["key"], unique=True)
-    # `carried` is salt and payload, NULL where they never came, empty where they were erased.
+    # `carried` is the salt and payload. It is NULL if never received, and empty if erased.
     db.table("entries").create(
         {"place": int, "id8": int, "checked": int, "raw": bytes, "carried": bytes},
         pk="place",
@@ -122,7 +126,7 @@ def m001_chains(db: Database) -> None:
 
 @migrations()
 def m002_folds(db: Database) -> None:
-    """What the entries come to: lots, reserves, requests, trades."""
+    """Create the derived tables of offers, reserves, requests, proposes and trades."""
     db.table("lots").create(
         {
             "place": int,
@@ -165,9 +169,9 @@ def m002_folds(db: Database) -> None:
 
 @migrations()
 def m003_loss(db: Database) -> None:
-    """What was forgotten on purpose, and what was set aside because it is damaged."""
-    # By id: a chain that is cut and fetched again must not bring back what its person erased.
-    # The place is 0 while the entry is not held.
+    """Create the tables of erased payloads and of quarantined entries."""
+    # Erasures are keyed by id, so that refetching a truncated chain cannot restore an erased
+    # payload. `place` is 0 while the entry is not stored.
     db.table("erasures").create(
         {"number": int, "place": int, "id": bytes},
         pk="number",
@@ -189,7 +193,7 @@ def m003_loss(db: Database) -> None:
 
 @migrations()
 def m004_statements(db: Database) -> None:
-    """What roots say of devices, and how far a sealed chain counts."""
+    """Create the table of root statements, and add the seq at which a device is revoked."""
     db.execute(
         "CREATE TABLE statements (device BLOB, raw BLOB, PRIMARY KEY (device, raw))"
         " STRICT, WITHOUT ROWID"
@@ -199,7 +203,7 @@ def m004_statements(db: Database) -> None:
 
 @migrations()
 def m005_vouches(db: Database) -> None:
-    """Who vouches for whom, entry by entry."""
+    """Create the derived table of vouches, with one row per vouch entry."""
     db.table("vouches").create(
         {"place": int, "vouched": bytes, "stands": int},
         pk="place",
@@ -210,8 +214,8 @@ def m005_vouches(db: Database) -> None:
 
 @migrations()
 def m006_checkpoints(db: Database) -> None:
-    """Trees and their checkpoints, what this node witnessed, and what was pruned behind them."""
-    # The place is that of a block's last entry, so that what is cut of a chain is cut of it.
+    """Create the tables of Merkle block roots, checkpoints and this node's witness state."""
+    # A block is keyed by the place of its last entry, so truncating a chain removes it too.
     db.table("blocks").create(
         {"place": int, "root": bytes, "pruned": int},
         pk="place",
@@ -231,14 +235,14 @@ def m006_checkpoints(db: Database) -> None:
         strict=True,
     )
     db.table("witnessed").create_index(["origin"], unique=True)
-    # Of a lot some of whose entries were pruned, what they came to is all there is.
+    # Marks offers with pruned entries, whose stored totals cannot be recomputed.
     db.execute("ALTER TABLE lots ADD COLUMN pruned INTEGER NOT NULL DEFAULT 0")
 
 
 @migrations()
 def m007_spoken(db: Database) -> None:
-    """In which topic cells each author speaks, and what is awaited to know it."""
-    # Numbers are never given twice: whoever has read up to one goes on behind it.
+    """Create the tables of authors' topic cells, and of refs whose cell is not yet known."""
+    # AUTOINCREMENT never reuses a number, so a reader can resume after the last one it saw.
     db.execute(
         "CREATE TABLE spoken (number INTEGER PRIMARY KEY AUTOINCREMENT, author INTEGER NOT NULL,"
         " cell INTEGER NOT NULL, at_ms INTEGER NOT NULL, UNIQUE (author, cell)) STRICT"
@@ -252,8 +256,8 @@ def m007_spoken(db: Database) -> None:
 
 @migrations()
 def m008_prunings(db: Database) -> None:
-    """The checkpoint by which each chain was pruned."""
-    # A newer checkpoint may come with fewer cosignatures than the one that was believed.
+    """Create the table of the checkpoints under which chains were pruned."""
+    # Stored separately, as a newer checkpoint may have fewer cosignatures than the trusted one.
     db.table("prunings").create(
         {"author": int, "size": int, "root": bytes, "note": bytes},
         pk="author",
@@ -264,21 +268,21 @@ def m008_prunings(db: Database) -> None:
 
 @migrations()
 def m009_repair(db: Database) -> None:
-    """Entries that are not held whole, and how far signatures were looked at."""
-    # A body with a payload ends in its hash; few others look like it, and readers look closer.
+    """Index incomplete entries, and track how far each chain's signatures are checked."""
+    # A body with a payload ends in the payload's hash. Readers filter out the few false matches.
     db.execute(f"CREATE INDEX lacking ON entries (place) WHERE {LACKING}")
     db.execute("ALTER TABLE authors ADD COLUMN checked_to INTEGER NOT NULL DEFAULT 0")
 
 
 @migrations()
 def m010_known(db: Database) -> None:
-    """Since when each chain is held here."""
+    """Add the time at which this node first stored each chain."""
     db.execute("ALTER TABLE authors ADD COLUMN known_ms INTEGER")
 
 
 @migrations()
 def m011_private_notes(db: Database) -> None:
-    """What rows of files became, what the last import did, and which commands wrote entries."""
+    """Create the private tables of imported rows, import undo steps and idempotency keys."""
     db.execute(
         "CREATE TABLE listed (number INTEGER PRIMARY KEY, source TEXT NOT NULL, key TEXT NOT NULL,"
         " lot BLOB NOT NULL, digest TEXT NOT NULL, amount INTEGER NOT NULL,"
@@ -292,24 +296,26 @@ def m011_private_notes(db: Database) -> None:
 
 
 FOLDS: Final = ("lots", "reserves", "requests", "proposes", "trades", "vouches")
-"""Tables that are made again from the entries, by place."""
+"""The derived tables, keyed by place, that can be rebuilt from the entries."""
 VERSION: Final = 11
-"""What `user_version` holds once every migration is applied."""
+"""The current schema version, stored in `user_version` once all migrations are applied."""
 IN_MEMORY: Final = Path(":memory:")
-"""Where a ledger lasts as long as its process."""
+"""The path that selects an in-memory ledger, which lasts only as long as its process."""
 READABLE_FROM: Final = 9
-"""The oldest version that can be read without them: since then nothing changed that an audit, or an
-export, reads."""
+"""Oldest schema version that can be opened read-only without migrating.
+
+Later migrations changed nothing that an audit or an export reads.
+"""
 
 
 def private(path: Path) -> Path:
-    """Return where a database is, or is to be made; only its owner can read the file then.
+    """Create the file at `path` if needed, restrict it to its owner, and return `path`.
 
-    SQLite makes its logs like the file itself. A database in use must not be opened here: to close
-    it again would end the locks of SQLite (sqlite.org/howtocorrupt.html, section 2.2).
+    SQLite gives its log files the same permissions. An existing database must not be opened here,
+    because closing it would release SQLite's locks (sqlite.org/howtocorrupt.html, section 2.2).
     """
     if path != IN_MEMORY:
-        with suppress(OSError):  # SQLite says what is wrong there
+        with suppress(OSError):  # SQLite reports the problem when it opens the file
             if path.exists():
                 path.chmod(0o600)
             else:
@@ -318,14 +324,14 @@ def private(path: Path) -> Path:
 
 
 def open_writer(path: Path) -> Connection:
-    """Open or make the database at `path` and bring its tables up to date.
+    """Open or create the ledger database at `path` for writing, and apply its migrations.
 
-    Where `is_fresh` then says so, make the folds again, and `finish`.
+    If `is_fresh` is true afterwards, the caller must rebuild the derived tables and call `finish`.
 
     Raises:
-        DamagedError: not a database, or one with broken pages.
-        ConfigError: somebody else's database, or one of a later passby.
-        LocalError: it cannot be opened, or the disk is full.
+        DamagedError: the file is not a database, or has corrupt pages.
+        ConfigError: the database is not a ledger, or was written by a later version of passby.
+        LocalError: the file cannot be opened, or the disk is full.
     """
     with faults(path):
         connection = sqlite3.connect(
@@ -340,13 +346,14 @@ def open_writer(path: Path) -> Connection:
                 _empty().backup(connection)
             connection.execute("PRAGMA journal_mode=WAL")
             connection.execute("PRAGMA synchronous=FULL")
-            # On macOS fsync leaves data in the disk's own memory. With this SQLite uses F_FULLFSYNC
-            # there, which does not; elsewhere it changes nothing (sqlite.org/pragma.html).
+            # On macOS, fsync does not flush the drive's cache. This pragma makes SQLite use
+            # F_FULLFSYNC, which does. It has no effect on other systems (sqlite.org/pragma.html).
             connection.execute("PRAGMA fullfsync=ON")
-            # A checkpoint costs a burst of writes: seldom, and never in the middle of a sync.
+            # A WAL checkpoint causes a burst of writes, so make it rare enough to stay out of a
+            # sync.
             connection.execute("PRAGMA wal_autocheckpoint=20000")
             connection.execute("PRAGMA cache_size=-65536")
-            # What was erased must not linger in the gaps that moved rows leave behind.
+            # Erased payloads must not survive in the free space that moved rows leave behind.
             connection.execute("PRAGMA secure_delete=ON").fetchall()
             if is_fresh(connection):
                 _make_tables(connection)
@@ -358,7 +365,7 @@ def open_writer(path: Path) -> Connection:
 
 @cache
 def _empty() -> Connection:
-    """Return an empty ledger to copy: simulations have thousands, and making tables is slow."""
+    """Return an empty ledger to copy. Simulations need thousands, and migrations are slow."""
     connection = sqlite3.connect(IN_MEMORY, isolation_level=None, check_same_thread=False)
     _make_tables(connection)
     finish(connection)
@@ -371,25 +378,25 @@ def _make_tables(connection: Connection) -> None:
 
 
 def is_fresh(connection: Connection) -> bool:
-    """Tell whether tables were added since the database was last `finish`ed, or it is new."""
+    """Return whether the database is new, or was migrated since `finish` was last called."""
     return pragma_number(connection, "user_version") < VERSION
 
 
 def finish(connection: Connection) -> None:
-    """Mark the database as up to date, its folds made.
+    """Mark the database as fully migrated, with its derived tables rebuilt.
 
-    A crash before it only means that the migrations, each of which is a transaction with its own
-    mark, are looked through again, and the folds made again.
+    A crash before this call is harmless. Each migration is a transaction that records its own
+    completion, so the next start skips the applied ones and rebuilds the derived tables again.
     """
     connection.execute(f"PRAGMA user_version={VERSION}")
 
 
 def open_reader(path: Path) -> Connection:
-    """Open the database at `path` for reading beside a writer.
+    """Open the ledger database at `path` read-only. A writer may have it open too.
 
     Raises:
-        DamagedError, ConfigError, LocalError: as `open_writer`; LocalError too where there
-            is none yet.
+        DamagedError, ConfigError, LocalError: as for `open_writer`. Also ConfigError if the schema
+        is unfinished or too old, and LocalError if the file does not exist.
     """
     with faults(path):
         connection = connect_read_only(path)
@@ -416,10 +423,12 @@ def open_reader(path: Path) -> Connection:
 
 
 def open_disposable(path: Path) -> Connection:
-    """Open or make the file at `path`, that may be lost: what is in it can be made again.
+    """Open or create a cache database at `path`, without syncing its writes to disk.
+
+    Use it only for data that can be rebuilt.
 
     Raises:
-        SqliteError: it is no database, or cannot be made.
+        SqliteError: the file is not a database, or cannot be created.
     """
     connection = sqlite3.connect(
         private(path), check_same_thread=False, cached_statements=STATEMENTS_KEPT
@@ -427,7 +436,7 @@ def open_disposable(path: Path) -> Connection:
     try:
         connection.execute("PRAGMA journal_mode=WAL").fetchall()
         connection.execute("PRAGMA synchronous=OFF")
-        # As for the ledger: what was erased must not linger in gaps.
+        # As in the ledger, erased data must not survive in free space.
         connection.execute("PRAGMA secure_delete=ON").fetchall()
     except BaseException:
         connection.close()
@@ -436,7 +445,7 @@ def open_disposable(path: Path) -> Connection:
 
 
 def later_version(path: Path) -> ConfigError:
-    """Return the error for a database of a later version."""
+    """Return the error to raise for a database written by a later version of passby."""
     return ConfigError(
         _("{path} was written by a later passby.", path=path),
         "Install that version again; nothing was changed.",
@@ -444,17 +453,17 @@ def later_version(path: Path) -> ConfigError:
 
 
 def connect(path: Path) -> Connection:
-    """Open or make a database that any thread may use, one at a time."""
+    """Open or create a database in autocommit mode, for use by one thread at a time."""
     return sqlite3.connect(private(path), isolation_level=None, check_same_thread=False)
 
 
 def open_damaged(path: Path) -> Connection:
-    """Open what is left of the database at `path` for reading, whatever its header says.
+    """Open a damaged database read-only for recovery, ignoring its version and application id.
 
-    Text comes as bytes. Rows may be missing, repeated or of any type.
+    Text values are returned as bytes. Rows may be missing, repeated or of any type.
 
     Raises:
-        DamagedError, LocalError: SQLite reads nothing of it.
+        DamagedError, LocalError: SQLite cannot even read the schema.
     """
     with faults(path):
         connection = connect_read_only(path)
@@ -468,7 +477,7 @@ def open_damaged(path: Path) -> Connection:
 
 
 def connect_read_only(path: Path) -> Connection:
-    """Open a database for reading, be it on a disk that is read-only."""
+    """Open a database read-only, even if it is on a read-only filesystem."""
     return sqlite3.connect(
         f"{path.absolute().as_uri()}?{reading_options(path)}",
         uri=True,
@@ -479,21 +488,21 @@ def connect_read_only(path: Path) -> Connection:
 
 
 def copy_whole(connection: Connection, path: Path) -> None:
-    """Copy the database of an open connection into a new file, as one moment of it."""
+    """Write a consistent snapshot of a ledger to a new file, without its witness state."""
     with faults(path):
         target = sqlite3.connect(private(path), isolation_level=None)
         try:
             connection.backup(target)
-            # Who starts from a copy has forgotten what it cosigned since: let it know nothing.
+            # A restored copy would lack later cosignatures, so it must have no witness state.
             target.execute("DELETE FROM witnessed")
-            # A copy is one file, which may be carried about without its log.
+            # Leave WAL mode, so that the copy is a single self-contained file.
             target.execute("PRAGMA journal_mode=DELETE")
         finally:
             target.close()
 
 
 def pragma_number(connection: Connection, pragma: str) -> int:
-    """Return the number that a pragma holds."""
+    """Return the integer value of an SQLite pragma."""
     return int(connection.execute(f"PRAGMA {pragma}").fetchone()[0])
 
 
@@ -522,8 +531,9 @@ def _check_version(connection: Connection, path: Path) -> None:
         )
 
 
-class faults:  # noqa: N801  # used as a function; it stands around each statement, so it is quick
-    """Turn SQLite's errors into ours, which say whose they are and what to do next."""
+# used like a function, but a class is faster and it wraps every statement
+class faults:  # noqa: N801
+    """Context manager that converts SQLite errors to passby errors with a cause and a hint."""
 
     __slots__ = ("_path",)
 
@@ -542,12 +552,12 @@ class faults:  # noqa: N801  # used as a function; it stands around each stateme
         if isinstance(error, sqlite3.DatabaseError):
             raise _fault(self._path, error) from error
         if isinstance(error, UnicodeDecodeError):
-            # What SQLite says of a damaged schema quotes it, and a flipped bit makes that no text.
+            # SQLite's error for a damaged schema quotes the schema, which may be invalid UTF-8.
             raise damaged(self._path, "its own description is no text") from error
 
 
 _LOG_INDEX_BYTES: Final = 32 * 1024
-"""SQLite keeps it beside the log, and calls it a failing disk if there is no room for it."""
+"""Size of SQLite's WAL index. If the disk has no room for it, SQLite reports an I/O error."""
 
 
 def _is_full(path: Path) -> bool:
@@ -559,15 +569,15 @@ def _is_full(path: Path) -> bool:
 
 
 def _fault(path: Path, error: sqlite3.DatabaseError) -> LocalError:
-    # The extended codes keep the primary one in their low byte.
+    # The low byte of an extended result code is the primary code.
     code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
     if code == sqlite3.SQLITE_IOERR and _is_full(path):
         code = sqlite3.SQLITE_FULL
     match code:
         case sqlite3.SQLITE_CORRUPT | sqlite3.SQLITE_NOTADB:
             return damaged(path, str(error))
-        # Every statement here is tried by tests: where one fails to fit the tables, or text to
-        # be text, a flipped bit has changed a name, a type or the header.
+        # Tests run every statement, so a mismatch with the schema, or invalid text, means that a
+        # flipped bit has changed a name, a type or the header.
         case sqlite3.SQLITE_ERROR | sqlite3.SQLITE_MISMATCH | sqlite3.SQLITE_CONSTRAINT:
             return damaged(path, str(error))
         case sqlite3.SQLITE_FULL:
@@ -602,7 +612,7 @@ def _fault(path: Path, error: sqlite3.DatabaseError) -> LocalError:
 
 
 class LedgerDamagedError(DamagedError):
-    """The file at `path` is not what was written; `node.storage.mend` takes what is left of it."""
+    """The database file at `path` is corrupt. `node.storage.upgrade.mend` salvages a ledger."""
 
     def __init__(self, message: str, hint: str, *, path: Path) -> None:
         super().__init__(message, hint)
@@ -610,7 +620,7 @@ class LedgerDamagedError(DamagedError):
 
 
 def damaged(path: Path, what: str) -> LedgerDamagedError:
-    """Return the error for a ledger whose bytes are not what was written."""
+    """Return the error to raise for a corrupt database, with `what` describing the damage."""
     return LedgerDamagedError(
         f"The ledger {path} is damaged: {what}.",
         "`passby doctor --mend` keeps the damaged file, takes over what can be read, and lets"
@@ -620,14 +630,14 @@ def damaged(path: Path, what: str) -> LedgerDamagedError:
 
 
 CHUNKS: Final = (256, 64, 16, 4, 1)
-"""Rows of one INSERT or members of one IN: few sizes, so that their statements stay prepared."""
+"""Allowed sizes of a multi-row INSERT or an IN list. Few sizes keep the statements cached."""
 
 
 def chunked(members: Sequence[Any]) -> Iterator[Sequence[Any]]:
-    """Cut `members` into chunks of the sizes in CHUNKS, the last one filled by repeating."""
+    """Split `members` into chunks of the sizes in `CHUNKS`, padding the last with repeats."""
     start = 0
     while (left := len(members) - start) > 0:
-        # Where more than half would be repeated, two statements cost less than one.
+        # If more than half of a chunk would be padding, two statements are cheaper than one.
         size = next((size for size in reversed(CHUNKS) if left <= size <= 2 * left), None)
         if size is None:
             size = next(size for size in CHUNKS if size <= left)
@@ -637,9 +647,9 @@ def chunked(members: Sequence[Any]) -> Iterator[Sequence[Any]]:
 
 
 def plain_table(path: Path) -> Callable[[bytes], None]:
-    """Return an insert into a table of its own without index or rule, synced to disk.
+    """Create an unindexed table and return a function that durably inserts one row.
 
-    For benchmarks: what no ledger on this machine and SQLite can go below.
+    Benchmarks use it as a lower bound for any ledger on this machine and SQLite version.
     """
     connection = sqlite3.connect(path, isolation_level=None)
     connection.execute("PRAGMA journal_mode=WAL")

@@ -1,11 +1,13 @@
-"""What sensors say, in a file beside the ledger: each reading for some days, sums for years.
+"""Time series of sensor readings, in a database next to the ledger.
 
-    sensors   by which name a source calls each, and what the person has said of it
-    readings  every value, for a while; with what a device has signed
-    positions where something was, for some weeks
-    sums      of a minute, an hour and a day: how many, lowest, highest, their total, the last
+Individual readings are kept for days, and aggregates for years. The tables are:
 
-Writing is made for many at once: one transaction for all that came, one row of each sum.
+    sensors   the name by which its source identifies each sensor, and the user's settings for it
+    readings  every recent value, with the device's signed proof if there is one
+    positions the locations of a sensor, kept for some weeks
+    sums      per minute, hour and day: the count, minimum, maximum, total and last value
+
+Writes are batched: one transaction for all new readings, and one update per aggregate row.
 """
 
 from __future__ import annotations
@@ -42,9 +44,10 @@ _ADD: Final = (
 
 
 class KeptReading(NamedTuple):
-    """One value of a sensor, in the unit of its quantity.
+    """One stored sensor reading, in the unit of the measured quantity.
 
-    `doubt` says why it is not believed, None if it is; `proof` is what its device has signed.
+    `doubt` is the reason why the value is distrusted, or None if it is trusted. `proof` is the data
+    that the device signed, if any.
     """
 
     sensor: int
@@ -55,7 +58,7 @@ class KeptReading(NamedTuple):
 
 
 class KeptPosition(NamedTuple):
-    """Where a sensor was, in degrees."""
+    """The location of a sensor at one time, in degrees of latitude and longitude."""
 
     sensor: int
     at_ms: int
@@ -64,7 +67,7 @@ class KeptPosition(NamedTuple):
 
 
 class Sum(NamedTuple):
-    """The believed values of a span that begins at `at_s`, Unix seconds."""
+    """Aggregate of the trusted readings in the time span starting at `at_s` (Unix seconds)."""
 
     at_s: int
     number: int
@@ -79,11 +82,11 @@ class Sum(NamedTuple):
 
 
 class SeriesStore:
-    """Readings in a database of their own. Usable by one thread at a time.
+    """SQLite database of sensor readings. Only one thread may use it at a time.
 
     Args:
-        path: the file; None keeps them in memory.
-        is_read: nothing is written, and the file is there. Others may write it meanwhile.
+        path: the database file, or None for an in-memory database.
+        is_read: open an existing file read-only. Another connection may write to it meanwhile.
     """
 
     def __init__(self, path: Path | None, *, is_read: bool = False) -> None:
@@ -98,13 +101,13 @@ class SeriesStore:
         self._db.close()
 
     def sensors(self) -> dict[str, tuple[int, bytes]]:
-        """Return every sensor by its name: its number, and what is said of it."""
+        """Return the number and the serialised settings of every sensor, by name."""
         with faults(self._path):
             rows = self._db.execute("SELECT name, number, said FROM sensors ORDER BY number")
             return {name: (number, said) for name, number, said in rows}
 
     def say(self, name: str, said: bytes) -> int:
-        """Keep what is said of a sensor; return its number."""
+        """Store a sensor's serialised settings, adding the sensor if new. Return its number."""
         with faults(self._path):
             row = self._db.execute(
                 "INSERT INTO sensors (name, said) VALUES (?, ?)"
@@ -114,7 +117,7 @@ class SeriesStore:
             return int(row[0])
 
     def forget(self, number: int) -> None:
-        """Erase a sensor with all that it said."""
+        """Erase a sensor with all of its readings, aggregates and positions."""
         with faults(self._path):
             self._transact(
                 [
@@ -126,7 +129,7 @@ class SeriesStore:
             )
 
     def add(self, readings: Sequence[KeptReading]) -> None:
-        """Keep readings but for those that are here; they are on disk when this returns."""
+        """Store readings and update the aggregates, skipping duplicates. Durable on return."""
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
@@ -142,7 +145,7 @@ class SeriesStore:
         return done.rowcount == 1
 
     def last(self, sensor: int, most: int = 1) -> list[KeptReading]:
-        """Return the newest readings of a sensor, the newest first."""
+        """Return a sensor's latest `most` readings, newest first."""
         with faults(self._path):
             rows = self._db.execute(
                 "SELECT * FROM readings WHERE sensor = ? ORDER BY at_ms DESC LIMIT ?",
@@ -151,7 +154,11 @@ class SeriesStore:
             return [KeptReading(*row) for row in rows]
 
     def same_since(self, sensor: int, value: float) -> int:
-        """Return since when a sensor says the same value, Unix milliseconds; 0 if it always did."""
+        """Return since when a sensor has reported `value` without change, in Unix milliseconds.
+
+        Distrusted readings of other values are ignored. Returns 0 if there is no reading of `value`
+        after the last different one.
+        """
         with faults(self._path):
             other = self._db.execute(
                 "SELECT at_ms FROM readings WHERE sensor = ? AND value <> ? AND doubt IS NULL"
@@ -165,7 +172,10 @@ class SeriesStore:
             return int(row[0] or 0)
 
     def sums(self, sensor: int, span_s: int, from_s: int, to_s: int) -> list[Sum]:
-        """Return the sums of a sensor between two times, Unix seconds, the oldest first."""
+        """Return a sensor's aggregates of length `span_s`, oldest first.
+
+        Only spans that start from `from_s` to `to_s` (Unix seconds, inclusive) are returned.
+        """
         with faults(self._path):
             rows = self._db.execute(
                 "SELECT at_s, count, low, high, total, last FROM sums"
@@ -175,12 +185,12 @@ class SeriesStore:
             return [Sum(*row) for row in rows]
 
     def add_positions(self, positions: Sequence[KeptPosition]) -> None:
-        """Keep positions; of two at the same time the first stays."""
+        """Store positions, skipping any for which the sensor already has one at that time."""
         with faults(self._path):
             self._transact([("INSERT OR IGNORE INTO positions VALUES (?, ?, ?, ?)", positions)])
 
     def positions(self, sensor: int) -> list[KeptPosition]:
-        """Return where a sensor was, the oldest first."""
+        """Return the stored positions of a sensor, oldest first."""
         with faults(self._path):
             rows = self._db.execute(
                 "SELECT * FROM positions WHERE sensor = ? ORDER BY at_ms", (sensor,)
@@ -188,7 +198,7 @@ class SeriesStore:
             return [KeptPosition(*row) for row in rows]
 
     def let_go_positions(self, before_ms: int, sensor: int | None = None) -> None:
-        """Erase positions that are old enough, of one sensor or of all."""
+        """Erase the positions older than `before_ms`, of one sensor or of all if None."""
         with faults(self._path):
             self._transact(
                 [
@@ -200,10 +210,11 @@ class SeriesStore:
             )
 
     def let_go(self, before_ms: dict[int, int]) -> None:
-        """Erase what is old enough.
+        """Erase readings and aggregates that are older than their cutoff.
 
         Args:
-            before_ms: by span: 0 for single readings, then those of SPANS.
+            before_ms: the cutoff in Unix milliseconds for each span in `SPANS`. The key 0 stands
+                for individual readings.
         """
         with faults(self._path):
             self._transact(
@@ -214,7 +225,10 @@ class SeriesStore:
             )
 
     def shrink(self, most_bytes: int) -> None:
-        """Erase single readings of whoever has the most, the older half, until the rest fits."""
+        """Erase individual readings until the database uses at most `most_bytes`.
+
+        Each round erases the older half of the readings of the sensor that has the most.
+        """
         with faults(self._path):
             while self._used_bytes() > most_bytes:
                 row = self._db.execute(
@@ -249,7 +263,7 @@ class SeriesStore:
 
 
 def _summed(readings: Iterable[KeptReading]) -> list[tuple[float, ...]]:
-    """Return a row of `sums` for each span, sensor and time that readings fall into."""
+    """Aggregate readings into one `sums` row per span length, sensor and start time."""
     found: dict[tuple[int, int, int], list[float]] = {}
     for reading in readings:
         value, at_s = reading.value, reading.at_ms // 1000

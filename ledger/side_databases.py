@@ -1,7 +1,7 @@
-"""Small databases of this home's own, beside the ledger: things, makers, what sensors say.
+"""Small private SQLite databases next to the ledger, such as for items, makers and sensors.
 
-Each keeps its own tables and their version; a crash loses nothing that was committed.
-Whatever touches one raises a LocalError where the disk fails, and has then changed nothing.
+Each database has its own tables and schema version, and a crash loses no committed data. If the
+disk fails, an operation raises LocalError and changes nothing.
 """
 
 from __future__ import annotations
@@ -25,12 +25,16 @@ from passby.protocol.i18n import gettext as _
 
 
 def open_private(path: Path | None, tables: Sequence[str], version: int) -> Connection:
-    """Open or make a database of one's own beside the ledger, synced to disk at each commit.
+    """Open or create a private database that syncs every commit to disk.
 
     Args:
-        path: the file; None keeps it in memory.
-        tables: the statements that make its tables, for a new one.
-        version: of these tables.
+        path: the database file, or None for an in-memory database.
+        tables: the SQL statements that create the tables of a new database.
+        version: the schema version of those tables.
+
+    Raises:
+        DamagedError: the file is empty or corrupt.
+        ConfigError: the file has a later schema version.
     """
     named = path if path is not None else Path(":memory:")
     with faults(named):
@@ -51,7 +55,7 @@ def open_private(path: Path | None, tables: Sequence[str], version: int) -> Conn
                     connection.execute(statement)
                 connection.execute(f"PRAGMA user_version={version}")
                 connection.execute("COMMIT")
-            # Damage is to be found here, where the file can still make room for a new one.
+            # Detect damage on opening, while the file can still be replaced by a new one.
             (verdict,) = connection.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
                 raise damaged(named, verdict)
@@ -62,7 +66,11 @@ def open_private(path: Path | None, tables: Sequence[str], version: int) -> Conn
 
 
 def open_private_reader(path: Path, version: int) -> Connection:
-    """Open such a database for reading beside its writer, also on a disk that is read-only."""
+    """Open a private database read-only, alongside its writer or on a read-only disk.
+
+    Raises:
+        ConfigError: the file's schema version differs from `version`.
+    """
     with faults(path):
         connection = connect_read_only(path)
         try:
@@ -80,23 +88,30 @@ def open_private_reader(path: Path, version: int) -> Connection:
     return connection
 
 
-# A database at rest: put into its one file, asked for its version, and looked over.
+# Maintenance of closed databases: merge the write-ahead log, read the version, check integrity.
 #
-# For whoever copies or replaces a database that nobody else has open. A log must never lie beside
-# a database that is not its own: SQLite would play it back into it.
+# These functions are for copying or replacing a database that no other connection has open. A
+# write-ahead log must never be left next to a different database, because SQLite would replay it
+# into that database.
 
 _LASTING: Final = ("authors", "entries", "evidence")
-"""Tables of a ledger, in every version, of which a change of its form loses no row."""
+"""Ledger tables that exist in every schema version and must not lose rows in a migration."""
 
 
 def version_of(path: Path) -> int:
-    """Return the version of a database's tables, with what its log has; 0 for a new one."""
+    """Return a database's schema version, including changes in its WAL. 0 means new."""
     with faults(path), closing(connect(path)) as connection:
         return pragma_number(connection, "user_version")
 
 
 def put_into_one_file(path: Path) -> None:
-    """Write a database's log into it, and leave no log behind; its writers begin a new one."""
+    """Merge a database's write-ahead log into the main file and remove the log.
+
+    The next writer starts a new log.
+
+    Raises:
+        LocalError: another process has the database open.
+    """
     with faults(path), closing(connect(path)) as connection:
         (mode,) = connection.execute("PRAGMA journal_mode=DELETE").fetchone()
     if mode != "delete":
@@ -108,23 +123,28 @@ def put_into_one_file(path: Path) -> None:
 
 
 def rows_held(path: Path) -> list[int]:
-    """Look a database over, and return how many rows it has of what must not get lost."""
+    """Run a quick integrity check, and return the row counts that a migration must preserve.
+
+    Raises:
+        DamagedError: the check found a problem.
+    """
     with faults(path), closing(connect(path)) as connection:
         (found,) = connection.execute("PRAGMA quick_check(1)").fetchone()
         if found != "ok":
             raise damaged(path, found)
         there = {name for (name,) in connection.execute("SELECT name FROM sqlite_schema")}
         return [
-            connection.execute(f"SELECT count(*) FROM {table}").fetchone()[0]  # noqa: S608 - ours
+            # constant table names
+            connection.execute(f"SELECT count(*) FROM {table}").fetchone()[0]  # noqa: S608
             for table in _LASTING
             if table in there
         ]
 
 
-# Small values of a home by name and key, in a file beside the ledger. For one thread at a time.
+# A key-value store for small values in the data directory, for use by one thread at a time.
 #
-# Whoever keeps something there knows its form; here it is bytes. An older value keeps its place
-# when it changes, so that what is read comes in the order in which it was first written.
+# Values are opaque bytes whose format is up to the caller. An updated value keeps its position, so
+# values are read in the order in which they were first written.
 
 VERSION: Final = 1
 _TABLES: Final = (
@@ -132,15 +152,15 @@ _TABLES: Final = (
     value BLOB NOT NULL, UNIQUE (name, key)) STRICT""",
 )
 Place = tuple[str, bytes]
-"""A name and a key."""
+"""The address of a value in a `ValueStore`: a namespace and a key within it."""
 
 
 class ValueStore:
-    """Values in a database of their own.
+    """A durable key-value store with namespaces, in its own SQLite database.
 
     Args:
-        path: the file.
-        is_read: nothing is written, and the file is there. Others may write it meanwhile.
+        path: the database file.
+        is_read: open an existing file read-only. Another connection may write to it meanwhile.
     """
 
     def __init__(self, path: Path, *, is_read: bool = False) -> None:
@@ -153,14 +173,14 @@ class ValueStore:
         self._db.close()
 
     def under(self, name: str) -> Iterable[tuple[bytes, bytes]]:
-        """Return the keys and values under a name, the first written first."""
+        """Return the (key, value) pairs in the namespace `name`, in insertion order."""
         with faults(self._path):
             return self._db.execute(
                 "SELECT key, value FROM kept WHERE name = ? ORDER BY place", [name]
             ).fetchall()
 
     def every(self) -> dict[str, dict[bytes, bytes]]:
-        """Return all values by name and key, the first written first."""
+        """Return all values by namespace and key, in insertion order."""
         found: dict[str, dict[bytes, bytes]] = {}
         with faults(self._path):
             for name, key, value in self._db.execute(
@@ -170,7 +190,7 @@ class ValueStore:
         return found
 
     def write(self, changes: Mapping[Place, bytes | None]) -> None:
-        """Write values, or remove those that are None. All are on disk when this returns."""
+        """Atomically write values, deleting those that are None. Durable on return."""
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
