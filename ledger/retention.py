@@ -70,11 +70,11 @@ def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Itera
         return
     rows = reader.tree(author)
     if root_at(rows, signed.head.size) != signed.head.root:
-        raise _unlike()
-    gone = set(reader.pruned(author).blocks)
-    if gone and max(gone) > signed.head.size:
+        raise _checkpoint_mismatch()
+    pruned_blocks = set(reader.pruned(author).blocks)
+    if pruned_blocks and max(pruned_blocks) > signed.head.size:
         return
-    for last in sorted(set(blocks) - gone):
+    for last in sorted(set(blocks) - pruned_blocks):
         if last % BLOCK or not BLOCK < last <= min(signed.head.size, head.seq - 1):
             continue
         records = tuple(reader.log(author, last + 1, BLOCK)[::-1])
@@ -82,27 +82,27 @@ def to_drop(reader: SqliteReader, author: bytes, blocks: Iterable[int]) -> Itera
             continue
         (root,) = block_root([record.entry.id for record in records])
         if [root] != list(rows(8, last // BLOCK - 1, last // BLOCK)):
-            raise _unlike()
+            raise _checkpoint_mismatch()
         vouched = None
-        if last - BLOCK not in gone:
-            before = reader.record_at(author, last - BLOCK)
-            if before is None or not verify(author, before.entry.raw):
+        if last - BLOCK not in pruned_blocks:
+            preceding = reader.record_at(author, last - BLOCK)
+            if preceding is None or not verify(author, preceding.entry.raw):
                 continue
             vouched = last - BLOCK
-        gone.add(last)
-        stocked = (record.entry for record in records if record.entry.body.stock)
-        lots = frozenset(entry.body.stock[0] for entry in stocked if carries_stock(entry))
+        pruned_blocks.add(last)
+        stock_entries = (record.entry for record in records if record.entry.body.stock)
+        lots = frozenset(entry.body.stock[0] for entry in stock_entries if carries_stock(entry))
         yield Dropped(last, root, records, lots, signed, vouched)
 
 
-def _unlike() -> DamagedError:
+def _checkpoint_mismatch() -> DamagedError:
     return DamagedError(
         "A chain is not what its checkpoint says; nothing of it was pruned.",
         "Run passby audit to see what is damaged.",
     )
 
 
-_ALWAYS: Final = frozenset(
+_NEVER_PRUNED: Final = frozenset(
     {
         EntryType.GENESIS,
         EntryType.STATEMENT,
@@ -132,9 +132,9 @@ class Retention:
         self._before_ms = before_ms
         self._now_ms = now_ms
         self._stands_in = stand_ins(reader.sealed(), reader.person_of)
-        self._over: dict[bytes, bool] = {}
+        self._is_over_cache: dict[bytes, bool] = {}
         # Keep the offers that recent trades refer to, however old those offers are.
-        self._named = {
+        self._recently_traded_lots = {
             lot
             for propose_id in reader.trades(before_ms)
             if (propose := reader.record(propose_id)) is not None
@@ -151,21 +151,21 @@ class Retention:
         if head is None or self._reader.evidence(author):
             return {}
         # Always keep the first block (the author's identity) and the block with the head.
-        last = min(size, head.seq - 1) // BLOCK * BLOCK
+        last_seq = min(size, head.seq - 1) // BLOCK * BLOCK
         lots = self._reader.derived(author).lots
         needed = {BLOCK}
-        found: dict[int, int] = {}
-        for record in self._records(author, BLOCK + 1, last):
+        block_sizes: dict[int, int] = {}
+        for record in self._records(author, BLOCK + 1, last_seq):
             entry = record.entry
             block = block_of(entry.seq)
             if entry.at_ms >= self._before_ms:
                 # Timestamps never decrease along a chain, so all later entries are recent too.
                 needed.add(block)
                 break
-            found[block] = found.get(block, 0) + record.size
+            block_sizes[block] = block_sizes.get(block, 0) + record.size
             if block not in needed and self._is_needed(entry, lots):
                 needed.add(block)
-        return {block: size for block, size in found.items() if block not in needed}
+        return {block: size for block, size in block_sizes.items() if block not in needed}
 
     def _records(self, author: bytes, seq: int, last: int) -> Iterator[Record]:
         pruned = self._reader.pruned(author).blocks
@@ -181,10 +181,10 @@ class Retention:
 
     def _is_needed(self, entry: Entry, lots: dict[int, LotStock]) -> bool:
         body = entry.body
-        if body.type in _ALWAYS or entry.id in self._named:
+        if body.type in _NEVER_PRUNED or entry.id in self._recently_traded_lots:
             return True
         if body.type == EntryType.REQUEST:
-            return self._lasts(entry)
+            return self._outlasts_cutoff(entry)
         if body.stock and carries_stock(entry) and self._is_open(entry, lots):
             return True
         if body.type in TRADE_TYPES:
@@ -197,9 +197,9 @@ class Retention:
         if lot is None or lot.closed:
             return False
         offer = self._reader.record_at(entry.author, lot.lot_seq)
-        return offer is not None and self._lasts(offer.entry)
+        return offer is not None and self._outlasts_cutoff(offer.entry)
 
-    def _lasts(self, entry: Entry) -> bool:
+    def _outlasts_cutoff(self, entry: Entry) -> bool:
         until_ms = entry.body.facts[1]
         return isinstance(until_ms, int) and until_ms >= self._before_ms
 
@@ -208,12 +208,12 @@ class Retention:
 
         A trade whose propose entry is not stored cannot be evaluated, and counts as ended.
         """
-        over = self._over.get(propose_id)
-        if over is None:
-            over = self._over[propose_id] = self._judge(propose_id)
-        return over
+        is_over = self._is_over_cache.get(propose_id)
+        if is_over is None:
+            is_over = self._is_over_cache[propose_id] = self._evaluate_is_over(propose_id)
+        return is_over
 
-    def _judge(self, propose_id: bytes) -> bool:
+    def _evaluate_is_over(self, propose_id: bytes) -> bool:
         entries = {record.entry.id: record.entry for record in self._reader.trade(propose_id)}
         propose = entries.get(propose_id)
         if propose is None:

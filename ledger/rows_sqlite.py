@@ -82,7 +82,7 @@ class Folds:
     """
 
     def __init__(self, last_days: dict[int, int]) -> None:
-        self._last_days = last_days
+        self._expiry_by_place = last_days
         self._trades: list[Any] = []
         self._proposes: list[Any] = []
         self._requests: list[Any] = []
@@ -97,7 +97,7 @@ class Folds:
                 self._proposes += (place, body.at_ms)
             self._trades += (id8(trade_of(entry)), place)
         elif kind == _OFFER:
-            self._last_days[place] = until_ms(entry)
+            self._expiry_by_place[place] = until_ms(entry)
         elif kind == _REQUEST:
             self._requests += (place, until_ms(entry))
         elif kind in NOTED_TYPES:
@@ -133,13 +133,28 @@ def put_stock(
     for (author, _), lot in lots.items():
         place = number_of(author) << SEQ_BITS | lot.lot_seq
         # Only a new offer sets the expiry. The value is ignored when a row is updated.
-        until = last_days.get(place, 0)
-        rows += (place, until, lot.lot_id, lot.last_seq, lot.remaining, lot.reserved, lot.closed)
+        expiry_ms = last_days.get(place, 0)
+        rows += (
+            place,
+            expiry_ms,
+            lot.lot_id,
+            lot.last_seq,
+            lot.remaining,
+            lot.reserved,
+            lot.closed,
+        )
     LOTS.insert(db, rows)
     rows = []
-    for (author, seq), held in reserves.items():
+    for (author, seq), reserve in reserves.items():
         place = number_of(author) << SEQ_BITS | seq
-        rows += (place, held.id, held.propose_id, held.lot_seq, held.amount, held.resolved_seq)
+        rows += (
+            place,
+            reserve.id,
+            reserve.propose_id,
+            reserve.lot_seq,
+            reserve.amount,
+            reserve.resolved_seq,
+        )
     RESERVES.insert(db, rows)
 
 
@@ -199,18 +214,18 @@ _encode: Final = msgspec.msgpack.Encoder().encode
 
 def put_notes(db: Connection, changes: NoteChanges) -> None:
     """Apply changes to the private tables of imports and commands, in the open transaction."""
-    gone = [place for place, row in changes.rows.items() if row is None]
-    kept = [
+    deleted_keys = [place for place, row in changes.rows.items() if row is None]
+    upserts = [
         (*place, *msgspec.structs.astuple(row))
         for place, row in changes.rows.items()
         if row is not None
     ]
-    db.executemany("DELETE FROM listed WHERE source = ? AND key = ?", gone)
+    db.executemany("DELETE FROM listed WHERE source = ? AND key = ?", deleted_keys)
     db.executemany(
         "INSERT INTO listed (source, key, lot, digest, amount, until_ms) VALUES (?, ?, ?, ?, ?, ?)"
         " ON CONFLICT (source, key) DO UPDATE SET lot = excluded.lot, digest = excluded.digest,"
         " amount = excluded.amount, until_ms = excluded.until_ms",
-        kept,
+        upserts,
     )
     if changes.ended_ms:
         db.execute("DELETE FROM listed WHERE until_ms < ?", (changes.ended_ms,))
@@ -223,7 +238,10 @@ def put_notes(db: Connection, changes: NoteChanges) -> None:
             "DELETE FROM import_steps WHERE number <= (SELECT max(number) FROM import_steps) - ?",
             (IMPORT_STEPS_MAX,),
         )
-    db.executemany("DELETE FROM import_steps WHERE number = ?", [(one,) for one in changes.undone])
+    db.executemany(
+        "DELETE FROM import_steps WHERE number = ?",
+        [(step_number,) for step_number in changes.undone],
+    )
     if changes.call:
         number = db.execute(
             "INSERT INTO calls (key) VALUES (?) ON CONFLICT (key) DO UPDATE SET key = key"
@@ -248,8 +266,8 @@ def put_blocks(db: Connection, number: int, roots: Iterable[bytes]) -> None:
     them on append would slow down the ingest of every chain, and most are never needed.
     """
     rows: list[Any] = []
-    for at, root in enumerate(roots, 1):
-        rows += (number << SEQ_BITS | at * BLOCK, root, 0)
+    for block_count, root in enumerate(roots, 1):
+        rows += (number << SEQ_BITS | block_count * BLOCK, root, 0)
     BLOCKS.insert(db, rows)
 
 
@@ -305,7 +323,7 @@ def linking_on(db: Connection, forgotten: Collection[bytes], most: int) -> list[
         " WHERE q.place > (a.number << ?1 | a.seq) AND q.why != ?2 ORDER BY q.place, q.number",
         (SEQ_BITS, ABANDONED),
     ).fetchall()
-    found: list[Record] = []
+    records: list[Record] = []
     chain, seq, last_id = -1, 0, None
     for number, place, head_seq, head_id, key in rows:
         if place >> SEQ_BITS != chain:
@@ -318,17 +336,17 @@ def linking_on(db: Connection, forgotten: Collection[bytes], most: int) -> list[
         record = record_in(place, raw, carried, forgotten)
         if record is None or (record.entry.author, record.entry.body.prev) != (key, last_id):
             continue
-        found.append(record)
+        records.append(record)
         seq, last_id = seq + 1, record.entry.id
-        if len(found) == most:
+        if len(records) == most:
             break
-    return found
+    return records
 
 
 # All deletion of entries and derived rows is below: pruning blocks, truncating chains, deleting
 # whole chains, and clearing derived tables before a rebuild.
 
-_REMADE: Final = {
+_REBUILDABLE_ROWS: Final = {
     "lots": "NOT pruned",
     # Only reservations of offers that have no pruned entries.
     "reserves": "NOT EXISTS (SELECT 1 FROM lots l WHERE l.pruned AND"
@@ -346,7 +364,7 @@ def drop_block(db: Connection, number: int, dropped: Dropped) -> None:
     first = last - len(dropped.records) + 1
     for table in ("entries", *FOLDS):
         # Keep the stock and reservations, which are needed to validate later entries.
-        if table not in _REMADE:
+        if table not in _REBUILDABLE_ROWS:
             # constants
             db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (first, last))  # noqa: S608
     db.execute("UPDATE erasures SET place = 0 WHERE place BETWEEN ? AND ?", (first, last))
@@ -378,19 +396,19 @@ def clear_folds(db: Connection, number: int | None = None, *, whole: bool = Fals
     if whole:
         db.execute("DELETE FROM prunings WHERE ?1 IS NULL OR author = ?1", (number,))
     for table in FOLDS:
-        which = "TRUE" if whole else _REMADE.get(table, "TRUE")
+        condition = "TRUE" if whole else _REBUILDABLE_ROWS.get(table, "TRUE")
         db.execute(
             # constants
-            f"DELETE FROM {table} WHERE place BETWEEN ? AND ? AND {which}",  # noqa: S608
+            f"DELETE FROM {table} WHERE place BETWEEN ? AND ? AND {condition}",  # noqa: S608
             (first, last),
         )
 
 
 def clear_spoken(db: Connection, number: int | None = None) -> None:
     """Delete the topic cell activity of the author with this number, or of all if None."""
-    which, values = ("TRUE", ()) if number is None else ("author = ?", (number,))
+    condition, values = ("TRUE", ()) if number is None else ("author = ?", (number,))
     for table in ("spoken", "awaited"):
-        db.execute(f"DELETE FROM {table} WHERE {which}", values)  # noqa: S608 - constants
+        db.execute(f"DELETE FROM {table} WHERE {condition}", values)  # noqa: S608 - constants
 
 
 def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
@@ -399,15 +417,15 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
     The chain's head and derived rows are cleared too. The caller must rebuild them from the
     remaining entries.
     """
-    behind, last = (number << SEQ_BITS | after_seq) + 1, number << SEQ_BITS | SEQ_MASK
+    first, last = (number << SEQ_BITS | after_seq) + 1, number << SEQ_BITS | SEQ_MASK
     db.execute(
         "INSERT INTO quarantine (place, raw, carried, why)"
         " SELECT place, raw, carried, ? FROM entries WHERE place BETWEEN ? AND ?",
-        (why, behind, last),
+        (why, first, last),
     )
     for table in ("entries", "blocks"):
         # constants
-        db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (behind, last))  # noqa: S608
+        db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (first, last))  # noqa: S608
     clear_folds(db, number, whole=after_seq == 0)
     clear_spoken(db, number)
     db.execute(

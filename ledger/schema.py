@@ -36,10 +36,10 @@ def reading_options(path: Path) -> str:
     Raises:
         LocalError: the write-ahead log would be ignored, but is not empty.
     """
-    if _beside(path, "-shm").exists() or not _is_still(path):
+    if _with_suffix(path, "-shm").exists() or not _is_on_read_only_filesystem(path):
         return "mode=ro"
-    log = _beside(path, "-wal")
-    if log.exists() and log.stat().st_size:
+    wal_file = _with_suffix(path, "-wal")
+    if wal_file.exists() and wal_file.stat().st_size:
         raise LocalError(
             _("The newest entries of {path} cannot be read on a read-only disk.", path=path),
             _("Copy {folder} to another disk, and name it with --home.", folder=path.parent),
@@ -48,12 +48,12 @@ def reading_options(path: Path) -> str:
     return "mode=ro&immutable=1"
 
 
-def _is_still(path: Path) -> bool:
+def _is_on_read_only_filesystem(path: Path) -> bool:
     return path.exists() and bool(os.statvfs(path).f_flag & os.ST_RDONLY)
 
 
-def _beside(path: Path, end: str) -> Path:
-    return path.with_name(path.name + end)
+def _with_suffix(path: Path, suffix: str) -> Path:
+    return path.with_name(path.name + suffix)
 
 
 if TYPE_CHECKING:
@@ -343,7 +343,7 @@ def open_writer(path: Path) -> Connection:
         try:
             _check_version(connection, path)
             if path == IN_MEMORY:
-                _empty().backup(connection)
+                _empty_template().backup(connection)
             connection.execute("PRAGMA journal_mode=WAL")
             connection.execute("PRAGMA synchronous=FULL")
             # On macOS, fsync does not flush the drive's cache. This pragma makes SQLite use
@@ -356,7 +356,7 @@ def open_writer(path: Path) -> Connection:
             # Erased payloads must not survive in the free space that moved rows leave behind.
             connection.execute("PRAGMA secure_delete=ON").fetchall()
             if is_fresh(connection):
-                _make_tables(connection)
+                _apply_migrations(connection)
         except BaseException:
             connection.close()
             raise
@@ -364,15 +364,15 @@ def open_writer(path: Path) -> Connection:
 
 
 @cache
-def _empty() -> Connection:
+def _empty_template() -> Connection:
     """Return an empty ledger to copy. Simulations need thousands, and migrations are slow."""
     connection = sqlite3.connect(IN_MEMORY, isolation_level=None, check_same_thread=False)
-    _make_tables(connection)
+    _apply_migrations(connection)
     finish(connection)
     return connection
 
 
-def _make_tables(connection: Connection) -> None:
+def _apply_migrations(connection: Connection) -> None:
     migrations.apply(Database(connection))
     connection.execute(f"PRAGMA application_id={APPLICATION_ID}")
 
@@ -507,13 +507,13 @@ def pragma_number(connection: Connection, pragma: str) -> int:
 
 
 def _check_version(connection: Connection, path: Path) -> None:
-    owner, version = (
+    application_id, version = (
         pragma_number(connection, "application_id"),
         pragma_number(connection, "user_version"),
     )
     tables = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()[0]
-    ours = owner == APPLICATION_ID or (owner == 0 and version == 0)
-    if tables and not ours:
+    is_ledger = application_id == APPLICATION_ID or (application_id == 0 and version == 0)
+    if tables and not is_ledger:
         raise ConfigError(
             _("{path} is a database, but not a passby ledger.", path=path),
             "Choose another home folder.",
@@ -550,28 +550,28 @@ class faults:  # noqa: N801
         trace: TracebackType | None,
     ) -> None:
         if isinstance(error, sqlite3.DatabaseError):
-            raise _fault(self._path, error) from error
+            raise _translate_error(self._path, error) from error
         if isinstance(error, UnicodeDecodeError):
             # SQLite's error for a damaged schema quotes the schema, which may be invalid UTF-8.
             raise damaged(self._path, "its own description is no text") from error
 
 
-_LOG_INDEX_BYTES: Final = 32 * 1024
+_WAL_INDEX_BYTES: Final = 32 * 1024
 """Size of SQLite's WAL index. If the disk has no room for it, SQLite reports an I/O error."""
 
 
-def _is_full(path: Path) -> bool:
+def _is_disk_full(path: Path) -> bool:
     try:
         disk = os.statvfs(path.parent)
     except OSError:
         return False
-    return disk.f_bavail * disk.f_frsize < _LOG_INDEX_BYTES
+    return disk.f_bavail * disk.f_frsize < _WAL_INDEX_BYTES
 
 
-def _fault(path: Path, error: sqlite3.DatabaseError) -> LocalError:
+def _translate_error(path: Path, error: sqlite3.DatabaseError) -> LocalError:
     # The low byte of an extended result code is the primary code.
     code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
-    if code == sqlite3.SQLITE_IOERR and _is_full(path):
+    if code == sqlite3.SQLITE_IOERR and _is_disk_full(path):
         code = sqlite3.SQLITE_FULL
     match code:
         case sqlite3.SQLITE_CORRUPT | sqlite3.SQLITE_NOTADB:
@@ -636,11 +636,11 @@ CHUNKS: Final = (256, 64, 16, 4, 1)
 def chunked(members: Sequence[Any]) -> Iterator[Sequence[Any]]:
     """Split `members` into chunks of the sizes in `CHUNKS`, padding the last with repeats."""
     start = 0
-    while (left := len(members) - start) > 0:
+    while (remaining := len(members) - start) > 0:
         # If more than half of a chunk would be padding, two statements are cheaper than one.
-        size = next((size for size in reversed(CHUNKS) if left <= size <= 2 * left), None)
+        size = next((size for size in reversed(CHUNKS) if remaining <= size <= 2 * remaining), None)
         if size is None:
-            size = next(size for size in CHUNKS if size <= left)
+            size = next(size for size in CHUNKS if size <= remaining)
         chunk = members[start : start + size]
         yield [*chunk, *[chunk[-1]] * (size - len(chunk))]
         start += size

@@ -36,7 +36,7 @@ _TABLES: Final = (
     latitude REAL NOT NULL, longitude REAL NOT NULL, PRIMARY KEY (sensor, at_ms))
     STRICT, WITHOUT ROWID""",
 )
-_ADD: Final = (
+_UPSERT_SUM: Final = (
     "INSERT INTO sums VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET"
     " count = count + excluded.count, low = min(low, excluded.low),"
     " high = max(high, excluded.high), total = total + excluded.total, last = excluded.last"
@@ -104,7 +104,7 @@ class SeriesStore:
         """Return the number and the serialised settings of every sensor, by name."""
         with faults(self._path):
             rows = self._db.execute("SELECT name, number, said FROM sensors ORDER BY number")
-            return {name: (number, said) for name, number, said in rows}
+            return {name: (number, settings) for name, number, settings in rows}
 
     def say(self, name: str, said: bytes) -> int:
         """Store a sensor's serialised settings, adding the sensor if new. Return its number."""
@@ -133,16 +133,19 @@ class SeriesStore:
         with faults(self._path):
             self._db.execute("BEGIN IMMEDIATE")
             try:
-                new = [one for one in readings if self._insert(one)]
-                self._db.executemany(_ADD, _summed(one for one in new if one.doubt is None))
+                inserted = [reading for reading in readings if self._insert(reading)]
+                self._db.executemany(
+                    _UPSERT_SUM,
+                    _aggregate(reading for reading in inserted if reading.doubt is None),
+                )
                 self._db.execute("COMMIT")
             except BaseException:
                 self._db.execute("ROLLBACK")
                 raise
 
     def _insert(self, reading: KeptReading) -> bool:
-        done = self._db.execute("INSERT OR IGNORE INTO readings VALUES (?, ?, ?, ?, ?)", reading)
-        return done.rowcount == 1
+        cursor = self._db.execute("INSERT OR IGNORE INTO readings VALUES (?, ?, ?, ?, ?)", reading)
+        return cursor.rowcount == 1
 
     def last(self, sensor: int, most: int = 1) -> list[KeptReading]:
         """Return a sensor's latest `most` readings, newest first."""
@@ -160,14 +163,14 @@ class SeriesStore:
         after the last different one.
         """
         with faults(self._path):
-            other = self._db.execute(
+            last_different = self._db.execute(
                 "SELECT at_ms FROM readings WHERE sensor = ? AND value <> ? AND doubt IS NULL"
                 " ORDER BY at_ms DESC LIMIT 1",
                 (sensor, value),
             ).fetchone()
             row = self._db.execute(
                 "SELECT min(at_ms) FROM readings WHERE sensor = ? AND value = ? AND at_ms > ?",
-                (sensor, value, -1 if other is None else other[0]),
+                (sensor, value, -1 if last_different is None else last_different[0]),
             ).fetchone()
             return int(row[0] or 0)
 
@@ -236,13 +239,13 @@ class SeriesStore:
                 ).fetchone()
                 if row is None:
                     return
-                sensor, many = row
+                sensor, count = row
                 (newest_ms,) = self._db.execute(
                     "SELECT at_ms FROM readings WHERE sensor = ? ORDER BY at_ms LIMIT 1 OFFSET ?",
-                    (sensor, (many - 1) // 2),
+                    (sensor, (count - 1) // 2),
                 ).fetchone()
-                gone = "DELETE FROM readings WHERE sensor = ? AND at_ms <= ?"
-                self._transact([(gone, [(sensor, newest_ms)])])
+                delete_sql = "DELETE FROM readings WHERE sensor = ? AND at_ms <= ?"
+                self._transact([(delete_sql, [(sensor, newest_ms)])])
 
     def _used_bytes(self) -> int:
         pages, free, size = (
@@ -251,10 +254,10 @@ class SeriesStore:
         )
         return int((pages - free) * size)
 
-    def _transact(self, work: Iterable[tuple[str, Sequence[tuple[object, ...]]]]) -> None:
+    def _transact(self, statements: Iterable[tuple[str, Sequence[tuple[object, ...]]]]) -> None:
         self._db.execute("BEGIN IMMEDIATE")
         try:
-            for statement, rows in work:
+            for statement, rows in statements:
                 self._db.executemany(statement, rows)
             self._db.execute("COMMIT")
         except BaseException:
@@ -262,20 +265,20 @@ class SeriesStore:
             raise
 
 
-def _summed(readings: Iterable[KeptReading]) -> list[tuple[float, ...]]:
+def _aggregate(readings: Iterable[KeptReading]) -> list[tuple[float, ...]]:
     """Aggregate readings into one `sums` row per span length, sensor and start time."""
-    found: dict[tuple[int, int, int], list[float]] = {}
+    aggregates: dict[tuple[int, int, int], list[float]] = {}
     for reading in readings:
         value, at_s = reading.value, reading.at_ms // 1000
         for span in SPANS:
             key = span, reading.sensor, at_s - at_s % span
-            held = found.get(key)
-            if held is None:
-                found[key] = [1, value, value, value, value]
+            aggregate = aggregates.get(key)
+            if aggregate is None:
+                aggregates[key] = [1, value, value, value, value]
             else:
-                held[0] += 1
-                held[1] = min(held[1], value)
-                held[2] = max(held[2], value)
-                held[3] += value
-                held[4] = value
-    return [(*key, *held) for key, held in found.items()]
+                aggregate[0] += 1
+                aggregate[1] = min(aggregate[1], value)
+                aggregate[2] = max(aggregate[2], value)
+                aggregate[3] += value
+                aggregate[4] = value
+    return [(*key, *aggregate) for key, aggregate in aggregates.items()]

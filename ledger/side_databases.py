@@ -36,20 +36,20 @@ def open_private(path: Path | None, tables: Sequence[str], version: int) -> Conn
         DamagedError: the file is empty or corrupt.
         ConfigError: the file has a later schema version.
     """
-    named = path if path is not None else Path(":memory:")
-    with faults(named):
+    db_path = path if path is not None else Path(":memory:")
+    with faults(db_path):
         if path is not None and path.exists() and not path.stat().st_size:
             raise damaged(path, "it is empty")
-        connection = connect(named)
+        connection = connect(db_path)
         try:
-            found = pragma_number(connection, "user_version")
-            if found > version:
-                raise later_version(named)
+            stored_version = pragma_number(connection, "user_version")
+            if stored_version > version:
+                raise later_version(db_path)
             connection.execute("PRAGMA journal_mode=WAL").fetchall()
             connection.execute("PRAGMA synchronous=FULL")
             connection.execute("PRAGMA fullfsync=ON")
             connection.execute("PRAGMA secure_delete=ON").fetchall()
-            if found == 0:
+            if stored_version == 0:
                 connection.execute("BEGIN")
                 for statement in tables:
                     connection.execute(statement)
@@ -58,7 +58,7 @@ def open_private(path: Path | None, tables: Sequence[str], version: int) -> Conn
             # Detect damage on opening, while the file can still be replaced by a new one.
             (verdict,) = connection.execute("PRAGMA quick_check(1)").fetchone()
             if verdict != "ok":
-                raise damaged(named, verdict)
+                raise damaged(db_path, verdict)
         except BaseException:
             connection.close()
             raise
@@ -74,10 +74,10 @@ def open_private_reader(path: Path, version: int) -> Connection:
     with faults(path):
         connection = connect_read_only(path)
         try:
-            found = pragma_number(connection, "user_version")
-            if found > version:
+            stored_version = pragma_number(connection, "user_version")
+            if stored_version > version:
                 raise later_version(path)
-            if found < version:
+            if stored_version < version:
                 raise ConfigError(
                     _("{path} is of an older passby.", path=path),
                     "Start the node once to renew it.",
@@ -94,7 +94,7 @@ def open_private_reader(path: Path, version: int) -> Connection:
 # write-ahead log must never be left next to a different database, because SQLite would replay it
 # into that database.
 
-_LASTING: Final = ("authors", "entries", "evidence")
+_PRESERVED_TABLES: Final = ("authors", "entries", "evidence")
 """Ledger tables that exist in every schema version and must not lose rows in a migration."""
 
 
@@ -129,15 +129,15 @@ def rows_held(path: Path) -> list[int]:
         DamagedError: the check found a problem.
     """
     with faults(path), closing(connect(path)) as connection:
-        (found,) = connection.execute("PRAGMA quick_check(1)").fetchone()
-        if found != "ok":
-            raise damaged(path, found)
-        there = {name for (name,) in connection.execute("SELECT name FROM sqlite_schema")}
+        (check_result,) = connection.execute("PRAGMA quick_check(1)").fetchone()
+        if check_result != "ok":
+            raise damaged(path, check_result)
+        existing_tables = {name for (name,) in connection.execute("SELECT name FROM sqlite_schema")}
         return [
             # constant table names
             connection.execute(f"SELECT count(*) FROM {table}").fetchone()[0]  # noqa: S608
-            for table in _LASTING
-            if table in there
+            for table in _PRESERVED_TABLES
+            if table in existing_tables
         ]
 
 
@@ -181,13 +181,13 @@ class ValueStore:
 
     def every(self) -> dict[str, dict[bytes, bytes]]:
         """Return all values by namespace and key, in insertion order."""
-        found: dict[str, dict[bytes, bytes]] = {}
+        values: dict[str, dict[bytes, bytes]] = {}
         with faults(self._path):
             for name, key, value in self._db.execute(
                 "SELECT name, key, value FROM kept ORDER BY place"
             ):
-                found.setdefault(name, {})[key] = value
-        return found
+                values.setdefault(name, {})[key] = value
+        return values
 
     def write(self, changes: Mapping[Place, bytes | None]) -> None:
         """Atomically write values, deleting those that are None. Durable on return."""
