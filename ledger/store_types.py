@@ -1,8 +1,9 @@
-"""What a store answers with, and what it works out of what it holds, without a query.
+"""Result types of the ledger store, and helper functions that need no database access.
 
-A store keeps the records of every chain, what its author was proven false by, and folds that
-can be built again from the records: lots, reserves, which entries speak of which trade.
-One owner writes (`SqliteStore`); any number of others read beside it (`SqliteReader`).
+A store contains the records of every chain, the misbehaviour proofs against their authors, and
+derived tables that can be rebuilt from the records, such as stock, reservations and the index of
+trade entries. There is one writer (`SqliteStore`) and any number of concurrent readers
+(`SqliteReader`).
 """
 
 from __future__ import annotations
@@ -26,30 +27,31 @@ from passby.protocol.stock_accounting import LotStock, Reserve, StockStep, apply
 
 _first_eight: Final = struct.Struct(">q").unpack_from
 Stored: TypeAlias = tuple[int, bytes, bytes | None, int, int]
-"""(seq, raw, carried, id8, checked) of an entry as it lies there, nothing of it verified.
+"""A raw, unverified row of the `entries` table: (seq, raw, carried, id8, checked).
 
-`carried` is salt and payload, None or empty where they never came or were erased; `id8` that of
-the entry's id when it came; `checked` whether its own signature was verified then. Where the
-disk has flipped a bit, any of them may be of any type."""
+`carried` is the salt and payload, None if never received, or empty if erased. `id8` is the prefix
+of the entry's id at the time it was stored. `checked` records whether the entry's own signature was
+verified. On a corrupt disk, any field may have any type.
+"""
 UNTIL_MAX: Final = 2**63 - 1
-"""The last day of an offer as a store keeps it; SQLite's largest integer."""
+"""The latest expiry time of a listing that can be stored, which is SQLite's largest integer."""
 ABANDONED: Final = "of a branch that a heal gave up"
-"""Why entries were set aside, to whoever looks into the quarantine."""
+"""The quarantine reason recorded for entries of a branch abandoned by a fork resolution."""
 HELD_ASKED_MAX: Final = 256
-"""Ids in one question of what is held: one query, of one size."""
+"""Maximum number of ids per `may_hold` call, so that it is a single query of a fixed size."""
 PREFIX_MIN: Final = 4
-"""Hex digits of a shortened id: fewer would be ambiguous in any real ledger."""
+"""Minimum hex digits in an abbreviated id. Fewer would be ambiguous in any real ledger."""
 
 
 class HeldLot(msgspec.Struct, frozen=True, gc=False):
-    """An open lot: its offer, with the payload where it is held, and what is left of it."""
+    """An open offer as stored: its record, with the payload if available, and its stock."""
 
     record: Record
     stock: LotStock
 
 
 class OpenPlace(NamedTuple):
-    """Where an offer or a request stands, and what is left of an offer: None of a request."""
+    """The position and id of an open listing. `remaining` is None for a request."""
 
     author: bytes
     seq: int
@@ -58,7 +60,7 @@ class OpenPlace(NamedTuple):
 
 
 class StoreCounts(msgspec.Struct, frozen=True):
-    """How much a store holds."""
+    """The numbers of objects in a ledger store, and the size of its database in bytes."""
 
     authors: int
     entries: int
@@ -69,63 +71,63 @@ class StoreCounts(msgspec.Struct, frozen=True):
 
 
 class PrunedHistory(msgspec.Struct, frozen=True):
-    """What was pruned of one chain, on purpose and behind a checkpoint."""
+    """The parts of one chain that were pruned, and the checkpoint that covers them."""
 
     blocks: frozenset[int] = frozenset()
-    """The last seq of each block of 256 entries that is not held, only the root over it."""
+    """The last seq of each pruned block of 256 entries. Only the block's Merkle root remains."""
     lots: frozenset[int] = frozenset()
-    """Lots, by seq, some of whose entries are among those: what they came to is all there is."""
+    """Seqs of the offers with pruned entries, whose stored totals cannot be recomputed."""
     under: SignedCheckpoint | None = None
-    """The checkpoint by which the last of it went."""
+    """The checkpoint under which the chain was last pruned."""
 
 
 NOTHING_PRUNED: Final = PrunedHistory()
 
 
 class Freed(msgspec.Struct, frozen=True):
-    """What pruning let go of: entries, and the bytes they held."""
+    """The number of entries that pruning deleted, and their total size in bytes."""
 
     entries: int = 0
     bytes: int = 0
 
 
 class Derived(msgspec.Struct, frozen=True):
-    """What a store made of one chain's entries, by seq; an audit holds it against the entries."""
+    """The rows that a store derived from one chain, by seq, for an audit to compare."""
 
     lots: dict[int, LotStock] = {}
     reserves: dict[int, Reserve] = {}
     until_ms: dict[int, int] = {}
-    """The last day of each offer and request, at most UNTIL_MAX."""
+    """The expiry of each offer and request in Unix milliseconds, capped at `UNTIL_MAX`."""
     proposes: dict[int, int] = {}
-    """The time of each propose."""
+    """The timestamp of each propose entry, in Unix milliseconds."""
     vouches: dict[int, tuple[bytes, bool]] = {}
-    """(who is vouched for, whether it stands) by each vouch."""
+    """(subject, is_active) for each vouch entry. A retraction is not active."""
 
 
 class Footprint(msgspec.Struct, frozen=True):
-    """What a chain takes up."""
+    """The storage that a chain uses, and the topic cell that it belongs to."""
 
     size: int
-    """Bytes of its entries and their payloads."""
+    """Total size of the chain's entries and payloads, in bytes."""
     cell: int | None
-    """The topic cell of its first offer or request, if it has one."""
+    """The topic cell of the chain's first offer or request, or None if it has none."""
 
 
 class IncompleteEntry(msgspec.Struct, frozen=True, gc=False):
-    """An entry that is held without what belongs to it; `place` orders them within a store."""
+    """A stored entry that lacks its payload or a valid signature. `place` is its row key."""
 
     place: int
     id: bytes
 
 
 class SignatureResults(msgspec.Struct, frozen=True):
-    """What came of looking at an author's own signatures, up to an entry.
+    """The results of verifying the individual signatures in part of a chain.
 
     Attributes:
-        author: whose.
-        to_seq: the last entry looked at; None for the whole chain.
-        good: seqs of those that verify now, and were not checked before.
-        garbled: seqs of those that do not.
+        author: the author of the chain.
+        to_seq: the last seq examined, or None to mark the whole chain as examined.
+        good: the seqs whose previously unchecked signatures are valid.
+        garbled: the seqs whose signatures are invalid.
     """
 
     author: bytes
@@ -135,7 +137,7 @@ class SignatureResults(msgspec.Struct, frozen=True):
 
 
 class AmbiguousError(UsageError):
-    """A shortened id that several entries share; `ids` are some of them."""
+    """An abbreviated id matches several entries. `ids` lists some of the matches."""
 
     def __init__(self, prefix: str, ids: Sequence[bytes]) -> None:
         several = "Several" if len(ids) > SAME_NAME_SHOWN else str(len(ids))
@@ -148,27 +150,27 @@ class AmbiguousError(UsageError):
 
 
 def id8(entry_id: bytes) -> int:
-    """Return the first eight bytes of an id as SQLite's signed integer.
+    """Return the first eight bytes of an id as a signed integer, for use as an SQLite key.
 
-    Ids that share their first hex digit keep their order.
+    The conversion preserves the order of ids that share their first hex digit.
     """
     first: int = _first_eight(entry_id)[0]
     return first
 
 
-# What a store works out of what it holds, without a query.
+# Helper functions of the store that take plain values and run no queries.
 #
-# How long a run may be, which checkpoint stands, what a chain's entries come to, what goes with a
-# chain that is let go of: functions of values, which touch no store's own data.
+# They decide where a run ends, which checkpoint to keep, what stock a chain's entries add up to,
+# and which statements to delete along with a chain.
 
 T = TypeVar("T")
 
 
 def prefix_bytes(prefix: str) -> tuple[bytes, bytes]:
-    """Return the least and the greatest 8 bytes that an id beginning with `prefix` begins with.
+    """Return the lowest and highest first 8 bytes of an id that starts with hex `prefix`.
 
     Raises:
-        UsageError: not hex, too short, or longer than an id.
+        UsageError: `prefix` is not hexadecimal, is too short, or is longer than an id.
     """
     digits = prefix.lower()
     if not PREFIX_MIN <= len(digits) <= 2 * HASH_BYTES or set(digits) - set("0123456789abcdef"):
@@ -185,7 +187,10 @@ def prefix_bytes(prefix: str) -> tuple[bytes, bytes]:
 
 
 def bounded_run(found: Iterable[tuple[T, int, int, bool]], to_seq: int, max_bytes: int) -> list[T]:
-    """Cut (record, seq, size, checked) in a row as `SqliteReader.run` promises."""
+    """Select the records of one run from consecutive (record, seq, size, checked) tuples.
+
+    The run ends in a checked record and respects the limits described in `SqliteReader.run`.
+    """
     run: list[T] = []
     good = size = 0
     for record, seq, its_size, checked in found:
@@ -201,7 +206,7 @@ def bounded_run(found: Iterable[tuple[T, int, int, bool]], to_seq: int, max_byte
 
 
 def checked_payload(held: Record, salt: bytes, payload: bytes) -> Record:
-    """Return `held` with the payload that its entry commits to."""
+    """Return `held` with a payload attached. Raises RemoteError if its hash does not match."""
     body = held.entry.body
     if (
         len(salt) != SALT_BYTES
@@ -213,13 +218,13 @@ def checked_payload(held: Record, salt: bytes, payload: bytes) -> Record:
 
 
 def until_ms(entry: Entry) -> int:
-    """Return the last day of an offer or request, within what a store keeps."""
+    """Return the expiry of an offer or request in Unix milliseconds, capped at `UNTIL_MAX`."""
     until = entry.body.facts[1]
     return min(until, UNTIL_MAX) if isinstance(until, int) else 0
 
 
 def vouch_in(entry: Entry) -> tuple[bytes, bool]:
-    """Return for whom a vouch is, and whether it stands or takes one back."""
+    """Return a vouch entry's subject, and True if it vouches or False if it retracts."""
     vouched, stands = entry.body.facts
     assert isinstance(vouched, bytes), "a vouch that has not passed check_shape"
     return vouched, bool(stands)
@@ -228,10 +233,11 @@ def vouch_in(entry: Entry) -> tuple[bytes, bool]:
 def replay(
     entries: Iterable[Entry], pruned: frozenset[int] = frozenset()
 ) -> tuple[dict[int, LotStock], dict[int, Reserve]]:
-    """Fold the entries of one chain, in order, into lots and reserves by seq.
+    """Replay a chain's entries in order, and return its stock and reservations by seq.
 
-    Lots in `pruned` are passed over, for want of some of their entries. The entries were judged
-    when they were appended; one that breaks the rule now is passed over, as an audit will tell.
+    Offers in `pruned` are skipped because some of their entries are missing. The entries were
+    validated when they were appended. An entry that now breaks a stock rule is skipped and left for
+    an audit to report.
     """
     lots: dict[int, LotStock] = {}
     reserves: dict[int, Reserve] = {}
@@ -248,7 +254,10 @@ def replay(
 
 
 def seq_to_cut_at(pruned: PrunedHistory, lots: Mapping[int, LotStock], after_seq: int) -> int:
-    """Return behind which seq to cut a chain some of which was pruned, to cut it at `after_seq`."""
+    """Return the seq after which a partly pruned chain can be truncated: `after_seq` or 0.
+
+    The result is 0 if a pruned block, or a change to a partly pruned offer, is after `after_seq`.
+    """
     moved = (lots[seq].last_seq for seq in pruned.lots if seq in lots)
     return 0 if max((*pruned.blocks, *moved), default=0) > after_seq else after_seq
 
@@ -256,7 +265,7 @@ def seq_to_cut_at(pruned: PrunedHistory, lots: Mapping[int, LotStock], after_seq
 def checkpoint_to_keep(
     held: SignedCheckpoint | None, signed: SignedCheckpoint
 ) -> SignedCheckpoint | None:
-    """Return what to keep in the place of `held` once `signed` has come, None for nothing new."""
+    """Return the checkpoint to store when `signed` arrives, or None if `held` stays unchanged."""
     if held is None or signed.head.size > held.head.size:
         return signed
     if signed.head != held.head:
@@ -266,7 +275,7 @@ def checkpoint_to_keep(
 
 
 def authors_concerned(batch: Batch, roots: Roots) -> list[bytes]:
-    """Return the authors of whom a committed batch may change what statements make of them."""
+    """Return the authors whose revocation or fork resolution status a batch may change."""
     moved = {statement.device for statement in batch.statements}
     moved.update(evidence.author for evidence in batch.evidence)
     first = (appended.record for appended in batch.appended if appended.record.entry.seq == 1)
@@ -277,10 +286,11 @@ def authors_concerned(batch: Batch, roots: Roots) -> list[bytes]:
 def statements_to_drop(
     carried: Iterable[Statement | None], roots: Roots, is_held: Callable[[bytes], bool]
 ) -> list[Statement]:
-    """Return the statements to let go of with the chains that carried them.
+    """Select which root statements to delete along with the chains that carried them.
 
-    While there is room none go: the seal of a stolen device is worth keeping for when its
-    chain comes.
+    Only the excess over `STATEMENTS_MAX` is deleted, because the revocation of a stolen device is
+    worth keeping in case its chain arrives later. Statements about devices whose chains are stored
+    are always kept.
     """
     over = len(roots) - STATEMENTS_MAX
     found = [one for one in carried if one is not None and not is_held(one.device)]
