@@ -140,11 +140,13 @@ class AmbiguousError(UsageError):
     """An abbreviated id matches several entries. `ids` lists some of the matches."""
 
     def __init__(self, prefix: str, ids: Sequence[bytes]) -> None:
-        several = "Several" if len(ids) > SAME_NAME_SHOWN else str(len(ids))
-        shown = ", ".join(sorted(found.hex()[: len(prefix) + 8] for found in ids)[:SAME_NAME_SHOWN])
+        count_text = "Several" if len(ids) > SAME_NAME_SHOWN else str(len(ids))
+        examples = ", ".join(
+            sorted(entry_id.hex()[: len(prefix) + 8] for entry_id in ids)[:SAME_NAME_SHOWN]
+        )
         super().__init__(
-            f"{several} entries have an id that begins with {prefix}.",
-            f"Give more digits of the one you mean: {shown}.",
+            f"{count_text} entries have an id that begins with {prefix}.",
+            f"Give more digits of the one you mean: {examples}.",
         )
         self.ids = tuple(ids)
 
@@ -182,8 +184,10 @@ def prefix_bytes(prefix: str) -> tuple[bytes, bytes]:
                 hash_bytes=2 * HASH_BYTES,
             ),
         )
-    shown = digits[:16]
-    return bytes.fromhex(shown.ljust(16, "0")), bytes.fromhex(shown.ljust(16, "f"))
+    leading_digits = digits[:16]
+    return bytes.fromhex(leading_digits.ljust(16, "0")), bytes.fromhex(
+        leading_digits.ljust(16, "f")
+    )
 
 
 def bounded_run(found: Iterable[tuple[T, int, int, bool]], to_seq: int, max_bytes: int) -> list[T]:
@@ -192,17 +196,17 @@ def bounded_run(found: Iterable[tuple[T, int, int, bool]], to_seq: int, max_byte
     The run ends in a checked record and respects the limits described in `SqliteReader.run`.
     """
     run: list[T] = []
-    good = size = 0
-    for record, seq, its_size, checked in found:
-        size += its_size
-        if size > max_bytes or len(run) == RUN_MAX or (good and seq > to_seq):
+    verified_length = size = 0
+    for record, seq, record_size, checked in found:
+        size += record_size
+        if size > max_bytes or len(run) == RUN_MAX or (verified_length and seq > to_seq):
             break
         run.append(record)
         if checked:
-            good = len(run)
+            verified_length = len(run)
             if seq >= to_seq:
                 break
-    return run[:good]
+    return run[:verified_length]
 
 
 def checked_payload(held: Record, salt: bytes, payload: bytes) -> Record:
@@ -225,9 +229,9 @@ def until_ms(entry: Entry) -> int:
 
 def vouch_in(entry: Entry) -> tuple[bytes, bool]:
     """Return a vouch entry's subject, and True if it vouches or False if it retracts."""
-    vouched, stands = entry.body.facts
+    vouched, is_active = entry.body.facts
     assert isinstance(vouched, bytes), "a vouch that has not passed check_shape"
-    return vouched, bool(stands)
+    return vouched, bool(is_active)
 
 
 def replay(
@@ -258,8 +262,8 @@ def seq_to_cut_at(pruned: PrunedHistory, lots: Mapping[int, LotStock], after_seq
 
     The result is 0 if a pruned block, or a change to a partly pruned offer, is after `after_seq`.
     """
-    moved = (lots[seq].last_seq for seq in pruned.lots if seq in lots)
-    return 0 if max((*pruned.blocks, *moved), default=0) > after_seq else after_seq
+    last_change_seqs = (lots[seq].last_seq for seq in pruned.lots if seq in lots)
+    return 0 if max((*pruned.blocks, *last_change_seqs), default=0) > after_seq else after_seq
 
 
 def checkpoint_to_keep(
@@ -270,17 +274,19 @@ def checkpoint_to_keep(
         return signed
     if signed.head != held.head:
         return None
-    both = merged(held, signed)
-    return both if both != held else None
+    combined = merged(held, signed)
+    return combined if combined != held else None
 
 
 def authors_concerned(batch: Batch, roots: Roots) -> list[bytes]:
     """Return the authors whose revocation or fork resolution status a batch may change."""
-    moved = {statement.device for statement in batch.statements}
-    moved.update(evidence.author for evidence in batch.evidence)
-    first = (appended.record for appended in batch.appended if appended.record.entry.seq == 1)
-    moved.update(record.entry.author for record in (*first, *batch.payloads))
-    return [author for author in sorted(moved) if roots.concerns(author)]
+    affected = {statement.device for statement in batch.statements}
+    affected.update(evidence.author for evidence in batch.evidence)
+    genesis_records = (
+        appended.record for appended in batch.appended if appended.record.entry.seq == 1
+    )
+    affected.update(record.entry.author for record in (*genesis_records, *batch.payloads))
+    return [author for author in sorted(affected) if roots.concerns(author)]
 
 
 def statements_to_drop(
@@ -292,6 +298,10 @@ def statements_to_drop(
     worth keeping in case its chain arrives later. Statements about devices whose chains are stored
     are always kept.
     """
-    over = len(roots) - STATEMENTS_MAX
-    found = [one for one in carried if one is not None and not is_held(one.device)]
-    return found[: max(over, 0)]
+    excess = len(roots) - STATEMENTS_MAX
+    droppable = [
+        statement
+        for statement in carried
+        if statement is not None and not is_held(statement.device)
+    ]
+    return droppable[: max(excess, 0)]
