@@ -1,4 +1,4 @@
-"""What a sync session tells its driver, and what it asks the driver to read."""
+"""The events that a sync session emits, and the bookkeeping for announcing heads."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ from passby.protocol.sync_messages import (
 
 
 class Met(msgspec.Struct, frozen=True):
-    """The peer has said HELLO, its clock reading `at_ms`; `features` are those of both sides."""
+    """Event: the peer's HELLO arrived, with its clock (`at_ms`) and the negotiated `features`."""
 
     features: int
     at_ms: int = 0
 
 
 class Introduced(msgspec.Struct, frozen=True):
-    """The peer says that this chain is its own; nothing proves it."""
+    """Event: the peer claims that `author` is its own chain. The claim is not verified."""
 
     author: bytes
 
 
 class CanFetch(msgspec.Struct, frozen=True):
-    """The peer says that it holds a range we want. Answer with `want` or `follow`, or not."""
+    """Event: the peer announced entries that we want. Optionally call `want` or `follow`."""
 
     author: bytes
     from_seq: int
@@ -45,20 +45,20 @@ class CanFetch(msgspec.Struct, frozen=True):
 
 
 class HeadConflict(msgspec.Struct, frozen=True):
-    """The peer names another head at our own head's seq. Answer with `bisect`."""
+    """Event: the peer announced a different head at the seq of ours. Respond with `bisect`."""
 
     author: bytes
     seq: int
 
 
 class ListRead(msgspec.Struct, frozen=True):
-    """The peer has named all it holds: what can be fetched is known."""
+    """Event: the peer has finished its initial list of heads (LISTED)."""
 
 
 class Received(msgspec.Struct, frozen=True):
-    """Records that were asked for, in order, not decoded.
+    """Event: requested records arrived, in order and still in wire format.
 
-    When they are admitted, say `consumed(size)`.
+    Call `consumed(size)` after admitting them.
     """
 
     packed: bytes
@@ -67,53 +67,56 @@ class Received(msgspec.Struct, frozen=True):
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """A `want` or `follow` is over; `complete` if it brought all it asked for."""
+    """Event: a `want` or `follow` has ended. `complete` means that the whole range arrived."""
 
     author: bytes
     complete: bool
     is_outgrown: bool = False
-    """Whether the peer has ended an AWAIT by itself: more came at once than was left of it."""
+    """Whether the peer ended an AWAIT because new entries that arrived together exceeded it."""
 
 
 class Compare(msgspec.Struct, frozen=True):
-    """The peer's entry at a seq of a bisection. Answer with `compared`."""
+    """Event: the peer's record for one step of a fork bisection. Respond with `compared`."""
 
     author: bytes
     record: Record
 
 
 class Diverged(msgspec.Struct, frozen=True):
-    """The end of a bisection: the peer's record at the first seq where the chains differ."""
+    """Event: a bisection ended with the peer's record at the first seq where the chains differ."""
 
     author: bytes
     record: Record
 
 
 class StatementsTold(msgspec.Struct, frozen=True):
-    """The peer tells root statements, not verified."""
+    """Event: the peer sent root statements, which are not yet verified."""
 
     raws: tuple[bytes, ...]
 
 
 class HopsTold(msgspec.Struct, frozen=True):
-    """The peer tells how far it is from some authors: see `SessionHops.theirs`."""
+    """Event: the peer sent its hop counts to some authors. See `SessionHops.theirs`."""
 
 
 class Copied(msgspec.Struct, frozen=True):
-    """What was asked for of an entry; not checked. `last` tells that all is answered."""
+    """Event: the unverified payload and signature of an entry requested with `ask_copies`.
+
+    `last` is true for the final response to the request.
+    """
 
     copy: Copy
     last: bool
 
 
 class Accused(msgspec.Struct, frozen=True):
-    """The peer shows that an author lied: verify it, then say `holds_proof`."""
+    """Event: the peer sent a misbehaviour proof. Verify it, then call `holds_proof`."""
 
     proof: Proof
 
 
 class Finished(msgspec.Struct, frozen=True):
-    """The peer has said DONE; this side answers with its own."""
+    """Event: the peer sent DONE. The session replies with its own DONE automatically."""
 
 
 SyncEvent = (
@@ -135,7 +138,7 @@ SyncEvent = (
 
 
 class Wanted(msgspec.Struct, frozen=True):
-    """What to read from the store for the peer: `from_seq` to `to_seq`, about `max_bytes`."""
+    """A range of entries to read from the store for the peer, limited to about `max_bytes`."""
 
     author: bytes
     from_seq: int
@@ -143,15 +146,15 @@ class Wanted(msgspec.Struct, frozen=True):
     max_bytes: int
 
 
-# Head changes in the order in which they came, so that a peer who was away hears only of those.
+# A log of head changes, so that a reconnecting peer is sent only the heads that changed.
 #
-# Every change of a head has a number, counted from the start of this instance of the node. Who
-# has heard of all up to a number says so when it comes again; an author that changed a hundred
-# times since is named once. The count starts anew with each instance, and then all is named: to
-# keep it on disk would take a write for each change.
+# Every head change gets a number, counted from the start of this instance of the node. A peer that
+# has received all changes up to a number sends that number when it reconnects. A head that changed
+# a hundred times since then is announced once. Numbering restarts with each instance, which then
+# announces all heads, because persisting the log would cost one write per change.
 #
-# A number says what was told, not what was fetched. So whoever hears keeps in mind which heads it
-# still lacks, and begins its next session with them.
+# A change number confirms only that heads were announced, not that their entries were fetched. The
+# receiver therefore remembers the heads that it still lacks, and starts its next session with them.
 
 T = TypeVar("T")
 INSTANCE_BYTES = 16
@@ -159,47 +162,47 @@ NO_INSTANCE = bytes(INSTANCE_BYTES)
 
 
 class Heard(msgspec.Struct, frozen=True):
-    """What was heard from a peer in earlier sessions."""
+    """Resumption state: the heads that a peer announced in earlier sync sessions."""
 
     instance: bytes
-    """The peer's, as it counts its changes."""
+    """The id of the peer's running instance, to which its change numbers belong."""
     number: int
-    """The last change of which this side is sure to have heard."""
+    """The peer's change number up to which this side has received every announcement."""
     lacking: Mapping[bytes, tuple[int, bytes]]
-    """author -> (seq, first bytes of the id) of heads that it named and that are not held here."""
+    """Announced heads that are not stored locally, as author -> (seq, id prefix)."""
     cells: frozenset[int] | None = None
-    """The topic cells of whose authors it told; None for every cell."""
+    """The topic cells whose authors the peer announced, or None for all cells."""
 
 
 class HeadChanges:
-    """The numbered changes of one instance.
+    """Numbers the changes to the local heads during one run of the node.
 
     Args:
-        instance: 16 random bytes, new with each start.
-        authors: whose chains are held at the start.
+        instance: 16 random bytes, generated at each start.
+        authors: the authors whose chains are stored at start-up.
     """
 
     def __init__(self, instance: bytes, authors: Iterable[bytes] = ()) -> None:
         self.instance = instance
         self.number = 0
-        """Of the newest change."""
+        """The number of the most recent change."""
         self._number_of: dict[bytes, int] = {}
         for author in authors:
             self.note(author)
 
     def note(self, author: bytes) -> None:
-        """Number a change of the author's head."""
+        """Record that the author's head changed, assigning the next change number."""
         self.number += 1
-        # The dictionary's order is that of the last changes.
+        # Re-insert the key to keep the dictionary ordered by latest change.
         self._number_of.pop(author, None)
         self._number_of[author] = self.number
 
     def drop(self, author: bytes) -> None:
-        """Forget an author whose chain is held no longer."""
+        """Remove an author whose chain is no longer stored."""
         self._number_of.pop(author, None)
 
     def since(self, number: int) -> list[bytes]:
-        """Return the authors whose heads have changed after `number`, the oldest change first."""
+        """Return the authors whose heads changed after change `number`, oldest change first."""
         changed: list[bytes] = []
         for author, its in reversed(self._number_of.items()):
             if its <= number:
@@ -209,10 +212,10 @@ class HeadChanges:
 
 
 class NamedHeads:
-    """Heads by their place among all that each side has named in one session.
+    """Tracks the position of each head among those that each side announced in a session.
 
-    Who asks for what was just named need not say 32 bytes of each author again. Places beyond
-    PEER_HEADS_MAX are not remembered; those chains are asked for by author.
+    A FOLLOW frame refers to a chain by this position instead of its 32-byte author key. Positions
+    beyond `PEER_HEADS_MAX` are not tracked, so those chains are requested by author.
     """
 
     def __init__(self) -> None:
@@ -222,18 +225,18 @@ class NamedHeads:
         self._place: dict[bytes, int] = {}
 
     def named(self, heads: Iterable[NamedHead]) -> None:
-        """Note heads that this side names."""
+        """Record heads that this side announces to the peer."""
         for head in heads:
             if len(self._ours) < PEER_HEADS_MAX:
                 self._ours.append(head.author)
                 self._said.add(head.author)
 
     def has_named(self, author: bytes) -> bool:
-        """Tell whether this side has named a head of the author."""
+        """Return whether this side has announced a head of the author in this session."""
         return author in self._said
 
     def heard(self, heads: Iterable[NamedHead]) -> None:
-        """Note heads that the other side names."""
+        """Record heads that the peer has announced."""
         for head in heads:
             if self._theirs < PEER_HEADS_MAX:
                 self._place[head.author] = self._theirs
@@ -245,14 +248,14 @@ class NamedHeads:
         return Want(self._ours[follow.place], follow.from_seq, SEQ_MAX)
 
     def asking(self, wants: Sequence[Want], awaited: Sequence[Want] = ()) -> list[Frame]:
-        """Return the messages that ask for `wants`, and for ranges that are to stay open."""
+        """Encode requests as messages: `wants` as WANT or FOLLOW, and `awaited` as AWAIT."""
         placed = [want for want in wants if want.follows and want.author in self._place]
-        # One alone would be a frame so small that it counts as one of a flood.
+        # A FOLLOW with one item is so small that it would count towards the flood limit.
         placed = placed if len(placed) > 1 else []
         chosen = {want.author for want in placed}
         rest = [want for want in wants if not (want.follows and want.author in chosen)]
         follows = [Follow(self._place[want.author], want.from_seq) for want in placed]
-        # A WANT that takes back may be of a chain that was asked for just before.
+        # WANTs go last, because one may cancel a request made in the same batch.
         return [
             *(Awaits(tuple(part)) for part in _parts(awaited)),
             *(Follows(tuple(part)) for part in _parts(follows)),

@@ -1,8 +1,9 @@
-"""What a sync session asks for: our open ranges, searches for a fork, and the credit we give.
+"""The requesting side of a sync session: open requests, fork bisection, proofs and credit.
 
-Every record must be the next of an open WANT; anything else is a RemoteError at its first
-record, so a liar wastes one frame. What the peer is known to hold is one head for each author,
-at most PEER_HEADS_MAX: those it named, those it sent, and those that it was sent.
+Every received record must be the next entry of an open WANT. The first record that is not raises
+RemoteError, so a malicious peer wastes only one frame. The session tracks the peer's head for up to
+`PEER_HEADS_MAX` authors, based on the heads that the peer announced and the entries sent in either
+direction.
 """
 
 from __future__ import annotations
@@ -49,37 +50,45 @@ from passby.protocol.sync_messages import (
 )
 
 LACKING_MAX: Final = 4096
-"""Heads remembered of a peer that went away before they were fetched; with more, all that it
-holds is named again when it comes back."""
+"""Maximum number of unfetched heads remembered for a disconnected peer.
 
-# Where two holders of one chain begin to differ.
+With more than this, the peer is asked for its full list of heads when it reconnects.
+"""
+
+# Finding the first entry at which two copies of a chain differ.
 #
-# Two entries of one author at one seq prove a fork. Heads show only that the newest ones differ;
-# the first that do is found in log2(seq) questions, since from there on each entry differs
-# through its `prev`.
+# Two different entries by one author at the same seq prove a fork. Comparing heads shows only that
+# the newest entries differ. Every entry after the fork differs too, through its `prev`, so a binary
+# search finds the first difference in log2(seq) requests.
 
 
 @dataclass(slots=True)
 class Bisection:
-    """The search for the first differing seq: all up to `same` agree, `differs` is said not to."""
+    """State of a binary search for a fork. Chains agree up to `same` and differ at `differs`.
+
+    Until `record` is set, the difference is only the peer's claim.
+    """
 
     differs: int
     same: int = 0
     record: Record | None = None
-    """The other side's record at `differs`, once it was seen to differ."""
+    """The peer's record at `differs`, once it has been confirmed to differ from ours."""
 
     @property
     def ask(self) -> int:
-        """The seq to look at next; the one said to differ comes first, since it may be a lie."""
+        """The next seq to request. `differs` is checked first, since the peer may have lied."""
         return self.differs if self.record is None else (self.same + self.differs) // 2
 
     @property
     def found(self) -> Record | None:
-        """The other side's record at the first difference, once that is known."""
+        """The peer's record at the first differing seq, or None while the search continues."""
         return self.record if self.differs - self.same == 1 else None
 
     def told(self, record: Record, own_id: bytes) -> bool:
-        """Take the other side's record at `ask`; False if the difference was never there."""
+        """Narrow the search by comparing the peer's record at `ask` with our entry's id.
+
+        Returns False if the difference that the peer claimed does not exist.
+        """
         if record.entry.id != own_id:
             self.differs, self.record = record.entry.seq, record
             return True
@@ -87,31 +96,34 @@ class Bisection:
         return self.record is not None
 
     def pass_over(self) -> bool:
-        """Look above `ask`, which one side has pruned; False if no difference was seen yet."""
+        """Skip `ask`, which one side has pruned, and continue at higher seqs.
+
+        Returns False if no difference has been confirmed yet.
+        """
         if self.record is None:
             return False
         self.same = self.ask
         return True
 
 
-# Proofs on a sync stream: which the peer is due, and the parts of those that it sends.
+# Misbehaviour proofs on a sync stream: which to send to the peer, and reassembling the peer's.
 #
-# A proof goes to whoever holds anything of its author, once in a session, and never back to where
-# it came from, unless a better one is known by then: one that proves the author false from an
-# earlier seq on. So every pair of entries that one honest node has seen side by side freezes
-# their author wherever the chain is held, while a stranger to the author is not bothered: it
-# could not tell a proof that matters from one about made-up keys.
+# A proof is sent once per session to every peer that stores entries by the accused. It is not sent
+# back to its sender, unless a better proof, one from an earlier seq, is known by then. Once any
+# honest node has seen two conflicting entries, their author is therefore frozen wherever the chain
+# is stored. Peers that do not know the author are spared, since they could not distinguish a
+# relevant proof from one about made-up keys.
 #
-# Of two proofs from the same seq neither is better, so they do not chase each other through the
-# network. A broken promise in a trade is not told at all: its entries are in chains that travel
-# anyway.
+# Of two proofs from the same seq, neither is better, so they do not replace each other endlessly
+# across the network. Trade breaches are not sent at all, because their entries are in chains that
+# are replicated anyway.
 
 
 class Proving:
-    """The proofs that are told and heard in one session.
+    """Tracks the misbehaviour proofs sent to and received from the peer in one session.
 
     Args:
-        false_from: the seq from which an author is proven false here, None for the others.
+        false_from: returns the seq from which an author is frozen locally, or None.
     """
 
     def __init__(self, false_from: Callable[[bytes], int | None]) -> None:
@@ -120,19 +132,23 @@ class Proving:
         self._heard = 0
         self._sent = 0
         self._told: dict[bytes, int] = {}
-        """author -> from where on the peer knows it to be false; `_tried`: unless a stranger."""
+        """The seq from which the peer knows each author to be frozen.
+
+        `_tried` is the same for proofs that the peer may have ignored for lack of the chain.
+        """
         self._tried: dict[bytes, int] = {}
         self._due: dict[bytes, None] = {}
         self._perhaps: dict[bytes, None] = {}
         self._out = bytearray()
 
-    # --- what the peer is due ----------------------------------------------------------
+    # --- sending proofs ----------------------------------------------------------------
 
     def concerns(self, authors: Iterable[bytes], *, surely: bool) -> None:
-        """Note that the peer may hold something of these authors, or surely does.
+        """Queue any proofs against these authors, whose chains the peer may store.
 
-        Who may be a stranger to an author passes its proof over, and is told again once it is
-        none.
+        `surely` means that the peer is known to store them. A peer ignores a proof against an
+        author that it does not know, so a proof sent speculatively is sent again once the peer has
+        the chain.
         """
         due = self._due if surely else self._perhaps
         for author in authors:
@@ -147,10 +163,13 @@ class Proving:
         return seq is not None and seq < told
 
     def next_due(self, *, surely: bool) -> bytes | None:
-        """Return an author whose proof to `tell` next; None while one waits to be written.
+        """Return the next author whose proof to send with `tell`, or None.
+
+        Returns None while a proof is waiting to be written, or once the session's limit is reached.
 
         Args:
-            surely: only what the peer surely lacks: it has not yet named all that it holds.
+            surely: consider only authors whose chains the peer is known to store. Used until the
+                peer has announced all of its heads.
         """
         if self._out or self._sent >= PROOFS_PER_SESSION_MAX:
             return None
@@ -172,20 +191,20 @@ class Proving:
         return None
 
     def tell(self, frames: Sequence[bytes]) -> None:
-        """Let a proof be written, by its PROOF frames."""
+        """Queue the PROOF frames of one proof for sending."""
         self._sent += 1
         self._out += b"".join(frames)
 
     def take_frames(self) -> bytes:
-        """Return the frames to write, once."""
+        """Remove and return the queued PROOF frames."""
         frames = bytes(self._out)
         self._out.clear()
         return frames
 
-    # --- what the peer tells -----------------------------------------------------------
+    # --- receiving proofs --------------------------------------------------------------
 
     def take(self, body: bytes) -> Proof | None:
-        """Return the proof that a PROOF's `body` completes; whether it holds is not asked."""
+        """Add a PROOF frame's body. Return the unverified proof once complete, otherwise None."""
         proof = self._parts.take(body)
         if proof is not None:
             self._heard += 1
@@ -194,18 +213,18 @@ class Proving:
         return proof
 
     def heard(self, author: bytes, seq: int) -> None:
-        """Note that the peer holds a proof against `author` from `seq` on."""
+        """Record that the peer has a proof against `author` from `seq` on."""
         self._told[author] = min(seq, self._told.get(author, SEQ_MAX))
 
 
 class Asking:
-    """What the peer holds, our WANTs, and what of the answers is not yet admitted.
+    """Tracks the peer's heads, our open requests, and the credit used by its responses.
 
     Args:
-        local: the admitted head of each chain, by author.
-        wanted_to: the highest seq wanted of an author, 0 for none.
-        events: where to put what the session tells next.
-        proving: hears of whom the peer holds something.
+        local: the head of each stored chain, by author.
+        wanted_to: returns the highest seq wanted from an author, or 0 for none.
+        events: the session's event queue.
+        proving: notified of each author whose chain the peer stores.
     """
 
     def __init__(
@@ -216,9 +235,9 @@ class Asking:
         proving: Proving,
     ) -> None:
         self.in_flight = 0
-        """Bytes of records received and not yet `consumed`, or not yet granted again."""
+        """Bytes of received records for which the peer has not been granted new credit yet."""
         self.their_heads: dict[bytes, tuple[int, bytes]] = {}
-        """author -> (seq, first bytes of the id) of what the peer is known to hold."""
+        """The peer's last known head of each chain, as author -> (seq, id prefix)."""
         self._local = local
         self._wanted_to = wanted_to
         self._events = events
@@ -233,10 +252,10 @@ class Asking:
         self._their_instance = NO_INSTANCE
         self._their_number = 0
 
-    # --- what the peer holds -----------------------------------------------------------
+    # --- the peer's heads --------------------------------------------------------------
 
     def take_hello(self, hello: Hello, before: Heard | None) -> None:
-        """Go on from what was heard `before`, if that is from this instance of the peer."""
+        """Handle the peer's HELLO, resuming from `before` if the peer has not restarted since."""
         self._their_instance = hello.instance
         if before is not None and before.instance == hello.instance:
             self._their_number = before.number
@@ -245,7 +264,7 @@ class Asking:
                 self._weigh(author, seq, short_id)
 
     def take_head(self, head: NamedHead) -> bool:
-        """Take a head that the peer names; True if it holds less of the chain than before."""
+        """Record a head that the peer announced. Return True if the peer's chain got shorter."""
         named = (head.seq, head.short_id)
         before = self.their_heads.get(head.author)
         if before == named:
@@ -255,23 +274,23 @@ class Asking:
         return before is not None and head.seq < before[0]
 
     def take_changes(self, changes: Changes) -> None:
-        """Take up to which of its changes the peer has named all."""
+        """Record the change number up to which the peer has announced all of its heads."""
         self._their_number = changes.number
 
     def holds(self, place: RecordPlace, packed: bytes) -> None:
-        """Note that the peer holds the record at `place`: it came from there, or went there."""
+        """Record that the peer has the record at `place`, because it sent or was sent it."""
         known = self.their_heads.get(place.author)
         if known is None or known[0] < place.seq:
             self._remember(place.author, place.seq, place.short_id(packed))
 
     def local_changed(self, author: bytes) -> None:
-        """Hold the peer's head against our new one, if they are at the same seq."""
+        """Check for a fork if the author's new local head has the same seq as the peer's head."""
         named = self.their_heads.get(author)
         if named is not None and named[0] == self._held(author):
             self._weigh(author, *named)
 
     def heard(self) -> Heard | None:
-        """As `SyncSession.heard`, once the peer has said HELLO."""
+        """Return the resumption state, as `SyncSession.heard` does after the peer's HELLO."""
         if not self._their_number or len(self.their_heads) >= PEER_HEADS_MAX:
             return None
         named = self.their_heads
@@ -292,7 +311,7 @@ class Asking:
             self.their_heads[author] = (seq, short_id)
 
     def _weigh(self, author: bytes, seq: int, short_id: bytes) -> None:
-        """Hold the peer's head against ours."""
+        """Compare the peer's head with ours, and emit `HeadConflict` or `CanFetch` if needed."""
         own = self._local.get(author)
         if own is not None and seq == own.seq:
             if own.id[:ID_SHORT] != short_id:
@@ -301,7 +320,7 @@ class Asking:
             self._events.append(found)
 
     def _beyond(self, author: bytes, seq: int) -> CanFetch | None:
-        """Return what is wanted of a chain that the peer holds up to `seq`."""
+        """Return the range that we want of a chain that the peer has up to `seq`, or None."""
         held = self._held(author)
         if seq <= held:
             return None
@@ -312,15 +331,15 @@ class Asking:
         own = self._local.get(author)
         return own.seq if own is not None else 0
 
-    # --- what we ask for ---------------------------------------------------------------
+    # --- our requests ------------------------------------------------------------------
 
     def can_fetch(self, author: bytes) -> CanFetch | None:
-        """As `SyncSession.can_fetch`, until the peer has said DONE."""
+        """Return the wanted range that the peer has of a chain, unless a request is open."""
         seq, _ = self.their_heads.get(author, (0, b""))
         return None if self.is_asking(author) else self._beyond(author, seq)
 
     def is_asking(self, author: bytes) -> bool:
-        """Tell whether a range or a bisection of this chain is open with the peer."""
+        """Return whether a request or a fork bisection for this chain is open with the peer."""
         return author in self._asked or author in self._bisections
 
     def awaits(self, author: bytes) -> bool:
@@ -333,12 +352,12 @@ class Asking:
 
     @property
     def can_ask(self) -> bool:
-        """Whether a further range may be asked for."""
+        """Whether another range may be requested from the peer."""
         return len(self._asked) < WANTS_OPEN_MAX and not self._finishing
 
     @property
     def can_await(self) -> bool:
-        """Whether a further one may stay open: quiet strangers leave half of the room to others."""
+        """Whether another AWAIT may be opened. Idle unknown authors get at most half the slots."""
         return len(self._asked) < WANTS_OPEN_MAX // 2
 
     def want(self, author: bytes, from_seq: int, to_seq: int, *, waits: bool = False) -> None:
@@ -379,11 +398,11 @@ class Asking:
         self._bisections[author] = search
 
     def compared(self, compare: Compare, own_id: bytes) -> bool:
-        """As `SyncSession.compared`; False if the peer does not hold the head that it named."""
+        """Advance a bisection with our entry's id. Return False if the peer's head was false."""
         author = compare.author
         search = self._bisections.get(author)
         if search is None and not self.is_asking(author):
-            # Stopped while this answer waited: nothing else will tell that it is over.
+            # The search was cancelled while this event was pending, so no other `Ended` follows.
             self._events.append(Ended(author, complete=False))
         if search is None or search.ask != compare.record.entry.seq or self._finishing:
             return True
@@ -404,22 +423,22 @@ class Asking:
         self._to_grant += size
 
     def take_wants(self) -> list[Want]:
-        """Return the WANTs to say, once."""
+        """Remove and return the WANTs that are waiting to be sent."""
         wants, self._unsaid = self._unsaid, []
         return wants
 
     def take_awaits(self) -> list[Want]:
-        """Return the AWAITs to say, once."""
+        """Remove and return the AWAITs that are waiting to be sent."""
         awaited, self._to_await = self._to_await, {}
         return list(awaited.values())
 
     @property
     def has_unsaid(self) -> bool:
-        """Whether a WANT or a CREDIT waits to be said."""
+        """Whether a WANT, AWAIT or CREDIT is waiting to be sent."""
         return bool(self._unsaid or self._to_await) or self._to_grant >= CREDIT_GRANT_MIN
 
     def take_grant(self) -> int:
-        """Return the bytes of credit to give, once; 0 while they are not worth a frame."""
+        """Remove and return the bytes of credit to grant, or 0 if too few to justify a frame."""
         if self._to_grant < CREDIT_GRANT_MIN:
             return 0
         size, self._to_grant = self._to_grant, 0
@@ -427,18 +446,18 @@ class Asking:
         return size
 
     def finish(self) -> None:
-        """Ask for nothing more. Answers to what was asked may still come."""
+        """Stop sending requests. Responses to requests already sent may still arrive."""
         self._finishing = True
         self._unsaid.clear()
         self._to_await.clear()
 
     def give_up(self) -> None:
-        """Forget what was asked for: no answer will come."""
+        """Abandon all open requests and bisections, because no response will arrive."""
         self._asked.clear()
         self._bisections.clear()
         self._to_bisect.clear()
 
-    # --- what the peer answers ---------------------------------------------------------
+    # --- the peer's responses ----------------------------------------------------------
 
     def take_entries(self, entries: Entries) -> None:
         self.in_flight += entries.size
@@ -457,7 +476,7 @@ class Asking:
             if complete:
                 del self._asked[author]
                 if asked.stopping:
-                    # Said now, it would take back what is asked for next.
+                    # Drop the unsent cancellation, which would now cancel the next request.
                     self._unsaid = [want for want in self._unsaid if want.author != author]
             if author in self._bisections:
                 after.append(Compare(author, read_record(entries.packed, place.start)[0]))
@@ -489,7 +508,7 @@ class Asking:
         self._events.append(self._ended(end.author, complete=False, is_outgrown=is_outgrown))
 
     def _ended(self, author: bytes, *, complete: bool, is_outgrown: bool = False) -> Ended:
-        """Begin the search that waited for this end, if one did."""
+        """Return the `Ended` event for a request, and start any bisection that waited for it."""
         if (seq := self._to_bisect.pop(author, None)) is not None:
             self.bisect(author, seq)
         return Ended(author, complete, is_outgrown)

@@ -1,7 +1,8 @@
-"""Through how many nodes each side of a sync session gets the news of a chain.
+"""Exchange hop counts: how many nodes an author's new entries pass to reach each side.
 
-Only of authors that both scopes list: these are few, say most, and both sides know already that the
-other cares for them. Nothing that is heard here can be proven; it only suggests whom to ask.
+Hop counts cover only the authors that both scopes list. These are few, write the most, and each
+side already knows that the other is interested in them. The counts cannot be verified and only
+suggest which peer to subscribe with.
 """
 
 from __future__ import annotations
@@ -13,33 +14,33 @@ from passby.protocol.sync_messages import Hops
 
 
 class SessionHops:
-    """What is told and heard in one session; each holds at most the authors of a scope.
+    """The hop counts sent and received in one session, limited to the authors in a scope.
 
     Args:
-        scopes: knows whom both sides list.
+        scopes: provides the authors that both sides list.
     """
 
     def __init__(self, scopes: SessionScopes) -> None:
         self.theirs: dict[bytes, int] = {}
-        """Author -> the hops to the peer, where it knows them."""
+        """The peer's hop count for each author, where the peer knows it."""
         self._scopes = scopes
         self._ours: Mapping[bytes, int] = {}
         self._said: dict[bytes, int] = {}
         self._is_due = False
 
     def tell(self, ours: Mapping[bytes, int]) -> None:
-        """Have the peer told what differs from before; `ours` has all hops that are known."""
+        """Set all of our known hop counts. Those that changed are sent to the peer."""
         self._ours, self._is_due = ours, True
 
     def rescoped(self) -> None:
-        """Note that one of the scopes is another: what both no longer list is forgotten."""
+        """Handle a change of either scope by dropping authors that the two no longer share."""
         listed = self._scopes.listed_by_both
         self.theirs = {author: self.theirs[author] for author in self.theirs.keys() & listed}
         self._said = {author: self._said[author] for author in self._said.keys() & listed}
         self._is_due = True
 
     def hear(self, message: Hops) -> None:
-        """Take what the peer tells."""
+        """Record the hop counts in the peer's HOPS message. A count of 0 means unknown."""
         listed = self._scopes.listed_by_both
         for author, hops in message.hops:
             if hops and author in listed:
@@ -48,7 +49,7 @@ class SessionHops:
                 self.theirs.pop(author, None)
 
     def take_unsaid(self) -> Hops | None:
-        """Return what is to be said, once."""
+        """Return a HOPS message with the counts changed since the last call, or None."""
         if not self._is_due:
             return None
         self._is_due = False
