@@ -186,7 +186,7 @@ class HeadChanges:
         self.instance = instance
         self.number = 0
         """The number of the most recent change."""
-        self._number_of: dict[bytes, int] = {}
+        self._last_change: dict[bytes, int] = {}
         for author in authors:
             self.note(author)
 
@@ -194,18 +194,18 @@ class HeadChanges:
         """Record that the author's head changed, assigning the next change number."""
         self.number += 1
         # Re-insert the key to keep the dictionary ordered by latest change.
-        self._number_of.pop(author, None)
-        self._number_of[author] = self.number
+        self._last_change.pop(author, None)
+        self._last_change[author] = self.number
 
     def drop(self, author: bytes) -> None:
         """Remove an author whose chain is no longer stored."""
-        self._number_of.pop(author, None)
+        self._last_change.pop(author, None)
 
     def since(self, number: int) -> list[bytes]:
         """Return the authors whose heads changed after change `number`, oldest change first."""
         changed: list[bytes] = []
-        for author, its in reversed(self._number_of.items()):
-            if its <= number:
+        for author, change_number in reversed(self._last_change.items()):
+            if change_number <= number:
                 break
             changed.append(author)
         return changed[::-1]
@@ -219,47 +219,53 @@ class NamedHeads:
     """
 
     def __init__(self) -> None:
-        self._ours: list[bytes] = []
-        self._said: set[bytes] = set()
-        self._theirs = 0
-        self._place: dict[bytes, int] = {}
+        self._announced: list[bytes] = []
+        self._announced_set: set[bytes] = set()
+        self._received_count = 0
+        self._position_by_author: dict[bytes, int] = {}
 
     def named(self, heads: Iterable[NamedHead]) -> None:
         """Record heads that this side announces to the peer."""
         for head in heads:
-            if len(self._ours) < PEER_HEADS_MAX:
-                self._ours.append(head.author)
-                self._said.add(head.author)
+            if len(self._announced) < PEER_HEADS_MAX:
+                self._announced.append(head.author)
+                self._announced_set.add(head.author)
 
     def has_named(self, author: bytes) -> bool:
         """Return whether this side has announced a head of the author in this session."""
-        return author in self._said
+        return author in self._announced_set
 
     def heard(self, heads: Iterable[NamedHead]) -> None:
         """Record heads that the peer has announced."""
         for head in heads:
-            if self._theirs < PEER_HEADS_MAX:
-                self._place[head.author] = self._theirs
-                self._theirs += 1
+            if self._received_count < PEER_HEADS_MAX:
+                self._position_by_author[head.author] = self._received_count
+                self._received_count += 1
 
     def want(self, follow: Follow) -> Want:
-        if follow.place >= len(self._ours):
+        if follow.place >= len(self._announced):
             raise RemoteError(Code.BAD_FIELD, "a FOLLOW of a head that was not named")
-        return Want(self._ours[follow.place], follow.from_seq, SEQ_MAX)
+        return Want(self._announced[follow.place], follow.from_seq, SEQ_MAX)
 
     def asking(self, wants: Sequence[Want], awaited: Sequence[Want] = ()) -> list[Frame]:
         """Encode requests as messages: `wants` as WANT or FOLLOW, and `awaited` as AWAIT."""
-        placed = [want for want in wants if want.follows and want.author in self._place]
+        by_position = [
+            want for want in wants if want.follows and want.author in self._position_by_author
+        ]
         # A FOLLOW with one item is so small that it would count towards the flood limit.
-        placed = placed if len(placed) > 1 else []
-        chosen = {want.author for want in placed}
-        rest = [want for want in wants if not (want.follows and want.author in chosen)]
-        follows = [Follow(self._place[want.author], want.from_seq) for want in placed]
+        by_position = by_position if len(by_position) > 1 else []
+        followed_authors = {want.author for want in by_position}
+        plain_wants = [
+            want for want in wants if not (want.follows and want.author in followed_authors)
+        ]
+        follows = [
+            Follow(self._position_by_author[want.author], want.from_seq) for want in by_position
+        ]
         # WANTs go last, because one may cancel a request made in the same batch.
         return [
-            *(Awaits(tuple(part)) for part in _parts(awaited)),
-            *(Follows(tuple(part)) for part in _parts(follows)),
-            *(Wants(tuple(part)) for part in _parts(rest)),
+            *(Awaits(tuple(chunk)) for chunk in _parts(awaited)),
+            *(Follows(tuple(chunk)) for chunk in _parts(follows)),
+            *(Wants(tuple(chunk)) for chunk in _parts(plain_wants)),
         ]
 
 

@@ -127,18 +127,18 @@ class Proving:
     """
 
     def __init__(self, false_from: Callable[[bytes], int | None]) -> None:
-        self._false_from = false_from
+        self._frozen_from = false_from
         self._parts = ProofParts()
-        self._heard = 0
+        self._received_count = 0
         self._sent = 0
-        self._told: dict[bytes, int] = {}
+        self._peer_knows_from: dict[bytes, int] = {}
         """The seq from which the peer knows each author to be frozen.
 
-        `_tried` is the same for proofs that the peer may have ignored for lack of the chain.
+        `_speculatively_sent` is the same for proofs that the peer may have ignored for lack of the chain.
         """
-        self._tried: dict[bytes, int] = {}
-        self._due: dict[bytes, None] = {}
-        self._perhaps: dict[bytes, None] = {}
+        self._speculatively_sent: dict[bytes, int] = {}
+        self._certain_queue: dict[bytes, None] = {}
+        self._speculative_queue: dict[bytes, None] = {}
         self._out = bytearray()
 
     # --- sending proofs ----------------------------------------------------------------
@@ -150,17 +150,17 @@ class Proving:
         author that it does not know, so a proof sent speculatively is sent again once the peer has
         the chain.
         """
-        due = self._due if surely else self._perhaps
+        queue = self._certain_queue if surely else self._speculative_queue
         for author in authors:
             if self._lacks(author, surely=surely):
-                due[author] = None
+                queue[author] = None
 
     def _lacks(self, author: bytes, *, surely: bool) -> bool:
-        seq = self._false_from(author)
-        told = self._told.get(author, SEQ_MAX + 1)
+        seq = self._frozen_from(author)
+        known_from = self._peer_knows_from.get(author, SEQ_MAX + 1)
         if not surely:
-            told = min(told, self._tried.get(author, told))
-        return seq is not None and seq < told
+            known_from = min(known_from, self._speculatively_sent.get(author, known_from))
+        return seq is not None and seq < known_from
 
     def next_due(self, *, surely: bool) -> bytes | None:
         """Return the next author whose proof to send with `tell`, or None.
@@ -173,20 +173,20 @@ class Proving:
         """
         if self._out or self._sent >= PROOFS_PER_SESSION_MAX:
             return None
-        author = self._next(self._due, self._told, surely=True)
+        author = self._pop_due(self._certain_queue, self._peer_knows_from, surely=True)
         if author is None and not surely:
-            author = self._next(self._perhaps, self._tried, surely=False)
+            author = self._pop_due(self._speculative_queue, self._speculatively_sent, surely=False)
         return author
 
-    def _next(
-        self, due: dict[bytes, None], told: dict[bytes, int], *, surely: bool
+    def _pop_due(
+        self, queue: dict[bytes, None], sent_from: dict[bytes, int], *, surely: bool
     ) -> bytes | None:
-        while due:
-            author = next(iter(due))
-            del due[author]
-            seq = self._false_from(author)
+        while queue:
+            author = next(iter(queue))
+            del queue[author]
+            seq = self._frozen_from(author)
             if seq is not None and self._lacks(author, surely=surely):
-                told[author] = seq
+                sent_from[author] = seq
                 return author
         return None
 
@@ -207,14 +207,14 @@ class Proving:
         """Add a PROOF frame's body. Return the unverified proof once complete, otherwise None."""
         proof = self._parts.take(body)
         if proof is not None:
-            self._heard += 1
-            if self._heard > PROOFS_PER_SESSION_MAX:
+            self._received_count += 1
+            if self._received_count > PROOFS_PER_SESSION_MAX:
                 raise RemoteError(Code.FLOOD, f"over {PROOFS_PER_SESSION_MAX} proofs")
         return proof
 
     def heard(self, author: bytes, seq: int) -> None:
         """Record that the peer has a proof against `author` from `seq` on."""
-        self._told[author] = min(seq, self._told.get(author, SEQ_MAX))
+        self._peer_knows_from[author] = min(seq, self._peer_knows_from.get(author, SEQ_MAX))
 
 
 class Asking:
@@ -244,8 +244,8 @@ class Asking:
         self._proving = proving
         self._finishing = False
         self._asked: dict[bytes, Range] = {}
-        self._unsaid: list[Want] = []
-        self._to_await: dict[bytes, Want] = {}
+        self._unsent_wants: list[Want] = []
+        self._unsent_awaits: dict[bytes, Want] = {}
         self._bisections: dict[bytes, Bisection] = {}
         self._to_bisect: dict[bytes, int] = {}
         self._to_grant = 0
@@ -261,17 +261,17 @@ class Asking:
             self._their_number = before.number
             self.their_heads.update(before.lacking)
             for author, (seq, short_id) in before.lacking.items():
-                self._weigh(author, seq, short_id)
+                self._compare_head(author, seq, short_id)
 
     def take_head(self, head: NamedHead) -> bool:
         """Record a head that the peer announced. Return True if the peer's chain got shorter."""
-        named = (head.seq, head.short_id)
-        before = self.their_heads.get(head.author)
-        if before == named:
+        announced = (head.seq, head.short_id)
+        previous = self.their_heads.get(head.author)
+        if previous == announced:
             return False
-        self._remember(head.author, *named)
-        self._weigh(head.author, *named)
-        return before is not None and head.seq < before[0]
+        self._record_peer_head(head.author, *announced)
+        self._compare_head(head.author, *announced)
+        return previous is not None and head.seq < previous[0]
 
     def take_changes(self, changes: Changes) -> None:
         """Record the change number up to which the peer has announced all of its heads."""
@@ -281,74 +281,77 @@ class Asking:
         """Record that the peer has the record at `place`, because it sent or was sent it."""
         known = self.their_heads.get(place.author)
         if known is None or known[0] < place.seq:
-            self._remember(place.author, place.seq, place.short_id(packed))
+            self._record_peer_head(place.author, place.seq, place.short_id(packed))
 
     def local_changed(self, author: bytes) -> None:
         """Check for a fork if the author's new local head has the same seq as the peer's head."""
-        named = self.their_heads.get(author)
-        if named is not None and named[0] == self._held(author):
-            self._weigh(author, *named)
+        peer_head = self.their_heads.get(author)
+        if peer_head is not None and peer_head[0] == self._local_seq(author):
+            self._compare_head(author, *peer_head)
 
     def heard(self) -> Heard | None:
         """Return the resumption state, as `SyncSession.heard` does after the peer's HELLO."""
         if not self._their_number or len(self.their_heads) >= PEER_HEADS_MAX:
             return None
-        named = self.their_heads
-        lacking = {author: head for author, head in named.items() if self._lacks(author, head)}
+        peer_heads = self.their_heads
+        lacking = {author: head for author, head in peer_heads.items() if self._lacks(author, head)}
         if len(lacking) > LACKING_MAX:
             return None
         return Heard(self._their_instance, self._their_number, lacking)
 
-    def _lacks(self, author: bytes, named: tuple[int, bytes]) -> bool:
-        own = self._local.get(author)
-        if own is None or named[0] > own.seq:
+    def _lacks(self, author: bytes, peer_head: tuple[int, bytes]) -> bool:
+        local_head = self._local.get(author)
+        if local_head is None or peer_head[0] > local_head.seq:
             return True
-        return named[0] == own.seq and named[1] != own.id[:ID_SHORT]
+        return peer_head[0] == local_head.seq and peer_head[1] != local_head.id[:ID_SHORT]
 
-    def _remember(self, author: bytes, seq: int, short_id: bytes) -> None:
+    def _record_peer_head(self, author: bytes, seq: int, short_id: bytes) -> None:
         self._proving.concerns((author,), surely=True)
         if author in self.their_heads or len(self.their_heads) < PEER_HEADS_MAX:
             self.their_heads[author] = (seq, short_id)
 
-    def _weigh(self, author: bytes, seq: int, short_id: bytes) -> None:
+    def _compare_head(self, author: bytes, seq: int, short_id: bytes) -> None:
         """Compare the peer's head with ours, and emit `HeadConflict` or `CanFetch` if needed."""
-        own = self._local.get(author)
-        if own is not None and seq == own.seq:
-            if own.id[:ID_SHORT] != short_id:
+        local_head = self._local.get(author)
+        if local_head is not None and seq == local_head.seq:
+            if local_head.id[:ID_SHORT] != short_id:
                 self._events.append(HeadConflict(author, seq))
-        elif not self.is_asking(author) and (found := self._beyond(author, seq)) is not None:
-            self._events.append(found)
+        elif (
+            not self.is_asking(author)
+            and (fetchable := self._fetchable_range(author, seq)) is not None
+        ):
+            self._events.append(fetchable)
 
-    def _beyond(self, author: bytes, seq: int) -> CanFetch | None:
+    def _fetchable_range(self, author: bytes, seq: int) -> CanFetch | None:
         """Return the range that we want of a chain that the peer has up to `seq`, or None."""
-        held = self._held(author)
-        if seq <= held:
+        local_seq = self._local_seq(author)
+        if seq <= local_seq:
             return None
         to_seq = min(seq, self._wanted_to(author))
-        return CanFetch(author, held + 1, to_seq) if to_seq > held else None
+        return CanFetch(author, local_seq + 1, to_seq) if to_seq > local_seq else None
 
-    def _held(self, author: bytes) -> int:
-        own = self._local.get(author)
-        return own.seq if own is not None else 0
+    def _local_seq(self, author: bytes) -> int:
+        local_head = self._local.get(author)
+        return local_head.seq if local_head is not None else 0
 
     # --- our requests ------------------------------------------------------------------
 
     def can_fetch(self, author: bytes) -> CanFetch | None:
         """Return the wanted range that the peer has of a chain, unless a request is open."""
         seq, _ = self.their_heads.get(author, (0, b""))
-        return None if self.is_asking(author) else self._beyond(author, seq)
+        return None if self.is_asking(author) else self._fetchable_range(author, seq)
 
     def is_asking(self, author: bytes) -> bool:
         """Return whether a request or a fork bisection for this chain is open with the peer."""
         return author in self._asked or author in self._bisections
 
     def awaits(self, author: bytes) -> bool:
-        asked = self._asked.get(author)
-        return asked is not None and asked.waits
+        request = self._asked.get(author)
+        return request is not None and request.waits
 
     def asked_to(self, author: bytes) -> int:
-        asked = self._asked.get(author)
-        return asked.to_seq if asked is not None else 0
+        request = self._asked.get(author)
+        return request.to_seq if request is not None else 0
 
     @property
     def can_ask(self) -> bool:
@@ -369,22 +372,22 @@ class Asking:
             return
         if waits:
             self._asked[author] = Range(from_seq, to_seq, waits=True)
-            self._to_await[author] = Want(author, from_seq, to_seq)
+            self._unsent_awaits[author] = Want(author, from_seq, to_seq)
         else:
             self._ask(author, from_seq, to_seq)
 
     def _ask(self, author: bytes, from_seq: int, to_seq: int) -> None:
         self._asked[author] = Range(from_seq, to_seq)
-        self._unsaid.append(Want(author, from_seq, to_seq))
+        self._unsent_wants.append(Want(author, from_seq, to_seq))
 
     def stop(self, author: bytes) -> None:
         self._to_bisect.pop(author, None)
-        asked = self._asked.get(author)
-        if asked is None:
+        request = self._asked.get(author)
+        if request is None:
             self._bisections.pop(author, None)
-        elif not asked.stopping:
-            asked.stopping = True
-            self._unsaid.append(Want(author, 0, 0))
+        elif not request.stopping:
+            request.stopping = True
+            self._unsent_wants.append(Want(author, 0, 0))
 
     def bisect(self, author: bytes, seq: int) -> None:
         if author in self._bisections or self._finishing:
@@ -409,13 +412,13 @@ class Asking:
         if not search.told(compare.record, own_id):
             del self._bisections[author]
             return False
-        self._search_on(author, search)
+        self._continue_bisection(author, search)
         return True
 
-    def _search_on(self, author: bytes, search: Bisection) -> None:
-        if (found := search.found) is not None:
+    def _continue_bisection(self, author: bytes, search: Bisection) -> None:
+        if (first_difference := search.found) is not None:
             del self._bisections[author]
-            self._events.append(Diverged(author, found))
+            self._events.append(Diverged(author, first_difference))
         else:
             self._ask(author, search.ask, search.ask)
 
@@ -424,18 +427,18 @@ class Asking:
 
     def take_wants(self) -> list[Want]:
         """Remove and return the WANTs that are waiting to be sent."""
-        wants, self._unsaid = self._unsaid, []
+        wants, self._unsent_wants = self._unsent_wants, []
         return wants
 
     def take_awaits(self) -> list[Want]:
         """Remove and return the AWAITs that are waiting to be sent."""
-        awaited, self._to_await = self._to_await, {}
+        awaited, self._unsent_awaits = self._unsent_awaits, {}
         return list(awaited.values())
 
     @property
     def has_unsaid(self) -> bool:
         """Whether a WANT, AWAIT or CREDIT is waiting to be sent."""
-        return bool(self._unsaid or self._to_await) or self._to_grant >= CREDIT_GRANT_MIN
+        return bool(self._unsent_wants or self._unsent_awaits) or self._to_grant >= CREDIT_GRANT_MIN
 
     def take_grant(self) -> int:
         """Remove and return the bytes of credit to grant, or 0 if too few to justify a frame."""
@@ -448,8 +451,8 @@ class Asking:
     def finish(self) -> None:
         """Stop sending requests. Responses to requests already sent may still arrive."""
         self._finishing = True
-        self._unsaid.clear()
-        self._to_await.clear()
+        self._unsent_wants.clear()
+        self._unsent_awaits.clear()
 
     def give_up(self) -> None:
         """Abandon all open requests and bisections, because no response will arrive."""
@@ -463,48 +466,50 @@ class Asking:
         self.in_flight += entries.size
         if self.in_flight > CREDIT_MAX:
             raise RemoteError(Code.FLOOD, "records beyond the credit")
-        plain: list[RecordPlace] = []
-        last: dict[bytes, RecordPlace] = {}
-        after: list[SyncEvent] = []
+        to_admit: list[RecordPlace] = []
+        last_by_author: dict[bytes, RecordPlace] = {}
+        later_events: list[SyncEvent] = []
         for place in entries.places:
             author, seq = place.author, place.seq
-            asked = self._asked.get(author)
-            if asked is None or seq != asked.next_seq:
+            request = self._asked.get(author)
+            if request is None or seq != request.next_seq:
                 raise RemoteError(Code.OUT_OF_ORDER, "an entry nobody asked for")
-            asked.next_seq += 1
-            complete = seq == asked.to_seq
+            request.next_seq += 1
+            complete = seq == request.to_seq
             if complete:
                 del self._asked[author]
-                if asked.stopping:
+                if request.stopping:
                     # Drop the unsent cancellation, which would now cancel the next request.
-                    self._unsaid = [want for want in self._unsaid if want.author != author]
+                    self._unsent_wants = [
+                        want for want in self._unsent_wants if want.author != author
+                    ]
             if author in self._bisections:
-                after.append(Compare(author, read_record(entries.packed, place.start)[0]))
+                later_events.append(Compare(author, read_record(entries.packed, place.start)[0]))
                 continue
-            plain.append(place)
-            last[author] = place
+            to_admit.append(place)
+            last_by_author[author] = place
             if complete:
-                after.append(self._ended(author, complete=True))
-        for place in last.values():
+                later_events.append(self._ended(author, complete=True))
+        for place in last_by_author.values():
             self.holds(place, entries.packed)
-        if plain:
-            whole = len(plain) == len(entries.places)
-            packed = entries.packed if whole else joined(entries.packed, plain)
-            self._events.append(Received(packed, len(plain), entries.size))
+        if to_admit:
+            is_whole_frame = len(to_admit) == len(entries.places)
+            packed = entries.packed if is_whole_frame else joined(entries.packed, to_admit)
+            self._events.append(Received(packed, len(to_admit), entries.size))
         else:
             self.consumed(entries.size)
-        self._events.extend(after)
+        self._events.extend(later_events)
 
     def take_end(self, end: End) -> None:
-        asked = self._asked.pop(end.author, None)
-        if asked is None or end.next_seq != asked.next_seq:
+        request = self._asked.pop(end.author, None)
+        if request is None or end.next_seq != request.next_seq:
             raise RemoteError(Code.OUT_OF_ORDER, "END of what was not open")
         search = self._bisections.get(end.author)
-        if search and not asked.stopping and not self._finishing and search.pass_over():
-            self._search_on(end.author, search)
+        if search and not request.stopping and not self._finishing and search.pass_over():
+            self._continue_bisection(end.author, search)
             return
         self._bisections.pop(end.author, None)
-        is_outgrown = asked.waits and not asked.stopping
+        is_outgrown = request.waits and not request.stopping
         self._events.append(self._ended(end.author, complete=False, is_outgrown=is_outgrown))
 
     def _ended(self, author: bytes, *, complete: bool, is_outgrown: bool = False) -> Ended:

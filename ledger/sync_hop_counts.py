@@ -25,19 +25,19 @@ class SessionHops:
         """The peer's hop count for each author, where the peer knows it."""
         self._scopes = scopes
         self._ours: Mapping[bytes, int] = {}
-        self._said: dict[bytes, int] = {}
-        self._is_due = False
+        self._sent: dict[bytes, int] = {}
+        self._is_dirty = False
 
     def tell(self, ours: Mapping[bytes, int]) -> None:
         """Set all of our known hop counts. Those that changed are sent to the peer."""
-        self._ours, self._is_due = ours, True
+        self._ours, self._is_dirty = ours, True
 
     def rescoped(self) -> None:
         """Handle a change of either scope by dropping authors that the two no longer share."""
         listed = self._scopes.listed_by_both
         self.theirs = {author: self.theirs[author] for author in self.theirs.keys() & listed}
-        self._said = {author: self._said[author] for author in self._said.keys() & listed}
-        self._is_due = True
+        self._sent = {author: self._sent[author] for author in self._sent.keys() & listed}
+        self._is_dirty = True
 
     def hear(self, message: Hops) -> None:
         """Record the hop counts in the peer's HOPS message. A count of 0 means unknown."""
@@ -50,13 +50,13 @@ class SessionHops:
 
     def take_unsaid(self) -> Hops | None:
         """Return a HOPS message with the counts changed since the last call, or None."""
-        if not self._is_due:
+        if not self._is_dirty:
             return None
-        self._is_due = False
+        self._is_dirty = False
         changed = tuple(
             (author, hops)
             for author in sorted(self._scopes.listed_by_both)
-            if (hops := self._ours.get(author, 0)) != self._said.get(author, 0)
+            if (hops := self._ours.get(author, 0)) != self._sent.get(author, 0)
         )
-        self._said.update(changed)
+        self._sent.update(changed)
         return Hops(changed) if changed else None
