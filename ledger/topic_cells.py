@@ -1,9 +1,10 @@
-"""In which topic cells an author speaks: where it lists, and where the trades are that it is in.
+"""Track the topic cells in which each author is active ("speaks", in the code).
 
-A propose speaks where the lots are that it names, so that a stranger's is seen in the cell of
-the lister; a reserve speaks where its propose does, so that listers who serve one taker together
-see each other; a flag speaks where its offer is. What an entry names may come later than the entry:
-until then it is awaited.
+An offer or request makes its author active in the listing's cell. A propose counts in the cells of
+the offers that it refers to, so that the seller sees a stranger's proposal. A reserve counts in the
+cells of its propose, so that sellers who serve the same buyer see each other. A flag counts in the
+cell of its offer. A referenced entry may arrive later than the entry that refers to it, and is
+recorded as awaited until then.
 """
 
 from __future__ import annotations
@@ -22,18 +23,18 @@ from passby.protocol.entry_types import PLACED_TYPES, EntryType
 from passby.protocol.errors import RemoteError
 
 CELL_MAX = 2**63 - 1
-"""No cell is larger, nor a number that SQLite keeps; what else is in its place is no cell."""
+"""The largest valid topic cell value, and SQLite's largest integer. Larger values are ignored."""
 
 
 class Spoken(msgspec.Struct):
-    """Where one entry speaks, as far as what it names is held."""
+    """The topic cells in which one entry makes its author active, as far as they are known."""
 
     cells: set[int] = msgspec.field(default_factory=set)
     awaited: dict[bytes, bool] = msgspec.field(default_factory=dict)
-    """id of an entry not held -> whether, if it is a propose, the lots it names count."""
+    """Referenced entries that are not stored, by id. True means: follow a propose to its offers."""
 
     def take(self, entry: Entry, held: Callable[[bytes], Entry | None]) -> None:
-        """Take an entry of the author's, looking up what it names in `held`."""
+        """Add the cells of an entry, using `held` to look up the entries that it refers to."""
         body = entry.body
         if body.type in PLACED_TYPES:
             self._take_cell(entry)
@@ -41,7 +42,10 @@ class Spoken(msgspec.Struct):
             self.follow(named, held, through=body.type == EntryType.RESERVE)
 
     def follow(self, named: bytes, held: Callable[[bytes], Entry | None], *, through: bool) -> None:
-        """Take what an entry names: a lot or request; `through` a propose, the lots of that."""
+        """Add the cell of the listing with id `named`, or mark that id as awaited if unknown.
+
+        If `through` is true and the entry is a propose, add the cells of its offers.
+        """
         entry = held(named)
         if entry is None:
             self.awaited[named] = self.awaited.get(named, False) or through
@@ -58,7 +62,7 @@ class Spoken(msgspec.Struct):
 
 
 def refs_spoken(entry: Entry) -> tuple[bytes, ...]:
-    """Return the refs of an entry that speaks where they do: lots, or a propose."""
+    """Return the refs from which an entry inherits its topic cells: offers, or a propose."""
     body = entry.body
     if body.type in (EntryType.PROPOSE, EntryType.FLAG):
         return body.refs
@@ -66,12 +70,12 @@ def refs_spoken(entry: Entry) -> tuple[bytes, ...]:
 
 
 SPEAKING = PLACED_TYPES | {EntryType.PROPOSE, EntryType.RESERVE, EntryType.FLAG}
-"""Types that `Spoken.take` looks at."""
+"""The entry types that make their author active in a topic cell."""
 NAMED = PLACED_TYPES | {EntryType.PROPOSE}
-"""Types that may be awaited."""
+"""The entry types from which another entry can inherit topic cells."""
 
 
-# The tables `spoken` and `awaited`: in which topic cells each author speaks, for one commit.
+# Updating the tables `spoken` (each author's topic cells) and `awaited` during a commit.
 
 _SPOKEN: Final = Table(
     "spoken (author, cell, at_ms)",
@@ -84,15 +88,15 @@ _AWAITED: Final = Table(
     "ON CONFLICT (id8, author) DO UPDATE SET at_ms = max(at_ms, excluded.at_ms)",
 )
 
-# By name: a member of an enum is looked up for longer than the rest of this takes.
+# Module-level alias for speed: looking up an enum member takes longer than the rest of the check.
 _RESERVE: Final = EntryType.RESERVE
 
 
 class Speaking:
-    """What entries say of cells, gathered until all of a commit are written.
+    """Collects the topic cell activity of one commit's entries and writes it to the database.
 
     Args:
-        select_in: yields the rows of a query + " IN (members)", as `SqliteReader.select_in`.
+        select_in: runs a query with an appended " IN (members)", like `SqliteReader.select_in`.
     """
 
     def __init__(self, select_in: Callable[[str, Sequence[Any]], Iterator[Any]]) -> None:
@@ -103,7 +107,7 @@ class Speaking:
         self._awaited: dict[tuple[int, int], int] = {}
 
     def take(self, place: int, entry: Entry) -> None:
-        """Note an entry that is being written at `place`."""
+        """Collect the activity of an entry that is being stored at `place`."""
         body = entry.body
         kind = body.type
         if kind not in SPEAKING:
@@ -111,7 +115,7 @@ class Speaking:
         if kind in PLACED_TYPES:
             cell = body.facts[0]
             if isinstance(cell, int) and cell <= CELL_MAX:
-                # Times never decrease in a chain.
+                # Timestamps never decrease along a chain, so this is the latest.
                 self._spoken[place >> SEQ_BITS, cell] = body.at_ms
             self._held[entry.id] = entry
         else:
@@ -120,17 +124,17 @@ class Speaking:
                 self._held[entry.id] = entry
 
     def write(self, db: Connection) -> None:
-        """Write what all of them come to; they are in the table of entries."""
+        """Write the collected activity. The entries must already be in the `entries` table."""
         if not self._naming and not self._held:
             return
         waiting = self._waiting(db)
         naming = self._naming + self._reserves()
         found = self._look_up(ref for _, entry in naming for ref in refs_spoken(entry))
-        # What the proposes name that reserves name.
+        # Second hop: load the offers of the proposes that the reserves refer to.
         self._look_up(ref for entry in found for ref in refs_spoken(entry))
         for author, entry in naming:
             if entry.body.type == _RESERVE and entry.body.refs[0] not in self._held:
-                # Nearly all that bulk brings; once the propose comes, `_reserves` finds them.
+                # Common in bulk ingest. `_reserves` finds the reserve when its propose arrives.
                 continue
             spoken = Spoken()
             spoken.take(entry, self._held.get)
@@ -152,11 +156,11 @@ class Speaking:
         _AWAITED.insert(db, rows)
 
     def _waiting(self, db: Connection) -> list[tuple[bytes, int, int]]:
-        """Return and take out what awaited the lots of this commit."""
+        """Delete the `awaited` rows that this commit resolves, returning (id, author, time)."""
         if not self._held or db.execute("SELECT 1 FROM awaited LIMIT 1").fetchone() is None:
             return []
         named = {id8(entry): entry for entry in self._held}
-        # The last chunk of a query may repeat its members.
+        # Deduplicate, because the last chunk of the query is padded with repeats.
         found = dict.fromkeys(
             self._select_in("SELECT id8, author, at_ms FROM awaited WHERE id8", list(named))
         )
@@ -165,7 +169,7 @@ class Speaking:
         return [(named[one], author, at_ms) for one, author, at_ms in found]
 
     def _reserves(self) -> list[tuple[int, Entry]]:
-        """Return (author, entry) of the reserves that came before the proposes of this commit."""
+        """Return (author number, entry) for the stored reserves of this commit's proposes."""
         proposes = [id8(entry.id) for _, entry in self._naming if entry.body.type in NAMED]
         rows = self._select_in(
             "SELECT e.place, e.raw FROM trades t JOIN entries e ON e.place = t.place"
@@ -180,7 +184,7 @@ class Speaking:
         ]
 
     def _look_up(self, ids: Iterable[bytes]) -> list[Entry]:
-        """Read the entries with these ids, as far as they are held; return those read now."""
+        """Load the uncached entries with these ids, where stored, and return those loaded."""
         lacking = {named for named in ids if named not in self._held}
         found: list[Entry] = []
         rows = self._select_in(
@@ -197,13 +201,13 @@ class Speaking:
         for cell in spoken.cells:
             self._spoken[author, cell] = max(at_ms, self._spoken.get((author, cell), 0))
         for named, is_propose in spoken.awaited.items():
-            # Who reserved for a propose is found in the table of trades.
+            # An awaited propose needs no row, since its reserves are found in `trades`.
             if not is_propose:
                 key = id8(named), author
                 self._awaited[key] = max(at_ms, self._awaited.get(key, 0))
 
     def _thin(self, db: Connection) -> None:
-        """Keep of each author the cells in which it spoke last."""
+        """Keep only the `SPOKEN_CELLS_MAX` most recent cells of each affected author."""
         authors = list({author: None for author, _ in self._spoken})
         counts: dict[int, int] = {}
         pairs = set(self._select_in("SELECT author, cell FROM spoken WHERE author", authors))
@@ -219,13 +223,13 @@ class Speaking:
 
 
 def _newest(db: Connection) -> int | None:
-    """Return the number given last: one is given only where an author speaks in a new cell."""
+    """Return the highest row number in `spoken`, which grows only when a cell is added."""
     number: int | None = db.execute("SELECT max(number) FROM spoken").fetchone()[0]
     return number
 
 
 def _readable(raw: bytes) -> Entry | None:
-    """Return an entry, or None where it is damaged: that is for whoever reads the chain to find."""
+    """Parse an entry, or return None if it is damaged. Readers of the chain report damage."""
     try:
         return parse_entry(raw)
     except (RemoteError, TypeError):

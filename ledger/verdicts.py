@@ -1,4 +1,4 @@
-"""A chain's head, and the verdicts on an entry that wants to follow it."""
+"""Chain heads, the verdicts of validating an entry, and stored evidence of misbehaviour."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from passby.protocol.stock_accounting import StockRule, StockStep
 
 
 class Head(msgspec.Struct, frozen=True, gc=False):
-    """The last entry of a chain as this node holds it."""
+    """The seq, id and timestamp of the newest stored entry of a chain."""
 
     seq: int
     id: bytes
@@ -21,26 +21,29 @@ class Head(msgspec.Struct, frozen=True, gc=False):
 
 
 class ChainRule(StrEnum):
-    """What an entry breaks that does not fit the one before it."""
+    """A rule that an entry must satisfy relative to the previous entry of its chain."""
 
     TIME = "a time before that of the entry before"
 
 
 class Append(msgspec.Struct, frozen=True, gc=False):
-    """The entry follows its chain's head; `step` is what it does to a lot, if anything."""
+    """Verdict: the entry extends its chain. `step` is its change to an offer's stock, if any."""
 
     head: Head
     step: StockStep | None = None
 
 
 class Duplicate(msgspec.Struct, frozen=True, gc=False):
-    """The chain holds this entry already; `completed` if its payload came with this copy alone."""
+    """Verdict: the entry is already stored. `completed` means it supplied a missing payload."""
 
     completed: bool = False
 
 
 class Fork(msgspec.Struct, frozen=True, gc=False):
-    """Two entries of one author at one seq; both are kept, the author is frozen from there."""
+    """Verdict: the author signed two different entries at `seq`, and is frozen from there.
+
+    Both entries are kept as evidence.
+    """
 
     author: bytes
     seq: int
@@ -49,10 +52,10 @@ class Fork(msgspec.Struct, frozen=True, gc=False):
 
 
 class Missing(msgspec.Struct, frozen=True, gc=False):
-    """Entries `from_seq` to `to_seq` must come first.
+    """Verdict: the entries `from_seq` to `to_seq` must be fetched before this entry.
 
-    Where the entry follows on in number but names another predecessor, both are the head's
-    own seq: whoever sent it holds another entry there, which is a fork once seen.
+    If the entry has the next seq but a different predecessor, both fields are the seq of the local
+    head. The sender then has a different entry at that seq, which proves a fork once it is fetched.
     """
 
     author: bytes
@@ -61,7 +64,10 @@ class Missing(msgspec.Struct, frozen=True, gc=False):
 
 
 class Breach(msgspec.Struct, frozen=True, gc=False):
-    """The author's entries at `accused`, this one the last, prove that it broke `rule`."""
+    """Verdict: the entries at the seqs in `accused` prove that the author broke `rule`.
+
+    The entry being validated is the last of them.
+    """
 
     author: bytes
     rule: StockRule | ChainRule
@@ -69,14 +75,14 @@ class Breach(msgspec.Struct, frozen=True, gc=False):
 
 
 class Frozen(msgspec.Struct, frozen=True, gc=False):
-    """Nothing of the author is appended from `from_seq` on: it is proven false, or was sealed."""
+    """Verdict: the chain accepts no entries from `from_seq` on, as it is frozen or revoked."""
 
     author: bytes
     from_seq: int
 
 
 class Rejected(msgspec.Struct, frozen=True, gc=False):
-    """Not an entry that any honest peer passes on: malformed, or not signed."""
+    """Outcome for a malformed or badly signed entry, which no honest peer would forward."""
 
     error: RemoteError
 
@@ -86,7 +92,7 @@ Outcome = Verdict | Rejected
 
 
 class ProofTopic(StrEnum):
-    """What a piece of evidence proves."""
+    """The kind of misbehaviour that stored evidence proves."""
 
     FORK = "fork"
     STOCK = "stock"
@@ -95,10 +101,11 @@ class ProofTopic(StrEnum):
 
 
 class Evidence(msgspec.Struct, frozen=True, gc=False):
-    """Entries of one author that together prove it false; it is frozen from `seq` on.
+    """A misbehaviour proof in its stored form. It freezes `author` from `seq` on.
 
-    Each element is one accused entry with, behind it, the entries of its chain that lead to
-    the first valid signature: none where its own is valid. `claims` are what checkpoints say.
+    Each element is an accused entry, followed by its successors up to the first valid signature. An
+    entry whose own signature is valid needs no successors. `claims` are the conflicting statements
+    taken from checkpoints.
     """
 
     author: bytes

@@ -1,28 +1,29 @@
-"""The witness: it cosigns trees that only grow, one at each size, and remembers the last.
+"""The witness, which cosigns a checkpoint only if it extends the last one that it cosigned.
 
-The rule is c2sp.org/tlog-witness's `add-checkpoint`, as a pure function of what the witness
-holds for a log and what it is asked. Its caller owes three things, in this order:
+`witness` implements `add-checkpoint` of c2sp.org/tlog-witness as a pure function of the stored
+state and the request. The caller must do the following, in this order:
 
-    held    = what is stored for the origin, EMPTY if nothing is
+    held    = the stored state for the origin, or EMPTY
     verdict = witness(held, request, key, now_s)
-    Cosign: store verdict.held if what is stored is still `held` (compare and swap, in one
-            durable transaction); if it is not, begin again, from a new look at the clock
-    then    answer with cosignature(verdict.held, own key)
+    Cosign: store verdict.held if the stored state is still `held` (compare and swap, in one
+            durable transaction). Otherwise start again, and read the clock again
+    then    respond with cosignature(verdict.held, own key)
 
-What each order would cost:
+The reasons for this order:
 
-- Killed between the store and the answer: the author asks again with the old size it knows,
-  hears Conflict with the stored one, and asks once more from there; the second cosignature is
-  of the very tree that is stored. Nothing was promised that is not kept.
-- Answered before the store, killed between: the witness would come back without the tree it
-  vouched for, and cosign another one of that size. This is the one thing it exists not to do.
-- Stored without comparing: two requests from one old size both pass the rule; the smaller
-  tree stored last would take back the larger one, and a fork between them be cosigned.
-- Dated when answered and not when stored: an answer that was held up behind a larger tree's
-  would say that the smaller one was still the largest. The time is part of what is stored, and
-  never falls, whatever the clock does.
-- Restored from a backup, a witness has forgotten trees that it cosigned. It must then take a
-  new witness key, and leave the old one for good.
+- A crash between storing and responding is safe. The client retries with its old size, receives
+  Conflict with the stored size, and retries from there. The cosignature is then for exactly the
+  stored tree.
+- Responding before storing is unsafe. After a crash in between, the witness would have forgotten a
+  tree that it cosigned and could cosign another of the same size, which is what a witness exists to
+  prevent.
+- Storing without comparing is unsafe. Two requests from the same old size could both pass. If the
+  smaller tree were stored last, it would roll back the larger one, and a fork could be cosigned.
+- The timestamp must be fixed when the tree is stored. Otherwise a response delayed behind that for
+  a larger tree would claim that the smaller tree was still the largest. The stored time never
+  decreases, whatever the clock does.
+- A witness restored from a backup has forgotten trees that it cosigned. It must switch to a new
+  witness key and never use the old one again.
 """
 
 from __future__ import annotations
@@ -70,8 +71,8 @@ from passby.protocol.limits import (
 class CosignedTree(msgspec.Struct, frozen=True):
     """The largest tree of a log that a witness has cosigned, last at `at_s` (Unix seconds).
 
-    `note` is the checkpoint with the author's signature alone: if the author ever signs another
-    tree of this size, the two notes are the proof. Empty while nothing was cosigned.
+    `note` is the checkpoint with only the author's signature, or empty if nothing was cosigned yet.
+    If the author ever signs another tree of this size, the two notes prove the fork.
     """
 
     size: int
@@ -81,11 +82,11 @@ class CosignedTree(msgspec.Struct, frozen=True):
 
 
 EMPTY: Final = CosignedTree(0, EMPTY_ROOT, b"", 0)
-"""What is held for a log that was never cosigned."""
+"""The witness state of a log for which nothing has been cosigned yet."""
 
 
 class AddCheckpoint(msgspec.Struct, frozen=True):
-    """A request: cosign this, `proof` leading to it from the tree of `old` leaves."""
+    """A request to cosign `signed`, with a consistency `proof` from the tree of size `old`."""
 
     old: int
     proof: tuple[bytes, ...]
@@ -93,37 +94,40 @@ class AddCheckpoint(msgspec.Struct, frozen=True):
 
 
 class WitnessRefusal(IntEnum):
-    """Why a witness does not cosign; the numbers are HTTP's, as C2SP uses them."""
+    """The reason why a witness refuses to cosign. The values are C2SP's HTTP status codes."""
 
     MALFORMED = 400
-    """No request, an old size above the checkpoint's, or lines below its root: they would make
-    two texts of one tree."""
+    """The request is malformed, its old size is too large, or it has extension lines.
+
+    Extension lines would allow two different texts for one tree.
+    """
     UNSIGNED = 403
-    """Not signed by the log's key, or falsely."""
+    """The checkpoint has no valid signature from the log's key."""
     UNKNOWN = 404
-    """A log that is not witnessed here."""
+    """This node does not witness the log."""
     INCONSISTENT = 422
-    """The proof does not lead from the tree held to the one asked for."""
+    """The consistency proof does not lead from the stored tree to the requested tree."""
     BUSY = 429
-    """Not now."""
+    """The witness cannot cosign at the moment. Retry later."""
 
 
 class Cosign(msgspec.Struct, frozen=True):
-    """Store `held` in the place of what was held; then answer with its `cosignature`."""
+    """Verdict: store `held` as the new witness state, then respond with its `cosignature`."""
 
     held: CosignedTree
 
 
 class Conflict(msgspec.Struct, frozen=True):
-    """The largest tree cosigned has `size` leaves: ask again with a proof from there."""
+    """Verdict: the witness last cosigned `size` leaves. Retry with a proof from that size."""
 
     size: int
 
 
 class Refuse(msgspec.Struct, frozen=True):
-    """No cosignature, and nothing to store; with INCONSISTENT, the proof that the author forked.
+    """Verdict: the witness does not cosign and stores nothing.
 
-    The proof is None where there is none, or where it is too long for an answer.
+    With the reason INCONSISTENT, `proof` may be a misbehaviour proof against the author. It is None
+    if there is no proof, or if the proof is too long for a response.
     """
 
     reason: WitnessRefusal
@@ -131,7 +135,7 @@ class Refuse(msgspec.Struct, frozen=True):
 
 
 class Forked(msgspec.Struct, frozen=True):
-    """The author signed two trees of one size: keep and spread `proof`, and answer `reply`."""
+    """Verdict: the author signed two trees of one size. Store and share `proof`, send `reply`."""
 
     proof: Proof
     reply: Conflict | Refuse
@@ -143,17 +147,17 @@ WitnessVerdict = Cosign | Conflict | Refuse | Forked
 def witness(
     held: CosignedTree, request: AddCheckpoint, key: VerifierKey | None, now_s: int
 ) -> WitnessVerdict:
-    """Judge a request by what is held for its log.
+    """Decide whether to cosign a checkpoint, given the witness's stored state for its log.
 
-    Promises that of the trees it says Cosign to, each stored before the next request is
-    judged, every one begins with all before it, and that no size has two roots.
+    Provided that the caller stores each Cosign verdict before evaluating the next request, every
+    cosigned tree extends all earlier ones, and no size is cosigned with two roots.
 
     Args:
-        held: what is stored for the request's origin.
-        request: anything that a peer asks.
-        key: the key that this witness trusts for the origin (`chain_key`), None if it does
+        held: the stored state for the request's origin.
+        request: the peer's untrusted request.
+        key: the key that this witness trusts for the origin (see `chain_key`), or None if it does
             not witness that log.
-        now_s: the own clock, Unix seconds.
+        now_s: the current local time, in Unix seconds.
     """
     head = request.signed.head
     if key is None:
@@ -183,20 +187,20 @@ def witness(
 
 
 def cosignature(held: CosignedTree, key: WitnessKey) -> NoteSignature:
-    """Return the cosignature of what has been stored: not before it has been."""
+    """Return the cosignature for a tree. Call this only after `held` is durably stored."""
     return key.cosign(parse_note(held.note).text, held.at_s)
 
 
-# What author and witness say to each other: one request and one answer on a stream.
+# The cosigning protocol: one request and one response per stream.
 #
 #    request  = uvarint length ‖ body      body as c2sp.org/tlog-witness posts it to add-checkpoint:
 #               "old " size "\n" (base64(hash) "\n") x 0..63 "\n" checkpoint
-#    answer   = uvarint length ‖ status u16 ‖ body
-#               200: signature lines     409: size "\n"     400, 403, 404, 429: nothing
-#               422: nothing, or a proof that the author told two histories
+#    response = uvarint length ‖ status u16 ‖ body
+#               200: signature lines     409: size "\n"     400, 403, 404, 429: empty
+#               422: empty, or a misbehaviour proof against the author
 #
-# Statuses and bodies are those of C2SP's HTTP interface, so that a witness reached by HTTP
-# differs in its transport alone.
+# The statuses and bodies are those of C2SP's HTTP interface, so a witness reached over HTTP differs
+# only in its transport.
 
 COSIGNED: Final = 200
 CONFLICT: Final = 409
@@ -204,7 +208,7 @@ STATUS_BYTES: Final = 2
 
 
 class Cosigned(msgspec.Struct, frozen=True):
-    """The witness has stored the tree; these are its lines."""
+    """A witness's successful response: it stored the tree and returns these signature lines."""
 
     lines: tuple[NoteSignature, ...]
 
@@ -213,17 +217,17 @@ Reply = Cosigned | Conflict | Refuse
 
 
 def encode_request(request: AddCheckpoint) -> bytes:
-    """Return the request as it travels, its length first."""
+    """Serialise a cosigning request, prefixed with its length."""
     lines = [f"old {request.old}\n", *(f"{b64encode(one).decode()}\n" for one in request.proof)]
     body = "".join(lines).encode() + b"\n" + request.signed.encode()
     return encode_uvarint(len(body)) + body
 
 
 def parse_request(body: bytes) -> AddCheckpoint:
-    """Read a request, without its length.
+    """Parse a cosigning request whose length prefix has been removed.
 
     Raises:
-        RemoteError: not a request; the answer is Refuse(MALFORMED).
+        RemoteError: the request is malformed. Respond with Refuse(MALFORMED).
     """
     if len(body) > ADD_CHECKPOINT_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a request of {len(body)} bytes to a witness")
@@ -240,7 +244,7 @@ def parse_request(body: bytes) -> AddCheckpoint:
 
 
 def encode_reply(reply: Reply) -> bytes:
-    """Return the answer as it travels, its length first."""
+    """Serialise a witness's response, prefixed with its length. An oversized proof is omitted."""
     match reply:
         case Cosigned(lines):
             status, body = COSIGNED, b"".join(one.line for one in lines)
@@ -256,9 +260,12 @@ def encode_reply(reply: Reply) -> bytes:
 
 
 def parse_reply(data: bytes) -> Reply:
-    """Read an answer, without its length; `cosigned_at` says what its lines are worth.
+    """Parse a witness's response whose length prefix has been removed.
 
-    Whether a proof holds is not asked here.
+    Nothing is verified. Check cosignatures with `cosigned_at`, and a proof with `verify_proof`.
+
+    Raises:
+        RemoteError: the response is malformed.
     """
     if not STATUS_BYTES <= len(data) <= WITNESS_REPLY_MAX:
         raise RemoteError(Code.TOO_LARGE, f"an answer of {len(data)} bytes from a witness")
@@ -277,16 +284,16 @@ def parse_reply(data: bytes) -> Reply:
     return Refuse(WitnessRefusal(status))
 
 
-# What nodes ask each other about checkpoints: one question and one answer on a stream.
+# Checkpoint queries between nodes: one query and one response per stream.
 #
-#     question = uvarint length ‖ ("witness\n" | "newest " origin " " size "\n")
-#     answer   = uvarint length ‖ status u16 ‖ body
-#                200: vkey "\n" of the witness, or the checkpoint    400, 404, 429: nothing
+#     query    = uvarint length ‖ ("witness\n" | "newest " origin " " size "\n")
+#     response = uvarint length ‖ status u16 ‖ body
+#                200: vkey "\n" of the witness, or the checkpoint    400, 404, 429: empty
 #
-# `witness` asks which key the other end cosigns with, `newest` for the newest checkpoint of a
-# chain that it has, of `size` entries at least. Statuses are those of `witness_messages`. Nothing
-# in an answer is believed: a vkey is only whom to ask, until a cosignature of its comes; a
-# checkpoint is worth the signatures below it.
+# `witness` asks for the key that the peer cosigns with. `newest` asks for the peer's newest
+# checkpoint of a chain, with at least `size` entries. The statuses are those of the cosigning
+# protocol above. Responses are not trusted. A vkey only indicates which peer to ask for a
+# cosignature, and a checkpoint counts only through its signatures.
 
 ANSWERED: Final = 200
 _REFUSALS: Final = frozenset(
@@ -295,11 +302,11 @@ _REFUSALS: Final = frozenset(
 
 
 class AskKey(msgspec.Struct, frozen=True):
-    """Which key do you cosign with?"""
+    """Query for the public key with which the peer cosigns checkpoints."""
 
 
 class AskNewest(msgspec.Struct, frozen=True):
-    """Which is the newest checkpoint of the author's chain that you have, from `size` on?"""
+    """Query for the peer's newest checkpoint of a chain, covering at least `size` entries."""
 
     author: bytes
     size: int
@@ -309,7 +316,7 @@ Question = AskKey | AskNewest
 
 
 def encode_question(question: Question) -> bytes:
-    """Return the question as it travels, its length first."""
+    """Serialise a checkpoint query, prefixed with its length."""
     match question:
         case AskKey():
             body = b"witness\n"
@@ -321,10 +328,10 @@ def encode_question(question: Question) -> bytes:
 
 
 def parse_question(body: bytes) -> Question:
-    """Read a question, without its length.
+    """Parse a checkpoint query whose length prefix has been removed.
 
     Raises:
-        RemoteError: not a question; the answer is Refuse(MALFORMED).
+        RemoteError: the query is malformed. Respond with Refuse(MALFORMED).
     """
     if len(body) > CHECKPOINT_QUESTION_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a question of {len(body)} bytes")
@@ -341,7 +348,7 @@ def parse_question(body: bytes) -> Question:
 
 
 def encode_answer(answer: VerifierKey | SignedCheckpoint | Refuse) -> bytes:
-    """Return the answer as it travels, its length first."""
+    """Serialise the response to a checkpoint query, prefixed with its length."""
     match answer:
         case VerifierKey():
             status, body = ANSWERED, f"{answer}\n".encode()
@@ -355,7 +362,7 @@ def encode_answer(answer: VerifierKey | SignedCheckpoint | Refuse) -> bytes:
 
 
 def parse_key_answer(data: bytes) -> VerifierKey | Refuse:
-    """Read the answer to AskKey, without its length."""
+    """Parse the response to `AskKey`, without its length prefix. Raises RemoteError if invalid."""
     body = _body(data)
     if isinstance(body, Refuse):
         return body
@@ -367,7 +374,13 @@ def parse_key_answer(data: bytes) -> VerifierKey | Refuse:
 
 
 def parse_newest_answer(data: bytes, question: AskNewest) -> SignedCheckpoint | Refuse:
-    """Read the answer to AskNewest, without its length; cosignatures are not looked at."""
+    """Parse the response to `AskNewest`, without its length prefix.
+
+    The author's signature is verified, but cosignatures are not.
+
+    Raises:
+        RemoteError: the response is malformed, badly signed or does not match the query.
+    """
     body = _body(data)
     if isinstance(body, Refuse):
         return body

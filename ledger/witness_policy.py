@@ -1,13 +1,13 @@
-"""Whose cosignatures are enough: k of n witnesses, and groups of them, in C2SP's policy format.
+"""Witness policies in C2SP's format: which cosignatures a checkpoint needs to be trusted.
 
     # comment
     witness NAME VKEY [URL]
     group NAME all|any|K MEMBER...
     quorum NAME|none
 
-Names are the file's own; a witness is its key. Two buyers who each demand more than half of
-the same n witnesses share one that saw both views, so that, as long as fewer than 2k - n of
-them are false, no two such buyers accept views that differ.
+Names are local to the file, and a witness is identified by its key. If two buyers each require k of
+the same n witnesses, with k above n / 2, their quorums overlap. As long as fewer than 2k - n
+witnesses are dishonest, the two buyers cannot accept conflicting versions of a chain.
 """
 
 from __future__ import annotations
@@ -33,25 +33,28 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import NOTE_SIGNATURES_MAX
 
 COSIGNATURE_AHEAD_MAX_S: Final = 120
-"""A cosignature dated further ahead by the own clock is not counted yet."""
+"""Maximum seconds that a cosignature may be dated ahead of the local clock and still count."""
 
 POLICY_NAMES_MAX: Final = 256
-"""Witnesses and groups of one policy; C2SP asks for room for 32 of each."""
+"""Maximum number of witnesses and groups in a policy. C2SP requires support for 32 of each."""
 
 NONE: Final = "none"
-"""The quorum that asks for nobody."""
+"""The quorum name that requires no cosignatures."""
 _PRINTED = frozenset({0x09, 0x0A}) | frozenset(range(0x20, 0x7F)) | frozenset(range(0x80, 0x100))
 
 
 class WitnessGroup(msgspec.Struct, frozen=True):
-    """`k` of `members`, each a witness or an earlier group."""
+    """A threshold group: satisfied by `k` of `members`, each a witness or an earlier group."""
 
     k: int
     members: tuple[str, ...]
 
 
 class Policy(msgspec.Struct, frozen=True):
-    """Witnesses and groups by name, groups after their members, and the name that must vouch."""
+    """A witness policy: witnesses and groups by name, and the `quorum` that must be satisfied.
+
+    Each group comes after its members in `groups`.
+    """
 
     witnesses: dict[str, VerifierKey]
     groups: dict[str, WitnessGroup]
@@ -59,18 +62,18 @@ class Policy(msgspec.Struct, frozen=True):
 
 
 NO_POLICY: Final = Policy({}, {})
-"""Asks for nobody."""
+"""The policy that requires no cosignatures."""
 
 
 class PolicyVerdict(msgspec.Struct, frozen=True):
-    """Whether a policy is satisfied, and the witnesses that were counted, by name."""
+    """Whether a policy's quorum was reached, and the names of the witnesses that counted."""
 
     reached: bool
     counted: tuple[str, ...]
 
 
 def k_of(k: int, witnesses: Sequence[VerifierKey]) -> Policy:
-    """Return the policy that any `k` of `witnesses` must vouch; they go by their keys' names."""
+    """Return a policy that requires any `k` of `witnesses`, each named after its key."""
     assert 1 <= k <= len(witnesses)
     named = {key.name: key for key in witnesses}
     assert len(named) == len({key.public for key in witnesses}) == len(witnesses)
@@ -80,21 +83,22 @@ def k_of(k: int, witnesses: Sequence[VerifierKey]) -> Policy:
 def satisfied(
     signed: SignedCheckpoint, policy: Policy, now_s: int, since_s: int = 0
 ) -> PolicyVerdict:
-    """Count the cosignatures of a chain's checkpoint.
+    """Verify a checkpoint's cosignatures and evaluate the policy against them.
 
-    It vouches for the tree alone: that an entry is in it, its holder checks by the chain's own
-    root at that size or by an inclusion proof.
+    The result applies only to the tree. To show that an entry is in the tree, the caller must
+    compute the same root from its copy of the chain or check an inclusion proof.
 
     Args:
-        signed: the checkpoint, its cosignatures among its lines.
-        policy: whom to believe.
-        now_s: the own clock, Unix seconds; what is dated ahead of it is not counted.
-        since_s: what is dated before is not counted: a witness says that nothing larger was
-            cosigned by then, so only a fresh word excludes a later release.
+        signed: the checkpoint, including its cosignatures.
+        policy: the required witnesses.
+        now_s: the current local time, in Unix seconds. Cosignatures dated more than
+            `COSIGNATURE_AHEAD_MAX_S` later do not count.
+        since_s: cosignatures dated before this time do not count. A cosignature states only that no
+            larger tree was cosigned by its date, so only a fresh one rules out a later release.
 
     Raises:
-        RemoteError: no chain's checkpoint, not signed by its author, or a known witness's line
-            is false.
+        RemoteError: the checkpoint is not valid for a chain, its author did not sign it, or a known
+            witness's cosignature is invalid.
     """
     check_chain(signed)
     counted: list[str] = []
@@ -110,13 +114,13 @@ def satisfied(
 
 
 def sifted(signed: SignedCheckpoint, witnesses: Iterable[VerifierKey]) -> SignedCheckpoint:
-    """Return a chain's checkpoint with its author's line and the newest true one of each witness.
+    """Return a checkpoint with only its author's line and each witness's newest valid line.
 
-    Others' lines are left out, and false ones with them: anybody may add a line to a note, and a
-    single false one would otherwise spoil what the true ones say.
+    Unknown and invalid lines are removed. Anyone can add a line to a note, and one invalid line
+    would otherwise make the valid cosignatures unusable.
 
     Raises:
-        RemoteError: no chain's checkpoint, or not signed by its author.
+        RemoteError: the checkpoint is not valid for a chain, or its author did not sign it.
     """
     author = check_chain(signed)
     text = signed.note.text
@@ -130,7 +134,7 @@ def sifted(signed: SignedCheckpoint, witnesses: Iterable[VerifierKey]) -> Signed
 
 
 def _dated(note: SignedNote, witness: VerifierKey) -> int:
-    """Return when the witness cosigned, 0 if its line is false."""
+    """Return the Unix time of the witness's cosignature, or 0 if it is absent or invalid."""
     try:
         return cosigned_at(note, witness) or 0
     except RemoteError:
@@ -138,7 +142,7 @@ def _dated(note: SignedNote, witness: VerifierKey) -> int:
 
 
 def parse_policy(data: bytes) -> Policy:
-    """Read a policy file."""
+    """Parse a witness policy file. Raises ConfigError if it is invalid."""
     if len(data) > POLICY_MAX or not _PRINTED.issuperset(data):
         raise ConfigError(
             "The policy is no text file of a policy's size.",
@@ -149,7 +153,7 @@ def parse_policy(data: bytes) -> Policy:
         )
     reader = _PolicyReader()
     for number, raw in enumerate(data.split(b"\n"), 1):
-        # Octets beyond ASCII are opaque; surrogateescape keeps them apart.
+        # Non-ASCII bytes are opaque. surrogateescape keeps different bytes distinct.
         words = raw.decode("ascii", "surrogateescape").replace("\t", " ").split(" ")
         words = [word for word in words if word]
         if words and not words[0].startswith("#"):
@@ -244,7 +248,7 @@ class _PolicyReader:
 
 
 def readable(name: str) -> str:
-    """Return a policy's name as text: its octets beyond ASCII are UTF-8 where they can be."""
+    """Convert a name from a policy to display text, decoding non-ASCII bytes as UTF-8."""
     return name.encode("ascii", "surrogateescape").decode("utf-8", "replace")
 
 

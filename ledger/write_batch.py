@@ -1,7 +1,7 @@
-"""What is held, and what is about to be: the view that verdicts depend on, and changes to it.
+"""The ledger state that validation reads (`View`), and pending changes to that state.
 
-A `Batch` holds the changes, for a store to commit whole. An `Overlay` is a `View` that has them
-already, so that the next entry is judged as if they were committed.
+A `Batch` collects changes for a store to commit atomically. An `Overlay` is a `View` that includes
+uncommitted changes, so that the next entry is validated as if they were committed.
 """
 
 from __future__ import annotations
@@ -18,74 +18,75 @@ from passby.protocol.entry import Entry, Record
 from passby.protocol.root_statements import Statement
 from passby.protocol.stock_accounting import LotStock, Reserve
 
-# What this device notes for itself beside its entries, in the transaction that writes them.
+# Private records ("notes") that this device writes in the same transaction as its entries.
 #
-#     ListedRow     what a row of a file has become: so that no row is listed twice
-#     ImportStep    what an import did about a row: so that it can be taken back
-#     call          the key of a command that wrote entries: so that it can be sent again
+#     ListedRow     the listing created from a row of a file, so that no row is listed twice
+#     ImportStep    the effect of an import on a row, so that the import can be undone
+#     call          the idempotency key of a command that appended entries, so it can be retried
 #
-# Nobody else hears of any of it, and no rule depends on it. A note is written with the entries
-# that it is about, or not at all: a crash can never come between the two.
+# These records are never shared, and no protocol rule depends on them. A record is committed
+# atomically with the entries that it describes, so a crash cannot separate them.
 
 RowKey: TypeAlias = tuple[str, str]
-"""A file, and what its row is known by."""
+"""Identifies a row of an imported file: the source file, and the row's key within it."""
 
 
 class ListedRow(msgspec.Struct, frozen=True, gc=False):
-    """What a row became: the lot, a digest of what the row said, and the amount it gave."""
+    """The listing created from an imported row, with the row's content digest and quantity."""
 
     lot: bytes
     digest: str
     amount: int
     until_ms: int
-    """When the lot ends. The row is released then."""
+    """When the listing expires, in Unix milliseconds. This record is deleted after that."""
 
 
 class ImportStep(msgspec.Struct, frozen=True, array_like=True):
-    """What an import did about one row, with all that is needed to take it back."""
+    """The effect of an import on one row, with the data needed to undo it."""
 
     source: str
     key: str
     opened: bytes = b""
-    """The lot that the import has listed, if any."""
+    """The id of the listing that the import created, or empty if it created none."""
     before: ListedRow | None = None
-    """What was noted of the row before."""
+    """The row's record before the import, or None if the row was new."""
     left: int = 0
-    """How much was free of the lot in `before`."""
+    """The available quantity of the listing in `before`, prior to the import."""
     after: int | None = None
-    """How much the import has left free of it; None: it has ended the lot."""
+    """The available quantity of that listing after the import, or None if the import closed it."""
     at_ms: int = 0
-    """When that was."""
+    """The time of the import, in Unix milliseconds."""
 
     @property
     def is_seen(self) -> bool:
-        """Whether it has changed anything on the market."""
+        """Whether the step created, changed or closed a listing."""
         return bool(self.opened) or (self.before is not None and self.after != self.left)
 
 
 class NoteChanges(msgspec.Struct, frozen=True, kw_only=True):
-    """Changes to the notes, for one transaction."""
+    """Changes to this device's private records of imports and commands, for one transaction."""
 
     rows: Mapping[RowKey, ListedRow | None] = {}
-    """What is noted of rows from now on; None releases one."""
+    """The new record for each imported row. None deletes the row's record."""
     ended_ms: int = 0
-    """Rows are released whose lots have ended before this."""
+    """Delete the records of rows whose listings expired before this time. 0 deletes none."""
     run: str = ""
-    """The import that `steps` belong to."""
+    """The name of the import that `steps` belong to."""
     steps: Sequence[ImportStep] = ()
     undone: Sequence[int] = ()
-    """The numbers of steps that are taken back."""
+    """The numbers of the import steps that were undone, which are deleted."""
     call: str = ""
-    """The key of the command that wrote these entries."""
+    """The idempotency key of the command that appended the entries, or empty."""
 
 
 def last_import(steps: Iterable[tuple[int, str, ImportStep]]) -> tuple[str, dict[int, ImportStep]]:
-    """Return the name of the last import that has changed anything, and its steps in order.
+    """Return the name of the last import that changed a listing, and its steps in order.
 
-    Those after it, which changed nothing, are taken back with it.
+    The steps of later imports that changed nothing are included, so they are undone with it. If no
+    import changed a listing, return ("", {}).
 
     Args:
-        steps: the number, import and step of each, the newest first.
+        steps: (step number, import name, step) for every step, newest first.
     """
     found: dict[int, ImportStep] = {}
     last, is_seen = "", False
@@ -98,54 +99,60 @@ def last_import(steps: Iterable[tuple[int, str, ImportStep]]) -> tuple[str, dict
 
 
 class View(Protocol):
-    """What is held, as far as a verdict may depend on it."""
+    """Read access to the ledger state that validating an entry depends on."""
 
     def head(self, author: bytes) -> Head | None:
-        """Return the chain's head; None for an author of whom nothing is held."""
+        """Return the head of the author's chain, or None if no entry of it is stored."""
 
     def frozen_from(self, author: bytes) -> int | None:
-        """Return the seq from which the author is proven false, None for the others."""
+        """Return the seq from which the author is frozen for misbehaviour, or None."""
 
     def record_at(self, author: bytes, seq: int) -> Record | None:
-        """Return the record held there."""
+        """Return the author's record at `seq`, or None if it is not stored."""
 
     def lot_at(self, author: bytes, lot_seq: int) -> LotStock | None:
-        """Return the author's lot that the offer at `lot_seq` opened."""
+        """Return the current stock of the author's offer at `lot_seq`, or None if there is none."""
 
     def reserve_at(self, author: bytes, seq: int) -> Reserve | None:
-        """Return the author's reserve at `seq`, open or resolved."""
+        """Return the author's reservation at `seq`, open or resolved, or None if there is none."""
 
     def standing(self, author: bytes) -> ChainStanding:
-        """Return what the root's statements make of the author's chain, FREE for most."""
+        """Return the chain's revocation and fork resolution, or `FREE` if it has neither."""
 
     def person_of(self, author: bytes) -> bytes:
-        """Return the author's person; the author itself where that is not known."""
+        """Return the author's root key, or the author's own key if the owner is unknown."""
 
     def stands(self, entry: Entry) -> bool:
-        """Tell whether an entry of another person that is held names `entry` in its trade."""
+        """Return whether a stored entry by another person refers to `entry` in the same trade.
+
+        Such an entry remains binding even if its device is revoked.
+        """
 
     def finishes(self, entry: Entry) -> bool:
-        """Tell whether `entry` may still end a trade of a frozen author's; see `standing`."""
+        """Return whether a frozen author may append `entry` to finish an open trade.
+
+        See `device_status.finishes`.
+        """
 
 
 class Appended(msgspec.Struct, frozen=True, gc=False):
-    """A record to store; `checked` tells that its own signature was verified."""
+    """A record to store. `checked` is true if its own signature was verified."""
 
     record: Record
     checked: bool
 
     def bare(self) -> Appended:
-        """Return it without its payload."""
+        """Return a copy without the payload."""
         return Appended(Record(self.record.entry), self.checked)
 
 
 @dataclass(slots=True)
 class Batch:
-    """All changes that one call of `admit` makes, for one transaction.
+    """The changes that result from one call to `admit`, to be committed in one transaction.
 
-    `outcomes` has one member for each record given, in order. `payloads` are those that came
-    with entries already held without one; `statements` those that the records carry;
-    `notes` what this device notes for itself beside own entries.
+    `outcomes` has one item per input record, in order. `payloads` are records that supply the
+    missing payload of a stored entry. `statements` are the root statements that the records carry.
+    `notes` are private records to write along with this device's own entries.
     """
 
     outcomes: list[Outcome] = field(default_factory=list)
@@ -160,7 +167,7 @@ class Batch:
 
 
 class Overlay:
-    """A view of what is held with batches on top that are not yet committed."""
+    """A `View` that layers uncommitted changes on top of another view."""
 
     __slots__ = (
         "_base",
@@ -182,10 +189,10 @@ class Overlay:
         self._reserves: dict[tuple[bytes, int], Reserve] = {}
         self._frozen: dict[bytes, int] = {}
         self._free: set[bytes] = set()
-        """Authors known to be neither frozen nor sealed: nearly all, and each entry asks."""
+        """Authors known to be neither frozen nor revoked. A fast path for almost every entry."""
         self._obliged: dict[bytes, int] = {}
-        # Entries are looked up by place only to tell duplicates and forks apart, so the
-        # index is made of the tail when somebody asks.
+        # Entries are looked up by seq only to distinguish duplicates from forks, so the index of
+        # the tail is built lazily.
         self._tail: list[Record] = []
         self._indexed = 0
         self._records: dict[tuple[bytes, int], Record] = {}
@@ -212,7 +219,7 @@ class Overlay:
         return self._reserves.get((author, seq)) or self._base.reserve_at(author, seq)
 
     def standing(self, author: bytes) -> ChainStanding:
-        """As `View.standing`; a statement in a batch not yet committed has no effect yet."""
+        """Return the chain's revocation and fork resolution, ignoring uncommitted statements."""
         if author in self._free:
             return FREE
         standing = self._base.standing(author)
@@ -232,11 +239,17 @@ class Overlay:
         return self._base.stands(entry) or stands(entry, tail, self._base.person_of)
 
     def finishes(self, entry: Entry) -> bool:
-        """As `View.finishes`; a trade in a batch not yet committed was not open before."""
+        """Return whether a frozen author may append `entry` to finish an open trade.
+
+        Uncommitted entries are ignored, because a trade that they open was not open before.
+        """
         return self._base.finishes(entry)
 
     def oblige(self, records: Sequence[Record]) -> None:
-        """Let those of `records` be appended above a seal that stand, or that lead to such."""
+        """Allow revoked entries in `records` to be appended if another person relies on them.
+
+        The entries that precede such an entry in its chain are allowed too.
+        """
         authors = {record.entry.body.author for record in records}
         seals = {author: self._base.standing(author).seal for author in authors}
         if not any(seals.values()):
@@ -253,7 +266,7 @@ class Overlay:
                 self._obliged[author] = seq
 
     def append(self, record: Record, verdict: Append) -> None:
-        """Hold `record`, whose verdict here was to append it."""
+        """Add a record whose verdict on this overlay was Append, updating the head and stock."""
         author = record.entry.body.author
         self._heads[author] = verdict.head
         self._tail.append(record)
@@ -264,12 +277,12 @@ class Overlay:
                 self._reserves[author, reserve.seq] = reserve
 
     def freeze(self, evidence: Evidence) -> None:
-        """Freeze the author that `evidence` proves false."""
+        """Freeze the author accused by `evidence`, from the evidence's seq on."""
         self._frozen[evidence.author] = evidence.seq
         self._free.discard(evidence.author)
 
     def absorb(self, batch: Batch) -> None:
-        """Hold all that `batch` holds."""
+        """Apply the entries, stock changes and freezes of `batch` to this overlay."""
         self._heads.update(batch.heads)
         self._lots.update(batch.lots)
         self._reserves.update(batch.reserves)
@@ -278,5 +291,5 @@ class Overlay:
             self.freeze(evidence)
 
     def into(self, batch: Batch) -> None:
-        """Put the changes held here into `batch`."""
+        """Replace the heads, stock and reservations of `batch` with this overlay's changes."""
         batch.heads, batch.lots, batch.reserves = self._heads, self._lots, self._reserves
