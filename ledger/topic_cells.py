@@ -37,9 +37,9 @@ class Spoken(msgspec.Struct):
         """Add the cells of an entry, using `held` to look up the entries that it refers to."""
         body = entry.body
         if body.type in PLACED_TYPES:
-            self._take_cell(entry)
-        for named in refs_spoken(entry):
-            self.follow(named, held, through=body.type == EntryType.RESERVE)
+            self._add_cell(entry)
+        for ref in refs_spoken(entry):
+            self.follow(ref, held, through=body.type == EntryType.RESERVE)
 
     def follow(self, named: bytes, held: Callable[[bytes], Entry | None], *, through: bool) -> None:
         """Add the cell of the listing with id `named`, or mark that id as awaited if unknown.
@@ -50,12 +50,12 @@ class Spoken(msgspec.Struct):
         if entry is None:
             self.awaited[named] = self.awaited.get(named, False) or through
         elif entry.body.type in PLACED_TYPES:
-            self._take_cell(entry)
+            self._add_cell(entry)
         elif through and entry.body.type == EntryType.PROPOSE:
             for lot in entry.body.refs:
                 self.follow(lot, held, through=False)
 
-    def _take_cell(self, entry: Entry) -> None:
+    def _add_cell(self, entry: Entry) -> None:
         cell = entry.body.facts[0]
         if isinstance(cell, int) and cell <= CELL_MAX:
             self.cells.add(cell)
@@ -101,8 +101,8 @@ class Speaking:
 
     def __init__(self, select_in: Callable[[str, Sequence[Any]], Iterator[Any]]) -> None:
         self._select_in = select_in
-        self._naming: list[tuple[int, Entry]] = []
-        self._held: dict[bytes, Entry] = {}
+        self._referring: list[tuple[int, Entry]] = []
+        self._entry_cache: dict[bytes, Entry] = {}
         self._spoken: dict[tuple[int, int], int] = {}
         self._awaited: dict[tuple[int, int], int] = {}
 
@@ -117,96 +117,96 @@ class Speaking:
             if isinstance(cell, int) and cell <= CELL_MAX:
                 # Timestamps never decrease along a chain, so this is the latest.
                 self._spoken[place >> SEQ_BITS, cell] = body.at_ms
-            self._held[entry.id] = entry
+            self._entry_cache[entry.id] = entry
         else:
-            self._naming.append((place >> SEQ_BITS, entry))
+            self._referring.append((place >> SEQ_BITS, entry))
             if kind in NAMED:
-                self._held[entry.id] = entry
+                self._entry_cache[entry.id] = entry
 
     def write(self, db: Connection) -> None:
         """Write the collected activity. The entries must already be in the `entries` table."""
-        if not self._naming and not self._held:
+        if not self._referring and not self._entry_cache:
             return
-        waiting = self._waiting(db)
-        naming = self._naming + self._reserves()
-        found = self._look_up(ref for _, entry in naming for ref in refs_spoken(entry))
+        resolved = self._pop_awaited(db)
+        referring = self._referring + self._reserves()
+        loaded = self._load_entries(ref for _, entry in referring for ref in refs_spoken(entry))
         # Second hop: load the offers of the proposes that the reserves refer to.
-        self._look_up(ref for entry in found for ref in refs_spoken(entry))
-        for author, entry in naming:
-            if entry.body.type == _RESERVE and entry.body.refs[0] not in self._held:
+        self._load_entries(ref for entry in loaded for ref in refs_spoken(entry))
+        for author, entry in referring:
+            if entry.body.type == _RESERVE and entry.body.refs[0] not in self._entry_cache:
                 # Common in bulk ingest. `_reserves` finds the reserve when its propose arrives.
                 continue
-            spoken = Spoken()
-            spoken.take(entry, self._held.get)
-            self._add(author, entry.at_ms, spoken)
-        for named, author, at_ms in waiting:
-            spoken = Spoken()
-            spoken.follow(named, self._held.get, through=False)
-            self._add(author, at_ms, spoken)
+            activity = Spoken()
+            activity.take(entry, self._entry_cache.get)
+            self._add(author, entry.at_ms, activity)
+        for ref, author, at_ms in resolved:
+            activity = Spoken()
+            activity.follow(ref, self._entry_cache.get, through=False)
+            self._add(author, at_ms, activity)
         rows: list[Any] = []
         for (author, cell), at_ms in self._spoken.items():
             rows += (author, cell, at_ms)
-        before = _newest(db)
+        previous_number = _last_row_number(db)
         _SPOKEN.insert(db, rows)
-        if _newest(db) != before:
-            self._thin(db)
+        if _last_row_number(db) != previous_number:
+            self._evict_old_cells(db)
         rows = []
         for (lot8, author), at_ms in self._awaited.items():
             rows += (lot8, author, at_ms)
         _AWAITED.insert(db, rows)
 
-    def _waiting(self, db: Connection) -> list[tuple[bytes, int, int]]:
+    def _pop_awaited(self, db: Connection) -> list[tuple[bytes, int, int]]:
         """Delete the `awaited` rows that this commit resolves, returning (id, author, time)."""
-        if not self._held or db.execute("SELECT 1 FROM awaited LIMIT 1").fetchone() is None:
+        if not self._entry_cache or db.execute("SELECT 1 FROM awaited LIMIT 1").fetchone() is None:
             return []
-        named = {id8(entry): entry for entry in self._held}
+        ids_by_prefix = {id8(entry): entry for entry in self._entry_cache}
         # Deduplicate, because the last chunk of the query is padded with repeats.
-        found = dict.fromkeys(
-            self._select_in("SELECT id8, author, at_ms FROM awaited WHERE id8", list(named))
+        rows = dict.fromkeys(
+            self._select_in("SELECT id8, author, at_ms FROM awaited WHERE id8", list(ids_by_prefix))
         )
-        for one in {row[0] for row in found}:
-            db.execute("DELETE FROM awaited WHERE id8 = ?", (one,))
-        return [(named[one], author, at_ms) for one, author, at_ms in found]
+        for prefix in {row[0] for row in rows}:
+            db.execute("DELETE FROM awaited WHERE id8 = ?", (prefix,))
+        return [(ids_by_prefix[prefix], author, at_ms) for prefix, author, at_ms in rows]
 
     def _reserves(self) -> list[tuple[int, Entry]]:
         """Return (author number, entry) for the stored reserves of this commit's proposes."""
-        proposes = [id8(entry.id) for _, entry in self._naming if entry.body.type in NAMED]
+        proposes = [id8(entry.id) for _, entry in self._referring if entry.body.type in NAMED]
         rows = self._select_in(
             "SELECT e.place, e.raw FROM trades t JOIN entries e ON e.place = t.place"
             " WHERE t.propose8",
             proposes,
         )
-        found = ((place >> SEQ_BITS, _readable(raw)) for place, raw in set(rows))
+        parsed = ((place >> SEQ_BITS, _parse_or_none(raw)) for place, raw in set(rows))
         return [
             (author, entry)
-            for author, entry in found
+            for author, entry in parsed
             if entry is not None and entry.body.type == EntryType.RESERVE
         ]
 
-    def _look_up(self, ids: Iterable[bytes]) -> list[Entry]:
+    def _load_entries(self, ids: Iterable[bytes]) -> list[Entry]:
         """Load the uncached entries with these ids, where stored, and return those loaded."""
-        lacking = {named for named in ids if named not in self._held}
-        found: list[Entry] = []
+        missing_ids = {ref for ref in ids if ref not in self._entry_cache}
+        loaded: list[Entry] = []
         rows = self._select_in(
-            "SELECT raw FROM entries WHERE id8", [id8(named) for named in lacking]
+            "SELECT raw FROM entries WHERE id8", [id8(ref) for ref in missing_ids]
         )
         for (raw,) in rows:
-            entry = _readable(raw)
-            if entry is not None and entry.id in lacking:
-                self._held[entry.id] = entry
-                found.append(entry)
-        return found
+            entry = _parse_or_none(raw)
+            if entry is not None and entry.id in missing_ids:
+                self._entry_cache[entry.id] = entry
+                loaded.append(entry)
+        return loaded
 
-    def _add(self, author: int, at_ms: int, spoken: Spoken) -> None:
-        for cell in spoken.cells:
+    def _add(self, author: int, at_ms: int, activity: Spoken) -> None:
+        for cell in activity.cells:
             self._spoken[author, cell] = max(at_ms, self._spoken.get((author, cell), 0))
-        for named, is_propose in spoken.awaited.items():
+        for ref, is_propose in activity.awaited.items():
             # An awaited propose needs no row, since its reserves are found in `trades`.
             if not is_propose:
-                key = id8(named), author
+                key = id8(ref), author
                 self._awaited[key] = max(at_ms, self._awaited.get(key, 0))
 
-    def _thin(self, db: Connection) -> None:
+    def _evict_old_cells(self, db: Connection) -> None:
         """Keep only the `SPOKEN_CELLS_MAX` most recent cells of each affected author."""
         authors = list({author: None for author, _ in self._spoken})
         counts: dict[int, int] = {}
@@ -222,13 +222,13 @@ class Speaking:
                 )
 
 
-def _newest(db: Connection) -> int | None:
+def _last_row_number(db: Connection) -> int | None:
     """Return the highest row number in `spoken`, which grows only when a cell is added."""
     number: int | None = db.execute("SELECT max(number) FROM spoken").fetchone()[0]
     return number
 
 
-def _readable(raw: bytes) -> Entry | None:
+def _parse_or_none(raw: bytes) -> Entry | None:
     """Parse an entry, or return None if it is damaged. Readers of the chain report damage."""
     try:
         return parse_entry(raw)

@@ -174,15 +174,17 @@ def witness(
     note = request.signed.only_by(key).encode()
     if head.size == held.size > 0 and head.root != held.root:
         proof = prove_claims(RootClaim(held.note), RootClaim(note))
-        told = reply if isinstance(reply, Conflict) else Refuse(reply.reason, proof)
-        return Forked(proof, told)
+        response = reply if isinstance(reply, Conflict) else Refuse(reply.reason, proof)
+        return Forked(proof, response)
     if request.old != held.size:
         return reply
     if not is_consistent(held.size, head.size, held.root, head.root, request.proof):
         return reply
-    same = head.size == held.size and held.note
+    is_same_tree = head.size == held.size and held.note
     return Cosign(
-        CosignedTree(head.size, head.root, held.note if same else note, max(now_s, held.at_s))
+        CosignedTree(
+            head.size, head.root, held.note if is_same_tree else note, max(now_s, held.at_s)
+        )
     )
 
 
@@ -218,7 +220,7 @@ Reply = Cosigned | Conflict | Refuse
 
 def encode_request(request: AddCheckpoint) -> bytes:
     """Serialise a cosigning request, prefixed with its length."""
-    lines = [f"old {request.old}\n", *(f"{b64encode(one).decode()}\n" for one in request.proof)]
+    lines = [f"old {request.old}\n", *(f"{b64encode(node).decode()}\n" for node in request.proof)]
     body = "".join(lines).encode() + b"\n" + request.signed.encode()
     return encode_uvarint(len(body)) + body
 
@@ -231,12 +233,12 @@ def parse_request(body: bytes) -> AddCheckpoint:
     """
     if len(body) > ADD_CHECKPOINT_MAX:
         raise RemoteError(Code.TOO_LARGE, f"a request of {len(body)} bytes to a witness")
-    above, empty, checkpoint = body.partition(b"\n\n")
-    old, *hashes = read_text(above).split("\n")
-    if not empty or not old.startswith("old ") or len(hashes) > PROOF_HASHES_MAX:
+    header, separator, checkpoint = body.partition(b"\n\n")
+    old, *hashes = read_text(header).split("\n")
+    if not separator or not old.startswith("old ") or len(hashes) > PROOF_HASHES_MAX:
         raise RemoteError(Code.MALFORMED, "not a request to a witness")
     proof = tuple(map(read_base64, hashes))
-    if any(len(one) != HASH_BYTES for one in proof):
+    if any(len(node) != HASH_BYTES for node in proof):
         raise RemoteError(Code.BAD_FIELD, "a proof of what are no hashes")
     return AddCheckpoint(
         read_decimal(old.removeprefix("old ")), proof, parse_checkpoint(checkpoint)
@@ -247,7 +249,7 @@ def encode_reply(reply: Reply) -> bytes:
     """Serialise a witness's response, prefixed with its length. An oversized proof is omitted."""
     match reply:
         case Cosigned(lines):
-            status, body = COSIGNED, b"".join(one.line for one in lines)
+            status, body = COSIGNED, b"".join(line.line for line in lines)
         case Conflict(size):
             status, body = CONFLICT, b"%d\n" % size
         case Refuse(reason, proof):
@@ -363,7 +365,7 @@ def encode_answer(answer: VerifierKey | SignedCheckpoint | Refuse) -> bytes:
 
 def parse_key_answer(data: bytes) -> VerifierKey | Refuse:
     """Parse the response to `AskKey`, without its length prefix. Raises RemoteError if invalid."""
-    body = _body(data)
+    body = _response_body(data)
     if isinstance(body, Refuse):
         return body
     text = read_text(body)
@@ -381,7 +383,7 @@ def parse_newest_answer(data: bytes, question: AskNewest) -> SignedCheckpoint | 
     Raises:
         RemoteError: the response is malformed, badly signed or does not match the query.
     """
-    body = _body(data)
+    body = _response_body(data)
     if isinstance(body, Refuse):
         return body
     signed = parse_checkpoint(body)
@@ -390,7 +392,7 @@ def parse_newest_answer(data: bytes, question: AskNewest) -> SignedCheckpoint | 
     return signed
 
 
-def _body(data: bytes) -> bytes | Refuse:
+def _response_body(data: bytes) -> bytes | Refuse:
     if not STATUS_BYTES <= len(data) <= CHECKPOINT_ANSWER_MAX:
         raise RemoteError(Code.TOO_LARGE, f"an answer of {len(data)} bytes")
     status, body = int.from_bytes(data[:STATUS_BYTES], "big"), data[STATUS_BYTES:]

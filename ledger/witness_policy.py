@@ -40,7 +40,9 @@ POLICY_NAMES_MAX: Final = 256
 
 NONE: Final = "none"
 """The quorum name that requires no cosignatures."""
-_PRINTED = frozenset({0x09, 0x0A}) | frozenset(range(0x20, 0x7F)) | frozenset(range(0x80, 0x100))
+_ALLOWED_BYTES = (
+    frozenset({0x09, 0x0A}) | frozenset(range(0x20, 0x7F)) | frozenset(range(0x80, 0x100))
+)
 
 
 class WitnessGroup(msgspec.Struct, frozen=True):
@@ -75,9 +77,9 @@ class PolicyVerdict(msgspec.Struct, frozen=True):
 def k_of(k: int, witnesses: Sequence[VerifierKey]) -> Policy:
     """Return a policy that requires any `k` of `witnesses`, each named after its key."""
     assert 1 <= k <= len(witnesses)
-    named = {key.name: key for key in witnesses}
-    assert len(named) == len({key.public for key in witnesses}) == len(witnesses)
-    return Policy(named, {"quorum": WitnessGroup(k, tuple(named))}, "quorum")
+    keys_by_name = {key.name: key for key in witnesses}
+    assert len(keys_by_name) == len({key.public for key in witnesses}) == len(witnesses)
+    return Policy(keys_by_name, {"quorum": WitnessGroup(k, tuple(keys_by_name))}, "quorum")
 
 
 def satisfied(
@@ -106,11 +108,11 @@ def satisfied(
         at_s = cosigned_at(signed.note, key)
         if at_s is not None and since_s <= at_s <= now_s + COSIGNATURE_AHEAD_MAX_S:
             counted.append(name)
-    vouching = {NONE, *counted}
+    satisfied_names = {NONE, *counted}
     for name, group in policy.groups.items():
-        if len(vouching.intersection(group.members)) >= group.k:
-            vouching.add(name)
-    return PolicyVerdict(policy.quorum in vouching, tuple(counted))
+        if len(satisfied_names.intersection(group.members)) >= group.k:
+            satisfied_names.add(name)
+    return PolicyVerdict(policy.quorum in satisfied_names, tuple(counted))
 
 
 def sifted(signed: SignedCheckpoint, witnesses: Iterable[VerifierKey]) -> SignedCheckpoint:
@@ -126,14 +128,17 @@ def sifted(signed: SignedCheckpoint, witnesses: Iterable[VerifierKey]) -> Signed
     text = signed.note.text
     lines = list(signed.only_by(chain_key(author)).note.signatures)
     for key in witnesses:
-        dated = [(_dated(SignedNote(text, (line,)), key), line) for line in signed.note.by(key)]
-        newest = max(dated, key=lambda found: found[0], default=None)
+        dated = [
+            (_cosigned_at_or_zero(SignedNote(text, (line,)), key), line)
+            for line in signed.note.by(key)
+        ]
+        newest = max(dated, key=lambda dated_line: dated_line[0], default=None)
         if newest is not None and newest[0]:
             lines.append(newest[1])
     return SignedCheckpoint(signed.head, SignedNote(text, tuple(lines)[:NOTE_SIGNATURES_MAX]))
 
 
-def _dated(note: SignedNote, witness: VerifierKey) -> int:
+def _cosigned_at_or_zero(note: SignedNote, witness: VerifierKey) -> int:
     """Return the Unix time of the witness's cosignature, or 0 if it is absent or invalid."""
     try:
         return cosigned_at(note, witness) or 0
@@ -143,7 +148,7 @@ def _dated(note: SignedNote, witness: VerifierKey) -> int:
 
 def parse_policy(data: bytes) -> Policy:
     """Parse a witness policy file. Raises ConfigError if it is invalid."""
-    if len(data) > POLICY_MAX or not _PRINTED.issuperset(data):
+    if len(data) > POLICY_MAX or not _ALLOWED_BYTES.issuperset(data):
         raise ConfigError(
             "The policy is no text file of a policy's size.",
             _(
@@ -151,7 +156,7 @@ def parse_policy(data: bytes) -> Policy:
                 policy_max=POLICY_MAX,
             ),
         )
-    reader = _PolicyReader()
+    reader = _PolicyParser()
     for number, raw in enumerate(data.split(b"\n"), 1):
         # Non-ASCII bytes are opaque. surrogateescape keeps different bytes distinct.
         words = raw.decode("ascii", "surrogateescape").replace("\t", " ").split(" ")
@@ -161,7 +166,7 @@ def parse_policy(data: bytes) -> Policy:
     return reader.end()
 
 
-class _PolicyReader:
+class _PolicyParser:
     def __init__(self) -> None:
         self._witnesses: dict[str, VerifierKey] = {}
         self._groups: dict[str, WitnessGroup] = {}
@@ -171,27 +176,29 @@ class _PolicyReader:
     def line(self, number: int, words: list[str]) -> None:
         match words:
             case ["witness", name, vkey] | ["witness", name, vkey, _]:
-                self._name(number, name)
+                self._check_new_name(number, name)
                 self._witnesses[name] = self._key(number, vkey)
             case ["group", name, count, *members] if members:
-                self._name(number, name)
-                self._groups[name] = self._group(number, count, members)
+                self._check_new_name(number, name)
+                self._groups[name] = self._parse_group(number, count, members)
             case ["quorum", name]:
                 if self._quorum is not None:
-                    raise _wrong(number, "there is a quorum already", "Keep one quorum line.")
-                if name != NONE and not self._knows(name):
-                    raise _wrong(number, f"{_shown(name)} is not defined above", _DEFINE)
+                    raise _line_error(number, "there is a quorum already", "Keep one quorum line.")
+                if name != NONE and not self._is_defined(name):
+                    raise _line_error(
+                        number, f"{_quoted(name)} is not defined above", _DEFINE_FIRST_HINT
+                    )
                 self._quorum = name
             case ["log", *_]:
-                raise _wrong(
+                raise _line_error(
                     number,
                     "logs are not listed here",
                     "Take the log line out: a chain is known by its author's key.",
                 )
             case _:
-                raise _wrong(
+                raise _line_error(
                     number,
-                    f"{_shown(words[0])} with {len(words) - 1} words is no policy line",
+                    f"{_quoted(words[0])} with {len(words) - 1} words is no policy line",
                     "Write witness NAME VKEY, group NAME K MEMBER... or quorum NAME.",
                 )
 
@@ -202,35 +209,37 @@ class _PolicyReader:
             )
         return Policy(self._witnesses, self._groups, self._quorum)
 
-    def _knows(self, name: str) -> bool:
+    def _is_defined(self, name: str) -> bool:
         return name in self._witnesses or name in self._groups
 
-    def _name(self, number: int, name: str) -> None:
-        if name == NONE or self._knows(name):
-            raise _wrong(number, f"{_shown(name)} is taken", "Give each line another name.")
+    def _check_new_name(self, number: int, name: str) -> None:
+        if name == NONE or self._is_defined(name):
+            raise _line_error(number, f"{_quoted(name)} is taken", "Give each line another name.")
         if len(self._witnesses) + len(self._groups) == POLICY_NAMES_MAX:
-            raise _wrong(number, f"there are over {POLICY_NAMES_MAX} names", "Take some out.")
+            raise _line_error(number, f"there are over {POLICY_NAMES_MAX} names", "Take some out.")
 
     def _key(self, number: int, vkey: str) -> VerifierKey:
         try:
             key = parse_vkey(vkey)
         except RemoteError as error:
-            raise _wrong(number, error.detail, "Ask the witness for its key again.") from None
+            raise _line_error(number, error.detail, "Ask the witness for its key again.") from None
         if key.kind is not KeyKind.COSIGNATURE:
-            raise _wrong(
+            raise _line_error(
                 number, "this key signs notes, not cosignatures", "Ask for the witness key."
             )
         if any(key.public == other.public for other in self._witnesses.values()):
-            raise _wrong(number, "this key is listed twice", "Each witness counts once.")
+            raise _line_error(number, "this key is listed twice", "Each witness counts once.")
         return key
 
-    def _group(self, number: int, count: str, members: list[str]) -> WitnessGroup:
+    def _parse_group(self, number: int, count: str, members: list[str]) -> WitnessGroup:
         for member in members:
-            if not self._knows(member):
-                raise _wrong(number, f"{_shown(member)} is not defined above", _DEFINE)
+            if not self._is_defined(member):
+                raise _line_error(
+                    number, f"{_quoted(member)} is not defined above", _DEFINE_FIRST_HINT
+                )
             if member in self._members:
-                raise _wrong(
-                    number, f"{_shown(member)} is a member already", "Name each member once."
+                raise _line_error(
+                    number, f"{_quoted(member)} is a member already", "Name each member once."
                 )
             self._members.add(member)
         match count:
@@ -241,8 +250,8 @@ class _PolicyReader:
             case _:
                 k = int(count) if count.isascii() and count.isdigit() and len(count) < 4 else 0
         if not 1 <= k <= len(members):
-            raise _wrong(
-                number, f"{_shown(count)} of {len(members)}", "Write any, all, or 1 to that many."
+            raise _line_error(
+                number, f"{_quoted(count)} of {len(members)}", "Write any, all, or 1 to that many."
             )
         return WitnessGroup(k, tuple(members))
 
@@ -252,12 +261,14 @@ def readable(name: str) -> str:
     return name.encode("ascii", "surrogateescape").decode("utf-8", "replace")
 
 
-_DEFINE: Final = "Define witnesses and groups before the lines that name them."
+_DEFINE_FIRST_HINT: Final = "Define witnesses and groups before the lines that name them."
 
 
-def _wrong(number: int, what: str, hint: str) -> ConfigError:
-    return ConfigError(_("Line {number} of the policy: {what}.", number=number, what=what), hint)
+def _line_error(line_number: int, problem: str, hint: str) -> ConfigError:
+    return ConfigError(
+        _("Line {number} of the policy: {what}.", number=line_number, what=problem), hint
+    )
 
 
-def _shown(name: str) -> str:
+def _quoted(name: str) -> str:
     return ascii(name)

@@ -88,14 +88,14 @@ def last_import(steps: Iterable[tuple[int, str, ImportStep]]) -> tuple[str, dict
     Args:
         steps: (step number, import name, step) for every step, newest first.
     """
-    found: dict[int, ImportStep] = {}
-    last, is_seen = "", False
+    steps_by_number: dict[int, ImportStep] = {}
+    last_run, is_seen = "", False
     for number, run, step in steps:
-        if run != last and is_seen:
+        if run != last_run and is_seen:
             break
-        last, is_seen = run, is_seen or step.is_seen
-        found[number] = step
-    return (last, dict(reversed(found.items()))) if is_seen else ("", {})
+        last_run, is_seen = run, is_seen or step.is_seen
+        steps_by_number[number] = step
+    return (last_run, dict(reversed(steps_by_number.items()))) if is_seen else ("", {})
 
 
 class View(Protocol):
