@@ -1,9 +1,9 @@
-"""What a sync session serves: the peer's open ranges, and frames within its credit.
+"""The serving side of a sync session: the peer's requests, scopes and head announcements.
 
-Queued are ranges, never entries: frames are built when the writer is free. A frame holds at
-most one run of each author, because a reader takes what is linked for one run and checks only
-its last signature; and no run is begun without credit for a whole frame, so that none is cut
-where its signature may be unchecked.
+Only ranges are queued, never entries. Frames are built when the writer is free, within the peer's
+credit. A frame contains at most one run per author, because the receiver treats linked entries as
+one run and verifies only its last signature. A run is started only if there is credit for a whole
+frame, so that it is never cut at an entry with an unverified signature.
 """
 
 from __future__ import annotations
@@ -43,22 +43,24 @@ from passby.protocol.sync_messages import (
 )
 
 CHANGES_EVERY: Final = 32
-"""Head changes between two CHANGES: so many are named once more, at worst, after a cut."""
+"""Minimum number of head changes between two CHANGES frames.
 
-# Of what each side of a sync session tells the other: its scope, and ours.
+After a disconnect, about this many heads are announced again.
+"""
+
+# Scopes: the chains that each side of a sync session wants the other to announce.
 #
-# Where both sides know scopes, each says its own first, and hears of no chain before. What a
-# scope takes in is named as heads are: all of it at the beginning, or what has changed since the
-# peer was last heard, and then whatever changes. Authors that a scope lists are named in any
-# case.
+# If both sides support scopes, each sends its own first and receives no heads before that. Heads in
+# scope are announced as usual: initially all of them, or those that changed since the previous
+# session, and then every change. Authors that a scope lists explicitly are always announced.
 
 
 class SessionScopes:
-    """The two scopes of a session.
+    """Tracks our scope and the peer's scope in one sync session.
 
     Args:
-        ours: what this side wants to hear of; None for all, said to nobody.
-        spoken: the topic cells in which an author speaks.
+        ours: the chains that this side wants announced. None means all, and no SCOPE is sent.
+        spoken: returns the topic cells in which an author is active.
     """
 
     def __init__(self, ours: Scope | None, spoken: Callable[[bytes], Iterable[int]]) -> None:
@@ -71,17 +73,18 @@ class SessionScopes:
         self._taken = 0
         self._is_wider = False
 
-    # --- ours --------------------------------------------------------------------------
+    # --- our scope ---------------------------------------------------------------------
 
     def may_go_on(self, heard: Heard | None) -> bool:
-        """Tell whether what was heard takes in all of our scope, but for the authors it lists."""
+        """Return whether a session can resume from `heard`, which must cover our scope's cells."""
         cells = self._ours.cells if self._ours is not None else None
         return heard is not None and covers(heard.cells, cells)
 
     def heard(self, heard: Heard | None) -> Heard | None:
-        """Return what was heard, with the scope in which it was; None where that has widened.
+        """Return the resumption state with our scope's cells, or None if the scope was widened.
 
-        Nothing tells whether the peer had read of a wider scope when it said how far it told.
+        There is no way to know whether the peer saw the wider scope before it sent its change
+        number.
         """
         if heard is None or self._is_wider:
             return None
@@ -89,13 +92,13 @@ class SessionScopes:
         return msgspec.structs.replace(heard, cells=cells)
 
     def agree(self, *, scoped: bool) -> None:
-        """Take whether both sides know scopes."""
+        """Record whether both sides support SCOPE frames."""
         self._agreed = scoped
         if not scoped:
             self._unsaid = None
 
     def rescope(self, scope: Scope) -> bool:
-        """Want something else from now on; False if it can no longer be said."""
+        """Replace our scope. Return False if the change cannot be sent in this session."""
         former, self._ours = self._ours, scope
         if former is None:
             return False
@@ -110,27 +113,27 @@ class SessionScopes:
         return True
 
     def take_unsaid(self) -> Scope | None:
-        """Return the scope to say, once."""
+        """Remove and return the scope that is waiting to be sent, or None."""
         scope, self._unsaid = self._unsaid, None
         if scope is not None:
             self._said += 1
         return scope
 
-    # --- theirs ------------------------------------------------------------------------
+    # --- the peer's scope --------------------------------------------------------------
 
     @property
     def may_tell(self) -> bool:
-        """Whether heads may be named: the peer has said of what, or knows no scopes."""
+        """Whether heads may be announced: the peer has sent its scope, or scopes are not in use."""
         return not self._agreed or self.theirs is not None
 
     @property
     def listed_by_both(self) -> frozenset[bytes]:
-        """The authors that both scopes list."""
+        """The authors that both our scope and the peer's scope list explicitly."""
         ours, theirs = self._ours, self.theirs
         return ours.authors & theirs.authors if ours and theirs else frozenset()
 
     def takes_in(self, author: bytes) -> bool:
-        """Tell whether the peer is told of an author."""
+        """Return whether an author is in the peer's scope, so that its head may be announced."""
         return (
             self.theirs is None
             or (self._ours is not None and author == self._ours.own)
@@ -138,7 +141,11 @@ class SessionScopes:
         )
 
     def take(self, scope: Scope, held: Mapping[bytes, Head]) -> list[bytes]:
-        """Take the peer's scope; return the authors to name besides those that have changed."""
+        """Store the peer's scope, and return the authors to announce even if unchanged.
+
+        Raises:
+            RemoteError: the peer sent too many scopes, or changed the key of its own chain.
+        """
         former, self.theirs = self.theirs, scope
         self._taken += 1
         if self._taken > SCOPES_MAX:
@@ -158,35 +165,35 @@ class SessionScopes:
 
 
 class Range(msgspec.Struct):
-    """What is left of a WANT."""
+    """The part of a requested range of entries that has not been delivered yet."""
 
     next_seq: int
     to_seq: int
     stopping: bool = False
     waits: bool = False
-    """Whether it was asked for by AWAIT."""
+    """Whether the range was requested with AWAIT, and so stays open for future entries."""
 
     @property
     def follows(self) -> bool:
-        """Whether it goes on as the chain grows."""
+        """Whether the request is a subscription that continues as the chain grows."""
         return self.waits or self.to_seq == SEQ_MAX
 
 
 class Serving:
-    """The peer's WANTs, and what is built to answer them.
+    """Tracks the peer's open requests and builds the ENTRIES and END frames that answer them.
 
     Args:
-        local: the heads of what can be served.
+        local: the head of each stored chain, by author.
     """
 
     def __init__(self, local: Mapping[bytes, Head]) -> None:
         self.credit = CREDIT_MAX
-        """Bytes of records that the peer still takes."""
+        """Bytes of records that may still be sent before the peer grants more credit."""
         self._local = local
         self._wanted: dict[bytes, Range] = {}
         self._ready: dict[bytes, None] = {}
         self._ends: list[End] = []
-        # The open frame, and the frames closed before it.
+        # The frame being filled, and the completed frames before it.
         self._records = bytearray()
         self._size = 0
         self._sharing: set[bytes] = set()
@@ -194,20 +201,20 @@ class Serving:
 
     @property
     def built(self) -> int:
-        """Bytes of frames that wait for `take_frames`."""
+        """Bytes of entry data that are waiting for `take_frames`."""
         return len(self._closed) + len(self._records)
 
     @property
     def is_idle(self) -> bool:
-        """Whether nothing that is held waits to be read and sent."""
+        """Whether no entries are waiting to be read from the store or to be sent."""
         return not self._ready and not self.built
 
     def follows(self, author: bytes) -> bool:
-        """Tell whether the peer is sent whatever this author appends."""
+        """Return whether the peer has subscribed to this author's chain."""
         left = self._wanted.get(author)
         return left is not None and left.follows
 
-    # --- what the peer asks ------------------------------------------------------------
+    # --- the peer's requests -----------------------------------------------------------
 
     def want(self, want: Want, *, waits: bool = False) -> None:
         if want.author in self._wanted:
@@ -218,12 +225,15 @@ class Serving:
         self._ready[want.author] = None
 
     def take_back(self, author: bytes) -> bool:
-        """End a WANT early; False if it was over, since the two may cross."""
+        """Cancel the peer's request and queue an END. Return False if it had already ended.
+
+        That is no error, because a cancellation can cross the last response in transit.
+        """
         left = self._wanted.get(author)
         if left is None:
             return False
         self._end(author, left)
-        # An honest peer waits for each END.
+        # An honest peer waits for each END before it requests the chain again.
         if len(self._ends) > WANTS_OPEN_MAX:
             raise RemoteError(Code.FLOOD, "WANTs taken back and asked again, unread")
         return True
@@ -234,15 +244,15 @@ class Serving:
         self.credit += credit.size
 
     def local_changed(self, author: bytes) -> None:
-        """Look at the author's WANT again: there may be more to send."""
+        """Schedule the peer's open request for this author again, as there may be new entries."""
         if author in self._wanted:
             self._ready[author] = None
 
     def end_outgrown(self, author: bytes) -> bool:
-        """End an AWAIT that has waited, if the news go beyond it; tell whether that was so.
+        """End an idle AWAIT if new entries extend past its range. Return whether it was ended.
 
-        Entries that are written together are to come together: cut in two, a changed offer would
-        be gone until the rest is asked for.
+        Entries written together must arrive together. If an edit were split, the offer would
+        disappear until the rest was requested.
         """
         left, head = self._wanted.get(author), self._local.get(author)
         if not (left and head and left.waits and head.seq > left.to_seq) or author in self._ready:
@@ -251,18 +261,20 @@ class Serving:
         return True
 
     def give_up(self) -> None:
-        """Forget every WANT."""
+        """Drop all of the peer's open requests and any unsent END frames."""
         self._wanted.clear()
         self._ready.clear()
         self._ends.clear()
 
-    # --- what we answer ----------------------------------------------------------------
+    # --- our responses -----------------------------------------------------------------
 
     def next_wanted(self, waiting: int) -> Wanted | None:
-        """Return what to read next, or None until there is credit, room or news.
+        """Return the next range to read from the store, or None if nothing can be sent now.
+
+        Sending needs credit, buffer space and a request with entries available.
 
         Args:
-            waiting: bytes built before and not yet written.
+            waiting: the number of bytes built earlier and not yet written.
         """
         while self._ready:
             if waiting + self.built >= OUTGOING_MAX or self.credit < FRAME_MAX:
@@ -279,7 +291,7 @@ class Serving:
                 continue
             if author in self._sharing or ENTRIES_MAX - self._size < RECORD_MAX:
                 self._close()
-            # To the end of the line: many authors with a little each share a frame.
+            # Round robin, so that many authors with a few entries each share a frame.
             self._ready[author] = None
             to_seq = min(left.to_seq, head.seq)
             return Wanted(author, left.next_seq, to_seq, ENTRIES_MAX - self._size)
@@ -316,7 +328,7 @@ class Serving:
         return count
 
     def take_frames(self) -> bytes:
-        """Return all frames built, ENTRIES before the ENDs that follow them."""
+        """Remove and return all built frames, with the ENTRIES frames before the END frames."""
         self._close()
         frames = bytes(self._closed) + b"".join(map(encode_message, self._ends))
         self._closed.clear()
@@ -339,25 +351,26 @@ class Serving:
             self._size = 0
 
 
-# Which of our heads the peer of a sync session is told, and when.
+# Head announcements: which local heads to send to the peer, and when.
 #
-# Named is what changes, unless the peer holds as much already, follows the chain, or does not
-# want to hear of it. A head of a chain that the peer knows may wait, so that many changes are
-# one. Of those that have just changed one is named at once beside entries: so the peer learns,
-# chain by chain, whose news it would have earlier from here.
+# A changed head is announced unless the peer already has it, subscribes to the chain, or has it out
+# of scope. If the peer already knows the chain, the announcement may be delayed so that several
+# changes are coalesced. Whenever entries are being sent anyway, one just-changed head is announced
+# immediately. From these, the peer learns which chains it would receive sooner from this node.
 
 
 class HeadsToName:
-    """The heads that are to be named in one session.
+    """The queue of local heads to announce to the peer in one session.
 
     Args:
-        changed: authors whose heads to name next, if the peer lacks them; the session adds some.
-        local: the head of each chain here.
-        their_heads: author -> (seq, first bytes of the id) of what the peer is known to hold.
-        changes: numbers the changes of `local`.
-        names: what was named before.
-        scopes: knows of whom the peer wants to hear.
-        serving: knows which chains the peer follows.
+        changed: the authors whose heads to announce next if the peer lacks them. The session adds
+            to this dictionary too.
+        local: the head of each stored chain, by author.
+        their_heads: the peer's last known heads, as author -> (seq, id prefix).
+        changes: the change log of `local`, or None if changes are not numbered.
+        names: the heads already announced in this session.
+        scopes: determines which authors the peer wants announced.
+        serving: determines which chains the peer subscribes to.
     """
 
     def __init__(
@@ -380,20 +393,24 @@ class HeadsToName:
         self._went_back: set[bytes] = set()
         self._later: dict[bytes, None] = {}
         self._fresh: dict[bytes, None] = {}
-        """Those of them that have changed since the last frame."""
+        """The authors in `_later` whose heads changed since the last frame."""
         self._turn = 0
         self._told = 0
-        """The number of the last change up to which the peer was told that it has heard all."""
+        """The change number in the last CHANGES frame sent, or 0 if none was sent."""
 
     def take_hello(self, hello: Hello) -> None:
-        """Pass over the heads that the peer has heard of in an earlier session."""
+        """If the peer's HELLO resumes an earlier session, queue only the heads changed since."""
         own = self._changes
         if own is not None and hello.heard == own.instance and hello.since <= own.number:
             self._changed.clear()
             self._changed.update(dict.fromkeys(own.since(hello.since)))
 
     def local_changed(self, author: bytes, *, went_back: bool, lazily: bool) -> bool:
-        """As `SyncSession.local_changed`, of a chain that the peer does not follow."""
+        """Queue the announcement of a changed head. Return False if it is delayed.
+
+        See `SyncSession.local_changed`. Use this only for chains that the peer does not subscribe
+        to.
+        """
         known = author in self._their_heads or self._names.has_named(author)
         if lazily and known and not went_back:
             self._later[author] = self._fresh[author] = None
@@ -410,7 +427,7 @@ class HeadsToName:
         return bool(lacking)
 
     def take_heads(self) -> tuple[NamedHead, ...]:
-        """Return the heads to name in one frame: entries need not wait for all."""
+        """Remove and return one frame's worth of heads, so that entries need not wait for all."""
         if self._fresh and self._serving.built:
             self._name_one()
         heads: list[NamedHead] = []
@@ -429,7 +446,7 @@ class HeadsToName:
         return tuple(heads)
 
     def _name_one(self) -> None:
-        """Name one of the heads that have just changed; each author has its turn."""
+        """Announce one just-changed head without delay, rotating between the authors."""
         fresh, self._fresh = list(self._fresh), {}
         self._turn += 1
         author = fresh[self._turn % len(fresh)]
@@ -437,7 +454,7 @@ class HeadsToName:
         self._changed[author] = None
 
     def take_number(self) -> int | None:
-        """Return up to which change the peer has heard of all, where that is worth saying."""
+        """Return the change number to send in a CHANGES frame, or None if none is due."""
         changes = self._changes
         if (
             changes is None
@@ -451,7 +468,7 @@ class HeadsToName:
         return self._told
 
     def _lacks(self, author: bytes) -> bool:
-        """Tell whether the peer is to be told of our head: as far as is known it holds less."""
+        """Return whether our head is in the peer's scope and the peer may still lack it."""
         own = self._local.get(author)
         if own is None or self._serving.follows(author) or not self._scopes.takes_in(author):
             return False
