@@ -67,10 +67,10 @@ class SessionScopes:
         self.theirs: Scope | None = None
         self._ours = ours
         self._spoken = spoken
-        self._agreed = False
-        self._unsaid: Scope | None = ours
-        self._said = 0
-        self._taken = 0
+        self._is_negotiated = False
+        self._unsent: Scope | None = ours
+        self._sent_count = 0
+        self._received_count = 0
         self._is_wider = False
 
     # --- our scope ---------------------------------------------------------------------
@@ -88,35 +88,35 @@ class SessionScopes:
         """
         if heard is None or self._is_wider:
             return None
-        cells = self._ours.cells if self._agreed and self._ours is not None else None
+        cells = self._ours.cells if self._is_negotiated and self._ours is not None else None
         return msgspec.structs.replace(heard, cells=cells)
 
     def agree(self, *, scoped: bool) -> None:
         """Record whether both sides support SCOPE frames."""
-        self._agreed = scoped
+        self._is_negotiated = scoped
         if not scoped:
-            self._unsaid = None
+            self._unsent = None
 
     def rescope(self, scope: Scope) -> bool:
         """Replace our scope. Return False if the change cannot be sent in this session."""
-        former, self._ours = self._ours, scope
-        if former is None:
+        previous, self._ours = self._ours, scope
+        if previous is None:
             return False
-        if not covers(former.cells, scope.cells):
+        if not covers(previous.cells, scope.cells):
             self._is_wider = True
-        if self._said == 0:
-            self._unsaid = scope
-        elif self._agreed:
-            if self._said >= SCOPES_MAX:
+        if self._sent_count == 0:
+            self._unsent = scope
+        elif self._is_negotiated:
+            if self._sent_count >= SCOPES_MAX:
                 return False
-            self._unsaid = scope
+            self._unsent = scope
         return True
 
     def take_unsaid(self) -> Scope | None:
         """Remove and return the scope that is waiting to be sent, or None."""
-        scope, self._unsaid = self._unsaid, None
+        scope, self._unsent = self._unsent, None
         if scope is not None:
-            self._said += 1
+            self._sent_count += 1
         return scope
 
     # --- the peer's scope --------------------------------------------------------------
@@ -124,7 +124,7 @@ class SessionScopes:
     @property
     def may_tell(self) -> bool:
         """Whether heads may be announced: the peer has sent its scope, or scopes are not in use."""
-        return not self._agreed or self.theirs is not None
+        return not self._is_negotiated or self.theirs is not None
 
     @property
     def listed_by_both(self) -> frozenset[bytes]:
@@ -146,21 +146,21 @@ class SessionScopes:
         Raises:
             RemoteError: the peer sent too many scopes, or changed the key of its own chain.
         """
-        former, self.theirs = self.theirs, scope
-        self._taken += 1
-        if self._taken > SCOPES_MAX:
+        previous, self.theirs = self.theirs, scope
+        self._received_count += 1
+        if self._received_count > SCOPES_MAX:
             raise RemoteError(Code.FLOOD, f"over {SCOPES_MAX} SCOPEs in a session")
-        if former is None:
+        if previous is None:
             return [author for author in scope.authors if author in held]
-        if former.own != scope.own:
+        if previous.own != scope.own:
             raise RemoteError(Code.BAD_FIELD, "a SCOPE of another chain than before")
-        fresh = scope.authors if covers(former.cells, scope.cells) else held
+        candidates = scope.authors if covers(previous.cells, scope.cells) else held
         return [
             author
-            for author in fresh
+            for author in candidates
             if author in held
             and scope.takes_in(author, self._spoken)
-            and not former.takes_in(author, self._spoken)
+            and not previous.takes_in(author, self._spoken)
         ]
 
 
@@ -190,19 +190,19 @@ class Serving:
         self.credit = CREDIT_MAX
         """Bytes of records that may still be sent before the peer grants more credit."""
         self._local = local
-        self._wanted: dict[bytes, Range] = {}
+        self._open_requests: dict[bytes, Range] = {}
         self._ready: dict[bytes, None] = {}
         self._ends: list[End] = []
         # The frame being filled, and the completed frames before it.
         self._records = bytearray()
         self._size = 0
-        self._sharing: set[bytes] = set()
-        self._closed = bytearray()
+        self._authors_in_frame: set[bytes] = set()
+        self._completed_frames = bytearray()
 
     @property
     def built(self) -> int:
         """Bytes of entry data that are waiting for `take_frames`."""
-        return len(self._closed) + len(self._records)
+        return len(self._completed_frames) + len(self._records)
 
     @property
     def is_idle(self) -> bool:
@@ -211,17 +211,17 @@ class Serving:
 
     def follows(self, author: bytes) -> bool:
         """Return whether the peer has subscribed to this author's chain."""
-        left = self._wanted.get(author)
-        return left is not None and left.follows
+        request = self._open_requests.get(author)
+        return request is not None and request.follows
 
     # --- the peer's requests -----------------------------------------------------------
 
     def want(self, want: Want, *, waits: bool = False) -> None:
-        if want.author in self._wanted:
+        if want.author in self._open_requests:
             raise RemoteError(Code.OUT_OF_ORDER, "a second WANT for a chain while one is open")
-        if len(self._wanted) >= WANTS_OPEN_MAX:
+        if len(self._open_requests) >= WANTS_OPEN_MAX:
             raise RemoteError(Code.FLOOD, f"over {WANTS_OPEN_MAX} open WANTs")
-        self._wanted[want.author] = Range(want.from_seq, want.to_seq, waits=waits)
+        self._open_requests[want.author] = Range(want.from_seq, want.to_seq, waits=waits)
         self._ready[want.author] = None
 
     def take_back(self, author: bytes) -> bool:
@@ -229,10 +229,10 @@ class Serving:
 
         That is no error, because a cancellation can cross the last response in transit.
         """
-        left = self._wanted.get(author)
-        if left is None:
+        request = self._open_requests.get(author)
+        if request is None:
             return False
-        self._end(author, left)
+        self._end(author, request)
         # An honest peer waits for each END before it requests the chain again.
         if len(self._ends) > WANTS_OPEN_MAX:
             raise RemoteError(Code.FLOOD, "WANTs taken back and asked again, unread")
@@ -245,7 +245,7 @@ class Serving:
 
     def local_changed(self, author: bytes) -> None:
         """Schedule the peer's open request for this author again, as there may be new entries."""
-        if author in self._wanted:
+        if author in self._open_requests:
             self._ready[author] = None
 
     def end_outgrown(self, author: bytes) -> bool:
@@ -254,15 +254,18 @@ class Serving:
         Entries written together must arrive together. If an edit were split, the offer would
         disappear until the rest was requested.
         """
-        left, head = self._wanted.get(author), self._local.get(author)
-        if not (left and head and left.waits and head.seq > left.to_seq) or author in self._ready:
+        request, head = self._open_requests.get(author), self._local.get(author)
+        if (
+            not (request and head and request.waits and head.seq > request.to_seq)
+            or author in self._ready
+        ):
             return False
-        self._end(author, left)
+        self._end(author, request)
         return True
 
     def give_up(self) -> None:
         """Drop all of the peer's open requests and any unsent END frames."""
-        self._wanted.clear()
+        self._open_requests.clear()
         self._ready.clear()
         self._ends.clear()
 
@@ -281,73 +284,76 @@ class Serving:
                 return None
             author = next(iter(self._ready))
             del self._ready[author]
-            left = self._wanted.get(author)
-            if left is None:
+            request = self._open_requests.get(author)
+            if request is None:
                 continue
             head = self._local.get(author)
-            if head is None or left.next_seq > head.seq:
-                if not left.follows:
-                    self._end(author, left)
+            if head is None or request.next_seq > head.seq:
+                if not request.follows:
+                    self._end(author, request)
                 continue
-            if author in self._sharing or ENTRIES_MAX - self._size < RECORD_MAX:
-                self._close()
+            if author in self._authors_in_frame or ENTRIES_MAX - self._size < RECORD_MAX:
+                self._complete_frame()
             # Round robin, so that many authors with a few entries each share a frame.
             self._ready[author] = None
-            to_seq = min(left.to_seq, head.seq)
-            return Wanted(author, left.next_seq, to_seq, ENTRIES_MAX - self._size)
+            to_seq = min(request.to_seq, head.seq)
+            return Wanted(author, request.next_seq, to_seq, ENTRIES_MAX - self._size)
         return None
 
     def send_entries(self, author: bytes, records: Sequence[bytes]) -> int:
-        left = self._wanted.get(author)
-        if left is None:
+        request = self._open_requests.get(author)
+        if request is None:
             return 0
         if not records:
             if self._size:
-                self._close()
+                self._complete_frame()
             else:
-                self._end(author, left)
+                self._end(author, request)
             return 0
-        if author in self._sharing or self._size + place_at(records[0], 0).size > ENTRIES_MAX:
-            self._close()
+        if (
+            author in self._authors_in_frame
+            or self._size + place_at(records[0], 0).size > ENTRIES_MAX
+        ):
+            self._complete_frame()
         count = 0
-        for record in records[: left.to_seq - left.next_seq + 1]:
+        for record in records[: request.to_seq - request.next_seq + 1]:
             place = place_at(record, 0)
-            if place.author != author or place.seq != left.next_seq:
+            if place.author != author or place.seq != request.next_seq:
                 raise ValueError("records that the peer does not want next")
             if place.size > min(ENTRIES_MAX - self._size, self.credit):
                 break
             self._records += record
             self._size += place.size
             self.credit -= place.size
-            left.next_seq += 1
+            request.next_seq += 1
             count += 1
         if count:
-            self._sharing.add(author)
-        if left.next_seq > left.to_seq:
+            self._authors_in_frame.add(author)
+        if request.next_seq > request.to_seq:
             self._forget(author)
         return count
 
     def take_frames(self) -> bytes:
         """Remove and return all built frames, with the ENTRIES frames before the END frames."""
-        self._close()
-        frames = bytes(self._closed) + b"".join(map(encode_message, self._ends))
-        self._closed.clear()
+        self._complete_frame()
+        frames = bytes(self._completed_frames) + b"".join(map(encode_message, self._ends))
+        self._completed_frames.clear()
         self._ends.clear()
         return frames
 
-    def _end(self, author: bytes, left: Range) -> None:
+    def _end(self, author: bytes, request: Range) -> None:
         self._forget(author)
-        self._ends.append(End(author, left.next_seq))
+        self._ends.append(End(author, request.next_seq))
 
     def _forget(self, author: bytes) -> None:
-        del self._wanted[author]
+        del self._open_requests[author]
         self._ready.pop(author, None)
 
-    def _close(self) -> None:
+    def _complete_frame(self) -> None:
         if self._records:
-            self._closed += frame(FrameKind.ENTRIES, bytes(self._records))
+            self._completed_frames += frame(FrameKind.ENTRIES, bytes(self._records))
             self._records.clear()
-            self._sharing.clear()
+            self._authors_in_frame.clear()
             self._size = 0
 
 
@@ -387,23 +393,27 @@ class HeadsToName:
         self._local = local
         self._their_heads = their_heads
         self._changes = changes
-        self._names = names
+        self._head_positions = names
         self._scopes = scopes
         self._serving = serving
         self._went_back: set[bytes] = set()
-        self._later: dict[bytes, None] = {}
-        self._fresh: dict[bytes, None] = {}
-        """The authors in `_later` whose heads changed since the last frame."""
+        self._delayed: dict[bytes, None] = {}
+        self._just_changed: dict[bytes, None] = {}
+        """The authors in `_delayed` whose heads changed since the last frame."""
         self._turn = 0
-        self._told = 0
+        self._last_sent_number = 0
         """The change number in the last CHANGES frame sent, or 0 if none was sent."""
 
     def take_hello(self, hello: Hello) -> None:
         """If the peer's HELLO resumes an earlier session, queue only the heads changed since."""
-        own = self._changes
-        if own is not None and hello.heard == own.instance and hello.since <= own.number:
+        changes = self._changes
+        if (
+            changes is not None
+            and hello.heard == changes.instance
+            and hello.since <= changes.number
+        ):
             self._changed.clear()
-            self._changed.update(dict.fromkeys(own.since(hello.since)))
+            self._changed.update(dict.fromkeys(changes.since(hello.since)))
 
     def local_changed(self, author: bytes, *, went_back: bool, lazily: bool) -> bool:
         """Queue the announcement of a changed head. Return False if it is delayed.
@@ -411,9 +421,9 @@ class HeadsToName:
         See `SyncSession.local_changed`. Use this only for chains that the peer does not subscribe
         to.
         """
-        known = author in self._their_heads or self._names.has_named(author)
+        known = author in self._their_heads or self._head_positions.has_named(author)
         if lazily and known and not went_back:
-            self._later[author] = self._fresh[author] = None
+            self._delayed[author] = self._just_changed[author] = None
             return False
         self._changed[author] = None
         if went_back:
@@ -421,36 +431,36 @@ class HeadsToName:
         return True
 
     def name_waiting(self) -> bool:
-        later, self._later, self._fresh = self._later, {}, {}
-        lacking = [author for author in later if self._lacks(author)]
+        delayed, self._delayed, self._just_changed = self._delayed, {}, {}
+        lacking = [author for author in delayed if self._should_announce(author)]
         self._changed.update(dict.fromkeys(lacking))
         return bool(lacking)
 
     def take_heads(self) -> tuple[NamedHead, ...]:
         """Remove and return one frame's worth of heads, so that entries need not wait for all."""
-        if self._fresh and self._serving.built:
-            self._name_one()
+        if self._just_changed and self._serving.built:
+            self._announce_one_early()
         heads: list[NamedHead] = []
         while self._changed and len(heads) < HEADS_PER_FRAME_MAX:
             author = next(iter(self._changed))
             del self._changed[author]
             if author not in self._local:
                 continue
-            own = self._local[author]
+            local_head = self._local[author]
             if author in self._went_back:
                 self._went_back.discard(author)
-            elif not self._lacks(author):
+            elif not self._should_announce(author):
                 continue
-            heads.append(NamedHead(author, own.seq, own.id[:ID_SHORT]))
-        self._names.named(heads)
+            heads.append(NamedHead(author, local_head.seq, local_head.id[:ID_SHORT]))
+        self._head_positions.named(heads)
         return tuple(heads)
 
-    def _name_one(self) -> None:
+    def _announce_one_early(self) -> None:
         """Announce one just-changed head without delay, rotating between the authors."""
-        fresh, self._fresh = list(self._fresh), {}
+        fresh, self._just_changed = list(self._just_changed), {}
         self._turn += 1
         author = fresh[self._turn % len(fresh)]
-        del self._later[author]
+        del self._delayed[author]
         self._changed[author] = None
 
     def take_number(self) -> int | None:
@@ -459,18 +469,21 @@ class HeadsToName:
         if (
             changes is None
             or self._changed
-            or self._later
+            or self._delayed
             or not self._serving.is_idle
-            or changes.number < self._told + (CHANGES_EVERY if self._told else 1)
+            or changes.number
+            < self._last_sent_number + (CHANGES_EVERY if self._last_sent_number else 1)
         ):
             return None
-        self._told = changes.number
-        return self._told
+        self._last_sent_number = changes.number
+        return self._last_sent_number
 
-    def _lacks(self, author: bytes) -> bool:
+    def _should_announce(self, author: bytes) -> bool:
         """Return whether our head is in the peer's scope and the peer may still lack it."""
-        own = self._local.get(author)
-        if own is None or self._serving.follows(author) or not self._scopes.takes_in(author):
+        local_head = self._local.get(author)
+        if local_head is None or self._serving.follows(author) or not self._scopes.takes_in(author):
             return False
         seq, short_id = self._their_heads.get(author, (0, b""))
-        return seq < own.seq or (seq == own.seq and short_id != own.id[:ID_SHORT])
+        return seq < local_head.seq or (
+            seq == local_head.seq and short_id != local_head.id[:ID_SHORT]
+        )
