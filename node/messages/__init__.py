@@ -1,8 +1,13 @@
-"""Sealed messages between devices, and the backups that they keep for one another.
+"""End-to-end encrypted messages between devices, and backups stored on other nodes.
 
-messenger                               writes and reads messages; begin reading here
-delivery, message_filter                bring them to their readers; judge those of others
-message_store                           keeps them
-sealing                                 lets only the parties read a text
-daily_backup, backup_keeper             leave a backup with others; keep theirs
+Start reading at `messenger`.
+
+    messenger           the interface for sending and reading messages
+    delivery            delivers outgoing messages, directly or through a mailbox
+    message_filter      decides which incoming messages to accept
+    message_store       stores sent and received messages
+    device_rpc          runs API requests on another of the user's devices
+    trade_encryption    encrypts text in ledger entries for the parties of a trade
+    daily_backup        uploads this device's backup to other nodes
+    backup_host         stores the backups of other devices
 """

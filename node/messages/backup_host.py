@@ -1,6 +1,8 @@
-"""Keeps backups for others: the person's other devices, and those whose mail is held here.
+"""The server side of the backup protocol: stores encrypted backups for other devices.
 
-Nobody but their person can open them, and nobody else is told whether one is kept.
+A node stores backups for the user's other devices, and for devices whose mailbox it runs. Only a
+backup's owner can decrypt it. A peer that asks to fetch a backup must first prove that it has the
+owner's root key, and learns nothing about the stored backups otherwise.
 """
 
 from __future__ import annotations
@@ -44,28 +46,39 @@ from passby.protocol.keys import SIGNATURE_BYTES, verify
 from passby.protocol.limits import KEPT_BACKUP_MAX
 
 BACKUPS_CARRIED_MAX: Final = 2
-"""Backups that come or go at once, each held in memory: 32 MiB."""
+"""Maximum number of concurrent backup transfers.
+
+Each is buffered in memory, so together they use up to 32 MiB.
+"""
 BACKUP_PEER_PER_HOUR: Final = 60
-"""Requests about backups that a peer makes on average: ten times what an honest one needs."""
+"""Average number of backup requests allowed per peer and hour.
+
+Ten times as many as an honest peer needs.
+"""
 BACKUP_PEER_BURST: Final = 8
-"""And at once."""
+"""Number of backup requests that one peer may send in a burst before it is rate-limited."""
 BACKUP_PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers tracked by the backup rate limiter.
+
+The oldest is evicted first, which resets its limit.
+"""
 
 BACKUP_PROTOCOL: Final = "/passby/backup/1"
 log = logging.getLogger(__name__)
 
 
 class BackupKeeper:
-    """Keeps the newest backup of each device that may leave one, and gives it to its person.
+    """Accepts backups from authorised devices and returns them to their owners.
+
+    Only the newest backup of each device is stored.
 
     Args:
-        network: carries them; the handler is set at once.
-        chains: tells which devices are sealed or proven false, and draws random numbers.
-        store: where they are kept.
-        holds_for: whether the person has agreed to keep things for a device.
-        person: this person's root, whose devices need no such agreement; None on a trip, which
-            must not show whose device this is.
+        network: the network on which the backup protocol handler is registered immediately.
+        chains: reports which devices are revoked or frozen, and supplies the time and random bytes.
+        store: the storage for the backups.
+        holds_for: returns whether the user has agreed to store data for the given device key.
+        person: the user's root public key. Devices certified by it need no such agreement. None on
+            a trip device, which must not reveal its owner.
     """
 
     def __init__(
@@ -105,7 +118,7 @@ class BackupKeeper:
 
     @contextmanager
     def _carrying(self, scope: trio.CancelScope) -> Iterator[None]:
-        """Give a backup the time that it needs on its way."""
+        """Count a transfer as in progress and extend the timeout to `BACKUP_CARRY_S`."""
         self._carried += 1
         scope.deadline = trio.current_time() + BACKUP_CARRY_S
         try:
@@ -127,17 +140,18 @@ class BackupKeeper:
         await _answer(stream, KeepStatus.KEPT if kept else KeepStatus.NOT_NOW)
 
     def _judge(self, asked: KeepBackup) -> KeepStatus:
-        """Decide before anything is sent."""
+        """Return SEND if the announced backup may be uploaded, else the reason for refusing."""
         by = asked.certificate
         if self._chains.is_closed(by.device):
-            # Whoever has a lost device must not put its backup in place of a good one.
+            # Someone who has a lost or stolen device must not be able to overwrite a good backup.
             return KeepStatus.NOT_SERVED
         if by.root != self._person and not self._holds_for(by.device):
             return KeepStatus.NOT_SERVED
         if asked.size > KEPT_BACKUP_MAX:
             return KeepStatus.TOO_LARGE
         held = self.store.of_device(by.device)
-        # One that is dated ahead was made by a wrong clock, and gives way to any other.
+        # A stored backup that is dated in the future came from a wrong clock, so any backup may
+        # replace it.
         if held is not None and asked.made_at_ms <= held.made_at_ms <= self._chains.now_ms():
             return KeepStatus.NOT_NOW
         if self._carried >= BACKUPS_CARRIED_MAX or not self.store.has_room(asked):
@@ -145,7 +159,10 @@ class BackupKeeper:
         return KeepStatus.SEND
 
     async def _give(self, stream: Stream, asked: FetchBackup, scope: trio.CancelScope) -> None:
-        """Have the peer prove that it is the person, and give it the newest backup, or nothing."""
+        """Challenge the peer to sign with the root key, then send the owner's newest backup.
+
+        An empty frame is sent if no matching backup is stored.
+        """
         nonce = self._chains.draw(NONCE_BYTES)
         await stream.send_all(encode_uvarint(NONCE_BYTES) + nonce)
         signature = await read_framed(stream, SIGNATURE_BYTES)
@@ -165,27 +182,36 @@ async def _answer(stream: Stream, status: KeepStatus) -> None:
     await stream.send_all(bytes([1, status]))
 
 
-# Backups kept for others, the newest of each device: each is a file.
+# On-disk storage for other devices' backups. There is one file per device, with its newest backup:
 #
-#     BACKUPS/DEVICE         uvarint length ‖ KEEP ‖ sealed backup
+#     BACKUPS/DEVICE         uvarint length ‖ KEEP ‖ encrypted backup
 #
-# The KEEP says whose it is; see `passby.protocol.backup_messages`.
-# Only its person can open the backup.
+# KEEP is the signed header that identifies the device and its owner (see
+# `passby.protocol.backup_messages`). Only the owner can decrypt the backup.
 
 BACKUPS_OF_PERSON_MAX: Final = 8
-"""Devices of one person whose backups are kept; beyond, the oldest goes."""
+"""Maximum number of one person's devices whose backups are stored.
+
+Beyond this, the oldest backup is deleted.
+"""
 BACKUPS_BYTES_MAX: Final = 256 * 2**20
-"""Bytes kept for all others, on the disk of the neighbour that lends it: as much as a ledger."""
+"""Maximum total size in bytes of the backups stored for others.
+
+It asks as much of the host's disk as a ledger does.
+"""
 BACKUP_FOR_S: Final = 366 * 24 * 3600
-"""How long a backup that is not renewed is sure of its room: whoever lost all has a year."""
+"""Age in seconds after which a backup that was not renewed may be deleted.
+
+Someone who has lost all their devices has a year to restore.
+"""
 
 _LENGTH_MAX = 2
-"""Bytes of a KEEP's length."""
+"""Maximum size in bytes of the uvarint length prefix of a KEEP header."""
 
 
 @dataclass(frozen=True, slots=True)
 class HeldBackup:
-    """A backup that is kept: whose, of which device, when it was made, and its bytes."""
+    """Metadata of a stored backup: owner's root key, device key, creation time and size in bytes."""
 
     root: bytes
     device: bytes
@@ -194,10 +220,11 @@ class HeldBackup:
 
 
 class BackupStore:
-    """What is kept, within bounds of each person and all.
+    """Stores one backup file per device, within a per-person limit and a total size limit.
 
     Args:
-        path: the folder; made when something is kept.
+        path: the directory for the files. It is created when the first backup is stored.
+        clock: returns the time in Unix milliseconds, to decide which backups have expired.
     """
 
     def __init__(self, path: Path, clock: Clock) -> None:
@@ -209,7 +236,7 @@ class BackupStore:
             self._note(path / device.hex())
 
     def _note(self, file: Path) -> None:
-        """Remember what a file holds; one that is damaged, or cut short, is passed over."""
+        """Add a backup file's metadata to the index. Skips a damaged or truncated file."""
         try:
             with file.open("rb") as opened:
                 head = opened.read(_LENGTH_MAX + KEEP_MAX)
@@ -228,7 +255,10 @@ class BackupStore:
         return self._held.get(device)
 
     def newest(self, root: bytes, device: str = "") -> HeldBackup | None:
-        """Return the newest backup of a person's devices, or of those whose key begins so."""
+        """Return the newest backup of the person with root key `root`, or None if there is none.
+
+        `device` restricts the search to devices whose hex-encoded key starts with that prefix.
+        """
         own = [
             held
             for held in self._held.values()
@@ -237,13 +267,17 @@ class BackupStore:
         return max(own, key=lambda held: held.made_at_ms, default=None)
 
     def has_room(self, asked: KeepBackup) -> bool:
-        """Tell whether a backup finds room, once those make way for it that have to."""
+        """Return whether the backup fits within the total size limit after evictions."""
         gone = self._makes_way(asked)
         kept = sum(held.size for held in self._held.values() if held not in gone)
         return kept + asked.size <= BACKUPS_BYTES_MAX
 
     def _makes_way(self, asked: KeepBackup) -> Sequence[HeldBackup]:
-        """Return the one of before, what is too old, and what one person has too many of."""
+        """Return the backups that storing the new one would remove.
+
+        These are expired backups, the owner's oldest backups beyond `BACKUPS_OF_PERSON_MAX`, and
+        the device's previous backup.
+        """
         oldest_ms = self._clock() - BACKUP_FOR_S * 1000
         device, root = asked.certificate.device, asked.certificate.root
         others = [held for held in self._held.values() if held.device != device]
@@ -254,10 +288,10 @@ class BackupStore:
         return [*gone, *own[BACKUPS_OF_PERSON_MAX - 1 :], *([before] if before else [])]
 
     async def put(self, asked: KeepBackup, data: bytes) -> bool:
-        """Keep a backup instead of the device's last one; return False if there is no room.
+        """Store a backup, replacing the device's previous one. Return False if it does not fit.
 
         Raises:
-            LocalError: the disk; what was kept before still is.
+            LocalError: the write failed. No previously stored backup is lost.
         """
         async with self._writing:
             if not self.has_room(asked):
@@ -285,7 +319,11 @@ class BackupStore:
             (self._path / held.device.hex()).unlink(missing_ok=True)
 
     async def read(self, held: HeldBackup) -> bytes:
-        """Return a backup as its file has it: uvarint length ‖ KEEP ‖ sealed backup."""
+        """Return the contents of a backup's file: uvarint length ‖ KEEP ‖ encrypted backup.
+
+        Raises:
+            LocalError: the file cannot be read.
+        """
         file = self._path / held.device.hex()
         try:
             return await trio.to_thread.run_sync(file.read_bytes)
@@ -294,17 +332,21 @@ class BackupStore:
 
 
 def kept_devices(folder: Path) -> list[bytes]:
-    """Return for which devices a folder holds backups; a node may run on it meanwhile."""
+    """Return the keys of the devices that have a backup file in `folder`.
+
+    Safe to call while a node is using the directory.
+    """
     names = [file.name for file in files_in(folder)]
-    # Beside them may lie what a crash has left half written.
+    # The directory may also contain partly written files left by a crash.
     return [bytes.fromhex(name) for name in names if re.fullmatch("[0-9a-f]{64}", name)]
 
 
 def read_kept(folder: Path, device: bytes) -> tuple[KeepBackup, bytes]:
-    """Return the backup that a folder holds for a device: its word about it, and the sealed bytes.
+    """Read a device's backup from `folder` and return its signed header and encrypted data.
 
     Raises:
-        DamagedError: it is not what the device has signed for.
+        LocalError: the file cannot be read.
+        DamagedError: the header is malformed, or the data does not match it.
     """
     file = folder / device.hex()
     try:
