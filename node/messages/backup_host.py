@@ -92,10 +92,10 @@ class BackupKeeper:
         self._network = network
         self._chains = chains
         self.store = store
-        self._holds_for = holds_for
-        self._person = person
-        self._carried = 0
-        self._buckets = Buckets[PeerId](
+        self._is_hosted = holds_for
+        self._own_root = person
+        self._active_transfers = 0
+        self._rate_limits = Buckets[PeerId](
             BACKUP_PEER_PER_HOUR / 3600, BACKUP_PEER_BURST, BACKUP_PEERS_METERED_MAX
         )
         network.handle(BACKUP_PROTOCOL, self._serve)
@@ -103,62 +103,67 @@ class BackupKeeper:
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S) as scope:
             request = parse_keeper_request(await read_framed(stream, KEEP_MAX))
-            if not self._buckets.take(stream.peer, trio.current_time()):
-                await _answer(stream, KeepStatus.NOT_NOW)
+            if not self._rate_limits.take(stream.peer, trio.current_time()):
+                await _send_status(stream, KeepStatus.NOT_NOW)
                 return
             try:
                 match request:
                     case KeepBackup():
                         await self._take(stream, request, scope)
                     case FetchBackup():
-                        await self._give(stream, request, scope)
+                        await self._send_backup(stream, request, scope)
             except LocalError as error:
                 log.warning("a backup of somebody else: %s", error)
-                await _answer(stream, KeepStatus.NOT_NOW)
+                await _send_status(stream, KeepStatus.NOT_NOW)
 
     @contextmanager
-    def _carrying(self, scope: trio.CancelScope) -> Iterator[None]:
+    def _transfer(self, scope: trio.CancelScope) -> Iterator[None]:
         """Count a transfer as in progress and extend the timeout to `BACKUP_CARRY_S`."""
-        self._carried += 1
+        self._active_transfers += 1
         scope.deadline = trio.current_time() + BACKUP_CARRY_S
         try:
             yield
         finally:
-            self._carried -= 1
+            self._active_transfers -= 1
 
     async def _take(self, stream: Stream, asked: KeepBackup, scope: trio.CancelScope) -> None:
-        status = self._judge(asked)
+        status = self._check_upload(asked)
         if status is not KeepStatus.SEND:
-            await _answer(stream, status)
+            await _send_status(stream, status)
             return
-        with self._carrying(scope):
-            await _answer(stream, status)
+        with self._transfer(scope):
+            await _send_status(stream, status)
             data = await read_framed(stream, asked.size)
             if not asked.is_about(data):
                 raise RemoteError(Code.BAD_FIELD, "another backup than was signed for")
-            kept = await self.store.put(asked, data)
-        await _answer(stream, KeepStatus.KEPT if kept else KeepStatus.NOT_NOW)
+            is_stored = await self.store.put(asked, data)
+        await _send_status(stream, KeepStatus.KEPT if is_stored else KeepStatus.NOT_NOW)
 
-    def _judge(self, asked: KeepBackup) -> KeepStatus:
+    def _check_upload(self, request: KeepBackup) -> KeepStatus:
         """Return SEND if the announced backup may be uploaded, else the reason for refusing."""
-        by = asked.certificate
-        if self._chains.is_closed(by.device):
+        certificate = request.certificate
+        if self._chains.is_closed(certificate.device):
             # Someone who has a lost or stolen device must not be able to overwrite a good backup.
             return KeepStatus.NOT_SERVED
-        if by.root != self._person and not self._holds_for(by.device):
+        if certificate.root != self._own_root and not self._is_hosted(certificate.device):
             return KeepStatus.NOT_SERVED
-        if asked.size > KEPT_BACKUP_MAX:
+        if request.size > KEPT_BACKUP_MAX:
             return KeepStatus.TOO_LARGE
-        held = self.store.of_device(by.device)
+        existing = self.store.of_device(certificate.device)
         # A stored backup that is dated in the future came from a wrong clock, so any backup may
         # replace it.
-        if held is not None and asked.made_at_ms <= held.made_at_ms <= self._chains.now_ms():
+        if (
+            existing is not None
+            and request.made_at_ms <= existing.made_at_ms <= self._chains.now_ms()
+        ):
             return KeepStatus.NOT_NOW
-        if self._carried >= BACKUPS_CARRIED_MAX or not self.store.has_room(asked):
+        if self._active_transfers >= BACKUPS_CARRIED_MAX or not self.store.has_room(request):
             return KeepStatus.NOT_NOW
         return KeepStatus.SEND
 
-    async def _give(self, stream: Stream, asked: FetchBackup, scope: trio.CancelScope) -> None:
+    async def _send_backup(
+        self, stream: Stream, request: FetchBackup, scope: trio.CancelScope
+    ) -> None:
         """Challenge the peer to sign with the root key, then send the owner's newest backup.
 
         An empty frame is sent if no matching backup is stored.
@@ -166,19 +171,19 @@ class BackupKeeper:
         nonce = self._chains.draw(NONCE_BYTES)
         await stream.send_all(encode_uvarint(NONCE_BYTES) + nonce)
         signature = await read_framed(stream, SIGNATURE_BYTES)
-        said = fetching_backup(nonce, self._network.peer_id, stream.peer)
-        if len(signature) != SIGNATURE_BYTES or not verify(asked.root, signature + said):
+        challenge = fetching_backup(nonce, self._network.peer_id, stream.peer)
+        if len(signature) != SIGNATURE_BYTES or not verify(request.root, signature + challenge):
             raise RemoteError(Code.BAD_SIGNATURE, "another's backup asked for")
-        if self._carried >= BACKUPS_CARRIED_MAX:
-            await _answer(stream, KeepStatus.NOT_NOW)
+        if self._active_transfers >= BACKUPS_CARRIED_MAX:
+            await _send_status(stream, KeepStatus.NOT_NOW)
             return
-        with self._carrying(scope):
-            held = self.store.newest(asked.root, asked.device)
-            data = b"" if held is None else await self.store.read(held)
+        with self._transfer(scope):
+            backup = self.store.newest(request.root, request.device)
+            data = b"" if backup is None else await self.store.read(backup)
             await stream.send_all(encode_uvarint(len(data)) + data)
 
 
-async def _answer(stream: Stream, status: KeepStatus) -> None:
+async def _send_status(stream: Stream, status: KeepStatus) -> None:
     await stream.send_all(bytes([1, status]))
 
 
@@ -230,62 +235,66 @@ class BackupStore:
     def __init__(self, path: Path, clock: Clock) -> None:
         self._path = path
         self._clock = clock
-        self._held: dict[bytes, HeldBackup] = {}
-        self._writing = trio.Lock()
+        self._metadata: dict[bytes, HeldBackup] = {}
+        self._write_lock = trio.Lock()
         for device in kept_devices(path):
-            self._note(path / device.hex())
+            self._index_file(path / device.hex())
 
-    def _note(self, file: Path) -> None:
+    def _index_file(self, file: Path) -> None:
         """Add a backup file's metadata to the index. Skips a damaged or truncated file."""
         try:
-            with file.open("rb") as opened:
-                head = opened.read(_LENGTH_MAX + KEEP_MAX)
-            length, at = read_uvarint(head, 0, KEEP_MAX)
-            found = parse_keeper_request(head[at : at + length])
+            with file.open("rb") as stream:
+                prefix = stream.read(_LENGTH_MAX + KEEP_MAX)
+            length, offset = read_uvarint(prefix, 0, KEEP_MAX)
+            header = parse_keeper_request(prefix[offset : offset + length])
         except (OSError, RemoteError) as error:
             log.warning("%s is no backup: %s", file, error)
             return
-        if isinstance(found, KeepBackup) and file.stat().st_size == at + length + found.size:
-            self._held[found.certificate.device] = _held(found)
+        if isinstance(header, KeepBackup) and file.stat().st_size == offset + length + header.size:
+            self._metadata[header.certificate.device] = _metadata(header)
 
     def all(self) -> list[HeldBackup]:
-        return list(self._held.values())
+        return list(self._metadata.values())
 
     def of_device(self, device: bytes) -> HeldBackup | None:
-        return self._held.get(device)
+        return self._metadata.get(device)
 
     def newest(self, root: bytes, device: str = "") -> HeldBackup | None:
         """Return the newest backup of the person with root key `root`, or None if there is none.
 
         `device` restricts the search to devices whose hex-encoded key starts with that prefix.
         """
-        own = [
-            held
-            for held in self._held.values()
-            if held.root == root and held.device.hex().startswith(device)
+        candidates = [
+            backup
+            for backup in self._metadata.values()
+            if backup.root == root and backup.device.hex().startswith(device)
         ]
-        return max(own, key=lambda held: held.made_at_ms, default=None)
+        return max(candidates, key=lambda backup: backup.made_at_ms, default=None)
 
     def has_room(self, asked: KeepBackup) -> bool:
         """Return whether the backup fits within the total size limit after evictions."""
-        gone = self._makes_way(asked)
-        kept = sum(held.size for held in self._held.values() if held not in gone)
-        return kept + asked.size <= BACKUPS_BYTES_MAX
+        evicted = self._evicted_by(asked)
+        used_bytes = sum(backup.size for backup in self._metadata.values() if backup not in evicted)
+        return used_bytes + asked.size <= BACKUPS_BYTES_MAX
 
-    def _makes_way(self, asked: KeepBackup) -> Sequence[HeldBackup]:
+    def _evicted_by(self, request: KeepBackup) -> Sequence[HeldBackup]:
         """Return the backups that storing the new one would remove.
 
         These are expired backups, the owner's oldest backups beyond `BACKUPS_OF_PERSON_MAX`, and
         the device's previous backup.
         """
         oldest_ms = self._clock() - BACKUP_FOR_S * 1000
-        device, root = asked.certificate.device, asked.certificate.root
-        others = [held for held in self._held.values() if held.device != device]
-        gone = [held for held in others if held.made_at_ms < oldest_ms]
-        own = [held for held in others if held.root == root and held not in gone]
-        own.sort(key=lambda held: held.made_at_ms, reverse=True)
-        before = self._held.get(device)
-        return [*gone, *own[BACKUPS_OF_PERSON_MAX - 1 :], *([before] if before else [])]
+        device, root = request.certificate.device, request.certificate.root
+        others = [backup for backup in self._metadata.values() if backup.device != device]
+        expired = [backup for backup in others if backup.made_at_ms < oldest_ms]
+        same_owner = [backup for backup in others if backup.root == root and backup not in expired]
+        same_owner.sort(key=lambda backup: backup.made_at_ms, reverse=True)
+        previous = self._metadata.get(device)
+        return [
+            *expired,
+            *same_owner[BACKUPS_OF_PERSON_MAX - 1 :],
+            *([previous] if previous else []),
+        ]
 
     async def put(self, asked: KeepBackup, data: bytes) -> bool:
         """Store a backup, replacing the device's previous one. Return False if it does not fit.
@@ -293,30 +302,30 @@ class BackupStore:
         Raises:
             LocalError: the write failed. No previously stored backup is lost.
         """
-        async with self._writing:
+        async with self._write_lock:
             if not self.has_room(asked):
                 return False
             device = asked.certificate.device
-            gone = [held for held in self._makes_way(asked) if held.device != device]
-            label = asked.encode()
+            evicted = [backup for backup in self._evicted_by(asked) if backup.device != device]
+            header = asked.encode()
             try:
                 await in_thread(
-                    self._write, device, encode_uvarint(len(label)) + label + data, gone
+                    self._write, device, encode_uvarint(len(header)) + header + data, evicted
                 )
             except OSError as error:
                 raise unwritable(self._path, error, "Make room on the disk.") from error
-            for held in gone:
-                del self._held[held.device]
-            self._held[device] = _held(asked)
+            for backup in evicted:
+                del self._metadata[backup.device]
+            self._metadata[device] = _metadata(asked)
             return True
 
-    def _write(self, device: bytes, data: bytes, gone: Sequence[HeldBackup]) -> None:
+    def _write(self, device: bytes, data: bytes, evicted: Sequence[HeldBackup]) -> None:
         if not self._path.exists():
             self._path.mkdir(mode=0o700)
             sync_folder(self._path.parent)
         replace_private(self._path / device.hex(), data)
-        for held in gone:
-            (self._path / held.device.hex()).unlink(missing_ok=True)
+        for backup in evicted:
+            (self._path / backup.device.hex()).unlink(missing_ok=True)
 
     async def read(self, held: HeldBackup) -> bytes:
         """Return the contents of a backup's file: uvarint length ‖ KEEP ‖ encrypted backup.
@@ -350,17 +359,20 @@ def read_kept(folder: Path, device: bytes) -> tuple[KeepBackup, bytes]:
     """
     file = folder / device.hex()
     try:
-        held = file.read_bytes()
+        contents = file.read_bytes()
     except OSError as error:
         raise _unreadable(file, error) from error
     try:
-        length, at = read_uvarint(held, 0, KEEP_MAX)
-        label, data = parse_keeper_request(held[at : at + length]), held[at + length :]
+        length, offset = read_uvarint(contents, 0, KEEP_MAX)
+        header, data = (
+            parse_keeper_request(contents[offset : offset + length]),
+            contents[offset + length :],
+        )
     except RemoteError as error:
         raise _damaged(file) from error
-    if not isinstance(label, KeepBackup) or not label.is_about(data):
+    if not isinstance(header, KeepBackup) or not header.is_about(data):
         raise _damaged(file)
-    return label, data
+    return header, data
 
 
 def _unreadable(file: Path, error: OSError) -> LocalError:
@@ -376,6 +388,6 @@ def _damaged(file: Path) -> DamagedError:
     )
 
 
-def _held(asked: KeepBackup) -> HeldBackup:
-    by = asked.certificate
-    return HeldBackup(by.root, by.device, asked.made_at_ms, asked.size)
+def _metadata(request: KeepBackup) -> HeldBackup:
+    certificate = request.certificate
+    return HeldBackup(certificate.root, certificate.device, request.made_at_ms, request.size)
