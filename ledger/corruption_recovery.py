@@ -119,7 +119,7 @@ class _DamagedDatabase:
 
     def rows(self, table: str, key: str, columns: str) -> Iterator[tuple[Any, ...]]:
         """Yield a table's rows in ascending order of its integer key, skipping unreadable ones."""
-        # constants
+        # Only constants are interpolated into the SQL.
         sql = f"SELECT {key}, {columns} FROM {table} WHERE {key} >= ? ORDER BY {key} LIMIT ?"  # noqa: S608
         start, count, step = 1, _BATCH_ROWS, 1
         while start < _PLACE_MAX:
@@ -156,7 +156,7 @@ class _DamagedDatabase:
         """Return the readable values of one column of a small table without an integer key."""
         values: list[Any] = []
         with suppress(SqliteError):
-            # constants
+            # Only constants are interpolated into the SQL.
             for (value,) in self._db.execute(f"SELECT {column} FROM {table}"):  # noqa: S608
                 values.append(value)
         return values
@@ -328,7 +328,7 @@ def _evidence(source: _DamagedDatabase) -> Iterator[Evidence]:
 
 
 class Rechecked(msgspec.Struct, frozen=True):
-    """The result of `recheck`: whether no unchecked signatures remain, and how many were invalid."""
+    """The result of `recheck`: whether all signatures are now checked, and how many failed."""
 
     done: bool
     garbled: int

@@ -171,7 +171,7 @@ class TextIndex:
             self._open()
 
     def put(self, lots: Iterable[LotText]) -> None:
-        """Add listings to the index. Ids already indexed are skipped, as their text is immutable."""
+        """Add listings to the index, skipping known ids because a listing's text is immutable."""
         with faults(self._path), self._db:
             lots_by_id = {lot.id: lot for lot in lots}
             indexed = self._row_numbers(list(lots_by_id))
@@ -188,7 +188,7 @@ class TextIndex:
             )
             for side, table in enumerate(_TABLES):
                 self._db.executemany(
-                    # constant table name
+                    # The table name is a constant.
                     f"INSERT INTO {table} (rowid, name, brand, category, text)"  # noqa: S608
                     " VALUES (?, ?, ?, ?, ?)",
                     [
@@ -222,7 +222,7 @@ class TextIndex:
                 if wiped:
                     # FTS5 retains the words of deleted rows until it merges its segments.
                     for table in _TABLES:
-                        # constant table name
+                        # The table name is a constant.
                         self._db.execute(f"INSERT INTO {table} ({table}) VALUES ('optimize')")  # noqa: S608
             if wiped:
                 self._db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
@@ -255,7 +255,7 @@ class TextIndex:
         table = _TABLES[side]
         with faults(self._path):
             rows = self._db.execute(
-                # constant table name
+                # The table name is a constant.
                 f"SELECT rowid, -bm25({table}, {_WEIGHTS}) FROM {table} WHERE {table} MATCH ?"  # noqa: S608
                 " LIMIT ?",
                 (query, most + 1),
@@ -279,7 +279,7 @@ class TextIndex:
         first, table = number << _SERIAL_BITS, _TABLES[side]
         with faults(self._path):
             rows = self._db.execute(
-                # constant table name
+                # The table name is a constant.
                 f"SELECT rowid FROM {table} WHERE {table} MATCH ?"  # noqa: S608
                 " AND rowid BETWEEN ? AND ? LIMIT ?",
                 (query, first, first | _SERIAL_MASK, most),

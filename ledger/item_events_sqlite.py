@@ -2,8 +2,7 @@
 
 Only one thread may use a store at a time. The tables are:
 
-    lives     each item's current state, the owner's notes, and the key by which a re-import finds
-    it
+    lives     each item's current state, the owner's notes, and its key for re-imports
     steps     each item's events, in order
     erased    the handovers that delivered items which the user has since erased
     shown     the ledger entries that prove how the user acquired an item
@@ -103,7 +102,7 @@ _decode: Final = msgspec.msgpack.Decoder(Life).decode
 
 @contextmanager
 def _decoding_errors(path: Path) -> Iterator[None]:
-    """Convert decoding errors and SQLite errors into errors that report a damaged file."""
+    """Translate SQLite errors, and report undecodable rows as a damaged file."""
     with faults(path):
         try:
             yield

@@ -101,7 +101,7 @@ def is_minted(product: Product, mint: Entry) -> bool:
 # Ownership is traced back from owner to owner through entries that anyone can verify.
 #
 #     THING     the owner states the item id, the head of its history and the quantity, and refers
-#     to the origin: none (already owned), the owner's mint (made), or a handover
+#               to the origin: none (already owned), the owner's mint (made), or a handover
 #     OFFER     refers to the THING entry of the offered item
 #     HANDOVER  of that offer, with the secret that only the receiver could reveal
 #     THING     by the receiver, referring to that handover, and so on

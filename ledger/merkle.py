@@ -154,7 +154,7 @@ def block_of(seq: int) -> int:
 
 
 def block_root(ids: Sequence[bytes]) -> Sequence[bytes]:
-    """Return a block's Merkle root as a one-element sequence, or () if `ids` is not a full block."""
+    """Return a block's Merkle root as a one-element sequence, or () if it is incomplete."""
     return perfect_row(ids, KEPT_EVERY) if len(ids) == BLOCK else ()
 
 

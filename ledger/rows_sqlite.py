@@ -34,7 +34,7 @@ class Table:
         self._width = width
         row = f"({','.join('?' * width)})"
         self._sql = {
-            # constants
+            # Only constants are interpolated into the SQL.
             size: f"INSERT INTO {into} VALUES {','.join([row] * size)} {conflict}"  # noqa: S608
             for size in CHUNKS
         }
@@ -365,7 +365,7 @@ def drop_block(db: Connection, number: int, dropped: Dropped) -> None:
     for table in ("entries", *FOLDS):
         # Keep the stock and reservations, which are needed to validate later entries.
         if table not in _REBUILDABLE_ROWS:
-            # constants
+            # Only constants are interpolated into the SQL.
             db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (first, last))  # noqa: S608
     db.execute("UPDATE erasures SET place = 0 WHERE place BETWEEN ? AND ?", (first, last))
     db.execute(
@@ -398,7 +398,7 @@ def clear_folds(db: Connection, number: int | None = None, *, whole: bool = Fals
     for table in FOLDS:
         condition = "TRUE" if whole else _REBUILDABLE_ROWS.get(table, "TRUE")
         db.execute(
-            # constants
+            # Only constants are interpolated into the SQL.
             f"DELETE FROM {table} WHERE place BETWEEN ? AND ? AND {condition}",  # noqa: S608
             (first, last),
         )
@@ -424,7 +424,7 @@ def cut_chain(db: Connection, number: int, after_seq: int, why: str) -> None:
         (why, first, last),
     )
     for table in ("entries", "blocks"):
-        # constants
+        # Only constants are interpolated into the SQL.
         db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", (first, last))  # noqa: S608
     clear_folds(db, number, whole=after_seq == 0)
     clear_spoken(db, number)
@@ -439,7 +439,7 @@ def forget_chain(db: Connection, number: int) -> None:
     """Delete all data about an author except its number and the ids of erased payloads."""
     chain = (number << SEQ_BITS, number << SEQ_BITS | SEQ_MASK)
     for table in ("entries", "blocks", "quarantine"):
-        # constants
+        # Only constants are interpolated into the SQL.
         db.execute(f"DELETE FROM {table} WHERE place BETWEEN ? AND ?", chain)  # noqa: S608
     clear_folds(db, number, whole=True)
     clear_spoken(db, number)

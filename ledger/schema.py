@@ -531,7 +531,7 @@ def _check_version(connection: Connection, path: Path) -> None:
         )
 
 
-# used like a function, but a class is faster and it wraps every statement
+# Used like a function, but written as a class for speed, since it wraps every statement.
 class faults:  # noqa: N801
     """Context manager that converts SQLite errors to passby errors with a cause and a hint."""
 

@@ -134,7 +134,7 @@ def rows_held(path: Path) -> list[int]:
             raise damaged(path, check_result)
         existing_tables = {name for (name,) in connection.execute("SELECT name FROM sqlite_schema")}
         return [
-            # constant table names
+            # The table names are constants.
             connection.execute(f"SELECT count(*) FROM {table}").fetchone()[0]  # noqa: S608
             for table in _PRESERVED_TABLES
             if table in existing_tables

@@ -134,7 +134,8 @@ class Proving:
         self._peer_knows_from: dict[bytes, int] = {}
         """The seq from which the peer knows each author to be frozen.
 
-        `_speculatively_sent` is the same for proofs that the peer may have ignored for lack of the chain.
+        `_speculatively_sent` is the same for proofs that the peer may have ignored because it
+        lacked the chain.
         """
         self._speculatively_sent: dict[bytes, int] = {}
         self._certain_queue: dict[bytes, None] = {}
