@@ -352,37 +352,37 @@ def title_lies(
     return [*violations, *_oversold_items(evidence), *_duplicated_items(evidence)]
 
 
-def _false_origin(thing: Entry, shown: Shown) -> Iterator[TitleLie]:
+def _false_origin(thing: Entry, index: Shown) -> Iterator[TitleLie]:
     """Yield a violation if the origin that an item entry cites does not support it."""
-    origin = shown.by_id.get(thing.body.refs[0]) if thing.body.refs else None
+    origin = index.by_id.get(thing.body.refs[0]) if thing.body.refs else None
     if origin is None:
         return
     accused = (thing.author,)
     if origin.body.type == EntryType.MINT:
-        if not shown.is_same(origin.author, thing.author):
+        if not index.is_same(origin.author, thing.author):
             yield TitleLie(accused, "says it was made by another", (origin.id, thing.id))
     elif origin.body.type != EntryType.HANDOVER:
         yield TitleLie(accused, "names no hand-over", (origin.id, thing.id))
-    elif (commitment_entry := shown.by_id.get(origin.body.refs[2])) is not None:
+    elif (commitment_entry := index.by_id.get(origin.body.refs[2])) is not None:
         evidence = (commitment_entry.id, origin.id, thing.id)
-        if not _was_received_by(origin, thing.author, shown):
+        if not _was_received_by(origin, thing.author, index):
             yield TitleLie(accused, "was handed nothing", evidence)
         elif thing_amount(thing) > uint_fact(origin, 1):
             yield TitleLie(accused, "has more than was handed over", evidence)
 
 
-def _oversold_items(shown: Shown) -> Iterator[TitleLie]:
+def _oversold_items(index: Shown) -> Iterator[TitleLie]:
     """Yield a violation for each owner who handed over more of an item than they owned."""
     transfers_by_item: dict[
         tuple[bytes, bytes, tuple[bytes, ...]], list[tuple[Entry, Entry, Entry]]
     ] = {}
-    for handover in shown.by_id.values():
+    for handover in index.by_id.values():
         if handover.body.type != EntryType.HANDOVER:
             continue
-        offer = shown.offer_of(handover)
-        thing = None if offer is None else shown.thing_in(offer)
-        if offer is not None and thing is not None and shown.is_same(thing.author, offer.author):
-            key = shown.person_of(thing.author), thing_id(thing), thing.body.refs
+        offer = index.offer_of(handover)
+        thing = None if offer is None else index.thing_in(offer)
+        if offer is not None and thing is not None and index.is_same(thing.author, offer.author):
+            key = index.person_of(thing.author), thing_id(thing), thing.body.refs
             transfers_by_item.setdefault(key, []).append((thing, offer, handover))
     for transfers in transfers_by_item.values():
         transfers.sort(key=lambda transfer: transfer[2].seq)
