@@ -1,4 +1,4 @@
-"""trade receipt: a page to print, with all that was agreed and signed."""
+"""The `trade receipt` command, which writes a printable receipt for a trade."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def trade_receipt(session: Session, *, trade: tuple[str, ...], path: Path) -> No
 
 
 def write_receipt(session: Session, trade: str, path: Path) -> None:
-    """Write a trade's receipt as HTML."""
+    """Write the receipt of the trade with this id or id prefix to an HTML file at `path`."""
     from passby.node.features.data_export.trade_receipt import receipt
 
     found = session.get(f"/v1/trades/{session.identity(trade)}")

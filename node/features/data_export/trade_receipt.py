@@ -1,6 +1,6 @@
-"""The receipt of a trade as one HTML file: who gave what to whom, for how much.
+"""Renders a trade's receipt as a self-contained HTML file, with its parties, goods and prices.
 
-It names the signed entries, so that anybody who holds the chains can check it.
+The receipt lists the signed entries, so anyone who has the chains can verify it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from passby.protocol.errors import UsageError
 _SIGNED: Final = frozenset(
     {"propose", "reserve", "confirm", "commit", "handover", "receipt", "release", "cancel"}
 )
-"""Entry types that a receipt lists."""
+"""Names of the entry types that a receipt lists."""
 _ONES: Final = (
     "zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven",
     "twelve", "thirteen", "fourteen", "fifteen", "sixteen", "seventeen", "eighteen", "nineteen",
@@ -47,15 +47,15 @@ def receipt(
     state: str = "",
     zone: tzinfo = UTC,
 ) -> str:
-    """Return the whole file; the same for the same arguments.
+    """Render a trade's receipt as a complete HTML document. The output is deterministic.
 
     Args:
-        trade: the trade with its entries, as the local API shows it.
-        now_ms: when.
-        amount: writes an amount of a unit for people.
-        money: writes minor units of a currency for people.
-        state: where the trade stands, in words for people, if others than usual.
-        zone: whose wall clock the times are on.
+        trade: the trade with its entries, as the local API returns it.
+        now_ms: the time at which the receipt is issued, in Unix milliseconds.
+        amount: formats an amount, given its unit.
+        money: formats a sum in minor units, given its currency.
+        state: the text for the trade's state, or "" for the default text.
+        zone: the time zone in which times are shown.
     """
     parties = [("takes", trade.get("taker_name"), trade["taker"])]
     sums: dict[str, int] = {}
@@ -78,7 +78,7 @@ def receipt(
         moment=partial(_moment, zone=zone),
         money=money,
         now_ms=now_ms,
-        parties=dict.fromkeys(parties),  # one that gives several lots is listed once
+        parties=dict.fromkeys(parties),  # lists a seller of several offers only once
         short=trade["id"][:12],
         signed=_SIGNED,
         size=size,
@@ -92,12 +92,12 @@ def receipt(
 def _moment(at_ms: int, zone: tzinfo) -> str:
     try:
         return f"{from_ms(at_ms, zone):%Y-%m-%d %H:%M:%S}"
-    except UsageError:  # beyond the year 9999: whoever signed it may have written any number
+    except UsageError:  # a signed timestamp can be any number, even after the year 9999
         return f"{at_ms} ms"
 
 
 def in_words(minor: int, currency: str) -> str:
-    """Return money as it is written on a cheque: "four and 05/100 EUR"."""
+    """Spell out a sum of money as on a cheque, for example "four and 05/100 EUR"."""
     try:
         decimals = decimals_of(currency)
     except UsageError:
@@ -109,7 +109,7 @@ def in_words(minor: int, currency: str) -> str:
 
 
 def spelled(number: int) -> str:
-    """Return a number from 0 to 10**18 - 1 in English words."""
+    """Spell out an integer from 0 to 10**18 - 1 in English words."""
     if number < len(_ONES):
         return _ONES[number]
     if number < 100:

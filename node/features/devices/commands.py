@@ -1,4 +1,4 @@
-"""device list, add, accept, seal, take-over, unlock, heal: several devices of one person."""
+"""The `device` commands, which list, add, revoke (`seal`), take over and repair a user's devices."""
 
 from __future__ import annotations
 
@@ -241,7 +241,7 @@ def device_seal(
 
 
 def _obey(session: Session, link: str) -> None:
-    """Block a device of somebody else, who has signed for that."""
+    """Publish a revocation of another person's device, taken from a link that they shared."""
     from passby.node.trust.invite_link import shown_seal
 
     seal = shown_seal(link)
@@ -262,7 +262,10 @@ def _obey(session: Session, link: str) -> None:
 
 
 def _first_trip_entry(session: Session, reader: SqliteReader, device: str) -> Entry | None:
-    """Return the first entry of the chain that begins with `device`, if it hides whose it is."""
+    """Return the genesis entry of the chain with this key prefix, if it is a trip device.
+
+    A trip device is one whose genesis does not reveal its owner. Returns None in all other cases.
+    """
     from passby.ledger.device_status import certificate_in
 
     if not is_id(device):
@@ -386,19 +389,24 @@ def device_heal(
     )
 
 
-# A forked device: which of its two branches can be kept, and whether the other can be given up.
+# Fork resolution: choosing the branch to keep, and checking that the other may be abandoned.
 
 
 def branch_to_keep(
     reader: SqliteReader, mine: Certificate, key: bytes, prefix: str | None
 ) -> Entry:
-    """Return the first entry of the branch to keep, if others would accept that.
+    """Return the first entry of the fork's branch to keep, checking that peers would accept it.
 
     Args:
         reader: the ledger.
         mine: this device's certificate.
-        key: the forked device.
-        prefix: how that entry's id begins; None for the branch that is held here.
+        key: the key of the forked device.
+        prefix: a hex prefix of that entry's id, or None to keep the locally stored branch.
+
+    Raises:
+        RefusedError: no fork point is known, the device's fork was resolved before, or the other
+            branch contains a trade entry.
+        UsageError: `prefix` does not select exactly one branch.
     """
     from passby.ledger.verdicts import ProofTopic
     from passby.protocol.root_statements import ForkResolution, may_be_abandoned

@@ -1,4 +1,4 @@
-"""The devices of one person, as this home's ledger knows them, and the 24 words that prove it."""
+"""Helpers for the `device` commands, the takeover of a lost device, and the `trip` command."""
 
 from __future__ import annotations
 
@@ -30,7 +30,11 @@ if TYPE_CHECKING:
 
 
 def own_certificate(session: Session) -> Certificate:
-    """Return this device's certificate."""
+    """Return this device's certificate from the data directory.
+
+    Raises:
+        DamagedError: the certificate file is corrupt.
+    """
     from passby.protocol.keys import Certificate
 
     try:
@@ -43,7 +47,10 @@ def own_certificate(session: Session) -> Certificate:
 
 
 def own_devices(reader: SqliteReader, mine: Certificate) -> list[Device]:
-    """Return the person's devices; this one too, if its chain does not show whose it is."""
+    """Return the user's devices, including this one even if its chain hides its owner.
+
+    `mine` is this device's certificate.
+    """
     from passby.ledger.device_status import Device
 
     devices = reader.devices(mine.root)
@@ -54,7 +61,11 @@ def own_devices(reader: SqliteReader, mine: Certificate) -> list[Device]:
 
 
 def own_device_key(session: Session, reader: SqliteReader, mine: Certificate, text: str) -> bytes:
-    """Return the key of the one device of the person that begins with `text`, or is called so."""
+    """Return the key of the user's device that matches `text`, a key prefix or a name.
+
+    Raises:
+        UsageError: no device or several devices match.
+    """
     if not is_id(text):
         return _device_named(session, reader, mine, text)
     prefix = session.identity(text)
@@ -92,7 +103,11 @@ def _device_named(session: Session, reader: SqliteReader, mine: Certificate, tex
 
 
 def own_root_key(session: Session, mine: Certificate, words_file: Path | None) -> SigningKey:
-    """Return the person's root key, from the 24 words."""
+    """Derive the user's root key from the recovery phrase, read from `words_file` or a prompt.
+
+    Raises:
+        UsageError: the phrase does not belong to the owner of the certificate `mine`.
+    """
     root = root_of_words(session, words_file)
     if root.public != mine.root:
         raise UsageError(
@@ -103,7 +118,11 @@ def own_root_key(session: Session, mine: Certificate, words_file: Path | None) -
 
 
 def publish_statement(session: Session, statement: bytes, *, must: bool = False) -> str | None:
-    """Have the running node write a statement into its chain; return the entry's id."""
+    """Have the running node append a root statement to its chain, and return the entry's id.
+
+    If the node is not running, this prints a note and returns None, or raises `NotRunningError` if
+    `must` is true.
+    """
     try:
         answer = session.post("/v1/statements", {"statement": statement.hex()})
     except NotRunningError:
@@ -115,16 +134,21 @@ def publish_statement(session: Session, statement: bytes, *, must: bool = False)
     return entry
 
 
-# A lost device: block it, and have this one go on with what it has left.
+# Taking over from a lost device: revoke it, and continue its listings and trades on this one.
 
 
 NEWEST_AWAITED_S: Final = 30
-"""How long neighbours have to send the newest entries of the lost device: they come within seconds
-of the first contact."""
+"""Seconds to wait for peers to send a lost device's newest entries.
+
+They normally arrive within seconds of the first connection.
+"""
 
 
 def take_over_from(session: Session, device: str, words_file: Path | None, *, yes: bool) -> None:
-    """Show what a lost device has left; then block it, and go on with that here."""
+    """Revoke a lost device and take over its open listings and trades.
+
+    Lists them and asks for confirmation first, unless `yes` is true.
+    """
     mine = own_certificate(session)
     with open_ledger(session) as reader:
         key = own_device_key(session, reader, mine, device).hex()
@@ -143,7 +167,7 @@ def take_over_from(session: Session, device: str, words_file: Path | None, *, ye
 
 
 def _whole(session: Session, key: str) -> dict[str, Any]:
-    """Return what the device has left, once its newest entries are here."""
+    """Wait until a lost device's chain is synced, and return its open listings and trades."""
     deadline = time.monotonic() + NEWEST_AWAITED_S
     while True:
         left: dict[str, Any] = session.get(f"/v1/devices/{key}/left")
@@ -228,7 +252,7 @@ def _done_lines(session: Session, done: dict[str, Any]) -> list[str]:
     return [*lines, _("See what is agreed: {command}", command=session.line("trade list"))]
 
 
-# trip: new keys for a device on the road, so that nobody can link one day to the next.
+# The `trip` command: new keys for a travelling device, so that its days cannot be linked.
 
 
 trip_command = CommandGroup(

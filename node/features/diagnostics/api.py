@@ -1,7 +1,8 @@
-"""Repairs: what in the home cannot be read, and what becomes of it.
+"""API routes for reporting and restoring corrupt files in the data directory.
 
-The node starts all the same: it sets such files aside, and goes on without them
-(`home/corrupt_files.py`). Here the person is told which, and says what is to happen.
+The node starts even if some files are unreadable: it moves them aside and continues without them
+(`node/home/corrupt_files.py`). This feature shows the user which files are affected, and lets them
+restore or dismiss each one.
 """
 
 from __future__ import annotations
@@ -17,11 +18,11 @@ if TYPE_CHECKING:
 
 
 LOOK_S: Final = 24 * 3600
-"""How often the whole ledger is read to see whether it is damaged."""
+"""Seconds between full scans of the ledger database for corruption."""
 
 
 class DiagnosticsFeature(NodeFeature):
-    """Tells of files that cannot be read, and has them come back."""
+    """Reports corrupt files in the data directory, and restores them on request."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.home.data_directory import Home
@@ -38,8 +39,9 @@ class DiagnosticsFeature(NodeFeature):
         return self._found()
 
     @route("POST /v1/repairs")
-    async def decide(self, file: str, leave: bool = False) -> HomeFaults:  # noqa: FBT001, FBT002  # a question of the API
-        """Have a file that was set aside come back at the next start, or tell of it no more."""
+    # a field of the API request
+    async def decide(self, file: str, leave: bool = False) -> HomeFaults:  # noqa: FBT001, FBT002
+        """Restore a quarantined file at the next start or, with `leave`, stop reporting it."""
         from passby.node.home.atomic_files import unwritable
         from passby.node.home.corrupt_files import decide
 
@@ -50,7 +52,7 @@ class DiagnosticsFeature(NodeFeature):
         return self._found()
 
     async def _look_at_ledger(self) -> None:
-        """Find damage where nothing has been read lately."""
+        """Scan the database for corruption daily, to find it in parts that are rarely read."""
         import trio
 
         from passby.node.storage.upgrade import wrong_in
@@ -67,7 +69,7 @@ class DiagnosticsFeature(NodeFeature):
         return {"faults": list(home_faults(self._home, self._wrong_in_ledger))}
 
     def _check(self) -> tuple[bool, str, str]:
-        """Tell whether all files can be read, which one cannot, and what would mend it."""
+        """Return the health check result: (all files readable, description, suggested fix)."""
         found = self._found()["faults"]
         if not found:
             return True, _("all can be read"), ""

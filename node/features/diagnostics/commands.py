@@ -1,4 +1,4 @@
-"""repair, upgrade: what in your home cannot be read, and the way back to the version before."""
+"""The `repair` commands for corrupt files, and `upgrade` for returning to the previous version."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def repair_leave(session: Session, *, file: str) -> None:
     session.out(answer, lambda: [_("You hear of it no more.")])
 
 
-# upgrade: what is kept from before the last one, and the way back to the version before.
+# The `upgrade` command: shows whether the last upgrade can be undone, and undoes it.
 
 
 @command("upgrade", "passby upgrade", "passby upgrade --undo")
@@ -96,7 +96,7 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
 
 
 def _reads_only(said_since: int) -> str:
-    """Say what the version before cannot do at first, and until when."""
+    """Return the warning that the old version is read-only until it re-syncs newer entries."""
     return _(
         "An old version may only read at first: you see all that it knows, and cannot offer, ask or"
         " answer. That ends once a neighbour's node has given back what yours has signed since the"

@@ -1,4 +1,7 @@
-"""doctor: check all that a node needs, and repair a damaged ledger. Works with the node stopped."""
+"""The `doctor` command, which runs health checks and repairs a corrupt ledger.
+
+It also works while the node is stopped.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,7 @@ def doctor_command(session: Session, *, mend: bool, accept_clock: bool) -> int:
         return _accept_clock(session)
     results: dict[str, CheckResult] = {}
     for result in all_checks(session):
-        # The node checks some things too; if one of the two fails, that one is shown.
+        # The running node repeats some checks. If either result is a failure, show that one.
         if result["name"] not in results or results[result["name"]]["ok"]:
             results[result["name"]] = result
     checks = list(results.values())
@@ -96,7 +99,7 @@ def _accept_clock(session: Session) -> int:
 
 
 def _repair(session: Session) -> int:
-    """Make a new ledger from what can be read of a damaged one."""
+    """Rebuild a corrupt ledger from its readable entries, and return the exit code."""
     from passby.node.storage.upgrade import mend
 
     home = session.home
@@ -136,7 +139,7 @@ def _repair(session: Session) -> int:
 
 
 def _damage(home: Home) -> str | None:
-    """Return what is wrong with the ledger, or None."""
+    """Return a description of the ledger's corruption, or None if it is intact or absent."""
     from passby.ledger.audit import audit
     from passby.ledger.audit_chain import AuditExit, Severity
     from passby.ledger.reader_sqlite import SqliteReader
@@ -159,7 +162,7 @@ def _damage(home: Home) -> str | None:
 
 
 def _loss(home: Home) -> Finding | None:
-    """Return what is missing at the end of the own chain, or None."""
+    """Return a finding if the newest entries of this device's chain are missing, or None."""
     from passby.ledger.reader_sqlite import SqliteReader
 
     if not home.database_path.exists():
@@ -168,21 +171,27 @@ def _loss(home: Home) -> Finding | None:
         return own_loss(home, reader)
 
 
-# The checks of `passby doctor`: each says what it found, and how to fix it.
+# The checks of `passby doctor`. Each reports its result and how to fix a failure.
 
 
 DISK_MIN_BYTES: Final = 256 * 1024 * 1024
-"""The ledger of a neighbourhood with its write-ahead log; with less, the node may fail to write."""
+"""Minimum free disk space in bytes, enough for a neighbourhood's ledger and its WAL file.
+
+With less, the node may fail to write.
+"""
 CLOCK_BEHIND_MAX_S: Final = 120
-"""A file dated later than now by more than this shows that the clock was set back."""
+"""Seconds by which a file may be dated in the future before the clock counts as set back."""
 SENT_BACK: Final = "Let the node run: your neighbours send back what is missing."
 
 CheckResult = dict[str, Any]
-"""name, ok, detail: what was found, mend: how to fix it."""
+"""Result of one check, with the keys `name`, `ok`, `detail` and `mend` (the suggested fix)."""
 
 
 def all_checks(session: Session) -> Iterator[CheckResult]:
-    """Yield the result of each check: those of the home first, then those of the running node."""
+    """Yield the results of the checks on the data directory, then those of the running node.
+
+    If the node does not respond, its listening ports are checked instead.
+    """
     try:
         home = session.home
     except LocalError as error:
@@ -242,7 +251,7 @@ def _found(name: str, detail: str, mend: str) -> CheckResult:
     return {"name": name, "ok": False, "detail": detail, "mend": mend}
 
 
-# --- the home ------------------------------------------------------------------------------
+# --- checks of the data directory ----------------------------------------------------------
 
 
 def _keys(home: Home) -> CheckResult:
@@ -358,7 +367,7 @@ def _database(home: Home) -> CheckResult:
 
 
 def _files(home: Home) -> CheckResult:
-    """Return whether files were set aside, since they could not be read."""
+    """Check that no files have been moved aside as corrupt."""
     if not (aside := all_aside(home.path)):
         return _passed("files", _("all can be read"))
     names = ", ".join(str(one.path.relative_to(home.path)) for one in aside)
@@ -366,7 +375,7 @@ def _files(home: Home) -> CheckResult:
 
 
 def _things(home: Home) -> CheckResult:
-    """Return whether what is written down about own things can be read."""
+    """Check that the database of the user's items is readable."""
     from passby.ledger.item_events_sqlite import LifeStore
 
     number, damage = 0, ""
@@ -387,11 +396,11 @@ def _things(home: Home) -> CheckResult:
     return _passed("things", _("{count} written down", count=formatting.count(number, "thing")))
 
 
-# --- the node ------------------------------------------------------------------------------
+# --- checks of the node --------------------------------------------------------------------
 
 
 def _daemon(session: Session, home: Home) -> CheckResult:
-    """Return whether the node runs and answers."""
+    """Check that the node is running and responds to API requests."""
     try:
         session.get("/v1/status")
     except NotRunningError as error:
@@ -409,7 +418,7 @@ def _daemon(session: Session, home: Home) -> CheckResult:
 
 
 def _relays(asked: tuple[str, ...], addresses: list[str]) -> CheckResult:
-    """Return which of the relays in the settings let others reach this node."""
+    """Check that the node has a relayed address through each of the configured relays."""
     peers = [address.rpartition("/")[2] for address in asked]
     silent = [one for one in peers if not any(f"/{one}/p2p-circuit/" in at for at in addresses)]
     if not silent:
@@ -425,7 +434,7 @@ def _relays(asked: tuple[str, ...], addresses: list[str]) -> CheckResult:
 
 
 def _port(session: Session, address: str) -> CheckResult:
-    """Return whether a node that is stopped could listen at `address`."""
+    """Check that the stopped node could listen on the multiaddr `address`."""
     parts = address.split("/")
     name = _("port {port}", port=parts[4] if len(parts) > 4 else "?")
     if len(parts) < 5 or parts[1] not in {"ip4", "ip6"} or parts[3] != "tcp":

@@ -1,4 +1,4 @@
-"""Which files of a home cannot be read, what they hold in plain words, and what helps."""
+"""Lists the unreadable files in the data directory, with their impact and a suggested fix."""
 
 from __future__ import annotations
 
@@ -20,11 +20,15 @@ _TABLES: Final = tables(__file__)
 _HELD: Final = lines_of(_TABLES["held"])
 _MEANS: Final = lines_of(_TABLES["means"])
 _LOST_FOR_GOOD: Final = frozenset({"passby.db", "head.guard", "witness.guard", "keys/witness.key"})
-"""What must not come back: it would say again what was said already."""
+"""Files that must not be restored, because stale state could make the node sign twice."""
 
 
 def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFault]:
-    """Yield them: first what stands in its place, then what was set aside, the oldest first."""
+    """Yield a description of each unreadable file in the data directory.
+
+    Files that are still in place come first, then those moved aside as corrupt, oldest first.
+    `wrong_in_ledger` lists the errors from the last integrity check of the ledger.
+    """
     if wrong_in_ledger:
         yield _in_place(
             home.database_path,

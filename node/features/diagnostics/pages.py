@@ -1,4 +1,4 @@
-"""The page of what cannot be read in the home, and its row on the first page."""
+"""The web page that lists corrupt files, and the alert for them on the home page."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from passby.protocol.i18n import gettext as _
 
 
 async def repairs(visit: RequestContext) -> Response:
-    """Show each file with what it held, and what may become of it."""
+    """Render the list of corrupt files, with their contents and the available actions."""
     faults = (await visit.node.feature(DiagnosticsFeature).show())["faults"]
     return await visit.page(
         "repairs",
@@ -28,14 +28,14 @@ async def repairs(visit: RequestContext) -> Response:
 
 
 async def decide(visit: RequestContext) -> Response:
-    """Have a file come back, or tell of it no more."""
+    """Handle the form that restores a quarantined file or stops reporting it."""
     is_left = visit.part("step") == "leave"
     await visit.node.feature(DiagnosticsFeature).decide(visit.form.get("file", ""), leave=is_left)
     return visit.go("/repairs" if is_left else "/repairs?done=back")
 
 
 async def _first_page(visit: RequestContext) -> list[HomeRow]:
-    """Return a row while something cannot be read."""
+    """Return an alert row for the home page if any file is corrupt, or else no rows."""
     faults = (await visit.node.feature(DiagnosticsFeature).show())["faults"]
     if not faults:
         return []

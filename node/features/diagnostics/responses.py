@@ -1,4 +1,4 @@
-"""What is answered about files of the home that cannot be read."""
+"""API response types that describe unreadable files in the data directory."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from typing import TypedDict
 
 
 class HomeFault(TypedDict):
-    """A file of the home that cannot be read.
+    """An unreadable file in the data directory.
 
     Attributes:
-        file: what it is called now.
-        name: what it was called; the same if it still stands in its place.
-        held: what it holds, in plain words.
-        means: what the node does without it.
-        mend: what helps.
-        since_ms: since when it has been aside; None if it stands in its place.
+        file: the file's current name.
+        name: its original name, which equals `file` unless it was moved aside.
+        held: a description of its contents for the user.
+        means: how the node behaves without it.
+        mend: the suggested fix.
+        since_ms: when it was moved aside, or None if it is still in place.
     """
 
     file: str
@@ -26,6 +26,6 @@ class HomeFault(TypedDict):
 
 
 class HomeFaults(TypedDict):
-    """All of them: first what stands in its place, then what was set aside, the oldest first."""
+    """All unreadable files: those still in place, then those moved aside, oldest first."""
 
     faults: list[HomeFault]

@@ -1,7 +1,8 @@
-"""Discovery: ways to find neighbours and to be found, besides invites and what neighbours tell.
+"""Peer discovery and reachability beyond invites and peer exchange.
 
-The home's router is asked for a port (`ports.py`), nodes on the home network call each other
-(`mdns.py`), and all share a table of addresses (`dht.py`). Each has a setting of its name.
+This feature requests a port mapping from the router (`port_mapping.py`), finds peers on the LAN
+(`mdns.py`) and takes part in the DHT (`dht.py`). The settings `ports`, `mdns` and `dht` control
+them.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class DiscoveryFeature(NodeFeature):
-    """Asks the router, the home network and the shared table."""
+    """Starts the background tasks for port mapping, mDNS and the DHT."""
 
     @staticmethod
     def take_part(node: Participant) -> None:
@@ -52,7 +53,7 @@ class DiscoveryFeature(NodeFeature):
 
 
 async def _find_at_home(node: Participant) -> None:
-    """Connect to neighbours on the home network as they are found."""
+    """Run mDNS discovery, and connect to peers on the LAN as they are found."""
     from passby.node.features.discovery.mdns import MdnsDiscovery, connect_found
     from passby.protocol.entry_types import topic_for
 
