@@ -36,13 +36,15 @@ def write_receipt(session: Session, trade: str, path: Path) -> None:
     """Write the receipt of the trade with this id or id prefix to an HTML file at `path`."""
     from passby.node.features.data_export.trade_receipt import receipt
 
-    found = session.get(f"/v1/trades/{session.identity(trade)}")
-    page = receipt(found, formatting.now_ms())
+    trade_json = session.get(f"/v1/trades/{session.identity(trade)}")
+    html = receipt(trade_json, formatting.now_ms())
     with writing(path):
-        path.write_text(page, encoding="utf-8")
-    answer = {"id": found["id"], "state": found["state"], "file": str(path)}
-    note = "" if found["fulfilled"] else _(" The trade is not finished, so it is no receipt yet.")
-    session.out(answer, lambda: [_("Written: {path}.{note}", path=path, note=note)])
+        path.write_text(html, encoding="utf-8")
+    result = {"id": trade_json["id"], "state": trade_json["state"], "file": str(path)}
+    note = (
+        "" if trade_json["fulfilled"] else _(" The trade is not finished, so it is no receipt yet.")
+    )
+    session.out(result, lambda: [_("Written: {path}.{note}", path=path, note=note)])
 
 
 COMMANDS: Final[tuple[Command, ...]] = (trade_receipt,)

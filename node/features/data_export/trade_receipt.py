@@ -17,7 +17,7 @@ from passby.node.parsing.prices import decimals_of
 from passby.node.parsing.times import from_ms
 from passby.protocol.errors import UsageError
 
-_SIGNED: Final = frozenset(
+_LISTED_TYPES: Final = frozenset(
     {"propose", "reserve", "confirm", "commit", "handover", "receipt", "release", "cancel"}
 )
 """Names of the entry types that a receipt lists."""
@@ -28,7 +28,7 @@ _ONES: Final = (
 _TENS: Final = (
     "-", "-", "twenty", "thirty", "forty", "fifty", "sixty", "seventy", "eighty", "ninety",
 )  # fmt: skip
-_GROUPS: Final = (
+_SCALES: Final = (
     (10**15, "quadrillion"),
     (10**12, "trillion"),
     (10**9, "billion"),
@@ -61,12 +61,12 @@ def receipt(
     sums: dict[str, int] = {}
     for leg in trade["legs"]:
         if leg["lister"]:
-            does = "carries" if leg.get("carries") else "gives"
-            parties.append((does, leg.get("lister_name"), leg["lister"]))
+            role = "carries" if leg.get("carries") else "gives"
+            parties.append((role, leg.get("lister_name"), leg["lister"]))
         if leg["total_minor"] is not None:
             sums[leg["currency"]] = sums.get(leg["currency"], 0) + leg["total_minor"]
 
-    def size(value: int | None, unit: str | None) -> str:
+    def format_amount(value: int | None, unit: str | None) -> str:
         if value is None:
             return "-"
         return amount(value, unit) if unit else str(value)
@@ -80,8 +80,8 @@ def receipt(
         now_ms=now_ms,
         parties=dict.fromkeys(parties),  # lists a seller of several offers only once
         short=trade["id"][:12],
-        signed=_SIGNED,
-        size=size,
+        signed=_LISTED_TYPES,
+        size=format_amount,
         state=state or state_words(trade).capitalize(),
         sums=sorted(sums.items()),
         trade=trade,
@@ -104,8 +104,8 @@ def in_words(minor: int, currency: str) -> str:
         return f"{spelled(minor)} minor units of {currency}"
     if not decimals:
         return f"{spelled(minor)} {currency}"
-    whole, part = divmod(minor, 10**decimals)
-    return f"{spelled(whole)} and {part:0{decimals}}/{10**decimals} {currency}"
+    whole, fraction = divmod(minor, 10**decimals)
+    return f"{spelled(whole)} and {fraction:0{decimals}}/{10**decimals} {currency}"
 
 
 def spelled(number: int) -> str:
@@ -115,8 +115,8 @@ def spelled(number: int) -> str:
     if number < 100:
         tens, ones = divmod(number, 10)
         return _TENS[tens] + (f"-{_ONES[ones]}" if ones else "")
-    for size, name in _GROUPS:
+    for size, name in _SCALES:
         if number >= size:
-            many, rest = divmod(number, size)
-            return f"{spelled(many)} {name}" + (f" {spelled(rest)}" if rest else "")
+            count, remainder = divmod(number, size)
+            return f"{spelled(count)} {name}" + (f" {spelled(remainder)}" if remainder else "")
     raise AssertionError("every number from 100 has a group")

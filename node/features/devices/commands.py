@@ -37,11 +37,11 @@ device_command.examples = ("passby device list", "passby device seal 4be1f09c")
 @device_command.add("list", "passby device list", "passby device list --json")
 def device_list(session: Session) -> None:
     """List your devices, as far as your node knows them."""
-    mine = own_certificate(session)
+    certificate = own_certificate(session)
     with open_ledger(session) as reader:
         devices = [
-            _device_answer(reader, device) | {"here": device.key == mine.device}
-            for device in own_devices(reader, mine)
+            _device_json(reader, device) | {"here": device.key == certificate.device}
+            for device in own_devices(reader, certificate)
         ]
 
     def lines() -> list[str]:
@@ -59,7 +59,7 @@ def device_list(session: Session) -> None:
     session.out_each(devices, lines)
 
 
-def _device_answer(reader: SqliteReader, device: Device) -> dict[str, Any]:
+def _device_json(reader: SqliteReader, device: Device) -> dict[str, Any]:
     head = reader.head(device.key)
     return {
         "device": device.key.hex(),
@@ -96,7 +96,7 @@ def device_add(session: Session, *, key: str, trip: bool, words_file: Path | Non
     On the new device, `passby init --for ROOT` shows its KEY. This command prints a certificate.
     Take it to the new device: passby device accept CERTIFICATE
     """
-    device = _typed_key(key)
+    device = _parse_device_key(key)
     root = own_root_key(session, own_certificate(session), words_file)
     from passby.node.home.initialize import trip_certificate
     from passby.protocol.keys import Certificate
@@ -104,13 +104,13 @@ def device_add(session: Session, *, key: str, trip: bool, words_file: Path | Non
     issue = trip_certificate if trip else Certificate.issue
     certificate = issue(root, device, formatting.now_ms())
     entry = None if trip else publish_statement(session, certificate.raw)
-    answer = {
+    result = {
         "device": device.hex(),
         "certificate": certificate.raw.hex(),
         "entry": entry,
     }
     session.out(
-        answer,
+        result,
         lambda: [
             _(
                 "Device {device} is yours as soon as it has this certificate:",
@@ -124,7 +124,7 @@ def device_add(session: Session, *, key: str, trip: bool, words_file: Path | Non
     )
 
 
-def _typed_key(text: str) -> bytes:
+def _parse_device_key(text: str) -> bytes:
     from passby.protocol.keys import is_point
 
     try:
@@ -150,15 +150,15 @@ def device_accept(session: Session, *, certificate: str) -> None:
     from passby.protocol.keys import Certificate
 
     try:
-        found = Certificate.parse(bytes.fromhex("".join(certificate.split())))
+        parsed = Certificate.parse(bytes.fromhex("".join(certificate.split())))
     except (ValueError, RemoteError):
         raise UsageError(
             "This is no certificate.",
             "Copy all the characters that `passby device add` printed.",
         ) from None
-    accept_certificate(session.home, found)
+    accept_certificate(session.home, parsed)
     session.out(
-        {"device": found.device.hex(), "root": found.root.hex()},
+        {"device": parsed.device.hex(), "root": parsed.root.hex()},
         lambda: [
             _("This device is yours now."),
             _("Next: {command}", command=session.line("up")),
@@ -188,47 +188,53 @@ def device_seal(
     that the device writes afterwards counts. What was agreed before stays binding. If it was made
     with `init --trip`, everybody can see now whose it was.
     """
-    mine, named = own_certificate(session), " ".join(device)
-    if "passby://" in named:
-        _obey(session, named)
+    certificate, device_name = own_certificate(session), " ".join(device)
+    if "passby://" in device_name:
+        _revoke_from_link(session, device_name)
         return
     with open_ledger(session) as reader:
-        trip = _first_trip_entry(session, reader, named)
-        key = trip.author if trip is not None else own_device_key(session, reader, mine, named)
+        trip_genesis = _trip_genesis(session, reader, device_name)
+        key = (
+            trip_genesis.author
+            if trip_genesis is not None
+            else own_device_key(session, reader, certificate, device_name)
+        )
         head = reader.head(key)
         seq = at if at is not None else head.seq if head else 0
-        last = reader.record_at(key, seq)
+        last_record = reader.record_at(key, seq)
         statements = reader.statements(key)
-    if head is None or last is None:
+    if head is None or last_record is None:
         raise RefusedError(
             _("Entry {seq} of that device is not held here.", seq=seq),
             "Wait until your neighbours have sent its entries, or choose a lower --at.",
         )
-    root = own_root_key(session, mine, words_file)
+    root = own_root_key(session, certificate, words_file)
     from passby.node.home.initialize import opening_of
     from passby.protocol.keys import Certificate
     from passby.protocol.root_statements import Revocation
 
     opening = None
-    if trip is not None:
-        certificates = [one for one in statements if isinstance(one, Certificate)]
-        opening = opening_of(root, trip, certificates)
+    if trip_genesis is not None:
+        certificates = [statement for statement in statements if isinstance(statement, Certificate)]
+        opening = opening_of(root, trip_genesis, certificates)
         if opening is None:
             raise RefusedError(
                 "That chain does not show whose it is, and your words do not open it.",
                 _("See your devices: {command}", command=session.line("device list")),
             )
-    seal = Revocation.issue(root, key, seq, last.entry.id, formatting.now_ms(), opening)
-    entry = publish_statement(session, seal.raw, must=True)
-    answer = {
+    revocation = Revocation.issue(
+        root, key, seq, last_record.entry.id, formatting.now_ms(), opening
+    )
+    entry = publish_statement(session, revocation.raw, must=True)
+    result = {
         "device": key.hex(),
         "sealed_at": seq,
-        "id": last.entry.id.hex(),
-        "statement": seal.raw.hex(),
+        "id": last_record.entry.id.hex(),
+        "statement": revocation.raw.hex(),
         "entry": entry,
     }
     session.out(
-        answer,
+        result,
         lambda: [
             _(
                 "Device {key} is blocked behind entry {seq}.",
@@ -240,28 +246,28 @@ def device_seal(
     )
 
 
-def _obey(session: Session, link: str) -> None:
+def _revoke_from_link(session: Session, link: str) -> None:
     """Publish a revocation of another person's device, taken from a link that they shared."""
     from passby.node.trust.invite_link import shown_seal
 
-    seal = shown_seal(link)
-    key = seal.device.hex()
-    answer = {
+    revocation = shown_seal(link)
+    key = revocation.device.hex()
+    result = {
         "device": key,
-        "sealed_at": seal.seq,
-        "id": seal.id.hex(),
-        "statement": seal.raw.hex(),
-        "entry": publish_statement(session, seal.raw, must=True),
+        "sealed_at": revocation.seq,
+        "id": revocation.id.hex(),
+        "statement": revocation.raw.hex(),
+        "entry": publish_statement(session, revocation.raw, must=True),
     }
     line = _(
         "Device {key} is blocked behind entry {seq}.",
         key=formatting.short(key),
-        seq=seal.seq,
+        seq=revocation.seq,
     )
-    session.out(answer, lambda: [line])
+    session.out(result, lambda: [line])
 
 
-def _first_trip_entry(session: Session, reader: SqliteReader, device: str) -> Entry | None:
+def _trip_genesis(session: Session, reader: SqliteReader, device: str) -> Entry | None:
     """Return the genesis entry of the chain with this key prefix, if it is a trip device.
 
     A trip device is one whose genesis does not reveal its owner. Returns None in all other cases.
@@ -305,14 +311,14 @@ def device_unlock(session: Session, *, words_file: Path | None) -> None:
     """
     from passby.protocol.keys import Certificate
 
-    mine = own_certificate(session)
-    root = own_root_key(session, mine, words_file)
-    shown = Certificate.issue(root, mine.device, formatting.now_ms())
-    done = session.post("/v1/unlock", {"certificate": shown.raw.hex()})
+    certificate = own_certificate(session)
+    root = own_root_key(session, certificate, words_file)
+    fresh_certificate = Certificate.issue(root, certificate.device, formatting.now_ms())
+    response = session.post("/v1/unlock", {"certificate": fresh_certificate.raw.hex()})
     session.out(
-        done,
+        response,
         lambda: [
-            _("This device writes again, behind its entry {seq}.", seq=done["head"]["seq"]),
+            _("This device writes again, behind its entry {seq}.", seq=response["head"]["seq"]),
             _("Make sure that no other copy of its home is ever started."),
         ],
     )
@@ -327,14 +333,16 @@ def device_words(session: Session) -> None:
     from passby.node.cli.init import word_rows
     from passby.node.home.initialize import UnwrittenWords
 
-    kept = UnwrittenWords(session.home.unwritten_path)
-    words = kept.read()
+    stored_phrase = UnwrittenWords(session.home.unwritten_path)
+    words = stored_phrase.read()
     session.out({"words": list(words)}, lambda: word_rows(words))
     if not session.can_ask:
         return
     click.pause(_("Press any key when you have written the words on paper ..."))
     click.clear()
-    kept.confirm([click.prompt(_("Word {number}", number=number)) for number in kept.asked()])
+    stored_phrase.confirm(
+        [click.prompt(_("Word {number}", number=number)) for number in stored_phrase.asked()]
+    )
     click.echo(_("Your home has forgotten them: they are on your paper alone."))
 
 
@@ -359,30 +367,34 @@ def device_heal(
     which branch counts, once and in public. Everybody then gives up the other one, so it must hold
     no step of a trade. First stop the copy, for good.
     """
-    mine = own_certificate(session)
+    certificate = own_certificate(session)
     with open_ledger(session) as reader:
-        key = own_device_key(session, reader, mine, " ".join(device))
-        kept = branch_to_keep(reader, mine, key, session.identity(keep) if keep else None)
-    root = own_root_key(session, mine, words_file)
+        key = own_device_key(session, reader, certificate, " ".join(device))
+        branch_start = branch_to_keep(
+            reader, certificate, key, session.identity(keep) if keep else None
+        )
+    root = own_root_key(session, certificate, words_file)
     from passby.protocol.root_statements import ForkResolution
 
-    heal = ForkResolution.issue(root, key, kept.seq, kept.id, formatting.now_ms())
-    entry = publish_statement(session, heal.raw, must=True)
-    answer = {
+    resolution = ForkResolution.issue(
+        root, key, branch_start.seq, branch_start.id, formatting.now_ms()
+    )
+    entry = publish_statement(session, resolution.raw, must=True)
+    result = {
         "device": key.hex(),
-        "healed_at": kept.seq,
-        "id": kept.id.hex(),
-        "statement": heal.raw.hex(),
+        "healed_at": branch_start.seq,
+        "id": branch_start.id.hex(),
+        "statement": resolution.raw.hex(),
         "entry": entry,
     }
     session.out(
-        answer,
+        result,
         lambda: [
             _("Device {key} is repaired.", key=formatting.short(key.hex())),
             _(
                 "From entry {seq} on, the branch with {id} counts.",
-                seq=kept.seq,
-                id=formatting.short(kept.id.hex()),
+                seq=branch_start.seq,
+                id=formatting.short(branch_start.id.hex()),
             ),
             _("This works only once. Make sure that no copy of its home is ever started."),
         ],
@@ -415,41 +427,44 @@ def branch_to_keep(
     if proof is None or key not in reader.frozen():
         raise RefusedError("No fork of that device is known here.", "There is nothing to repair.")
     if any(
-        isinstance(one, ForkResolution) and one.root == mine.root for one in reader.statements(key)
+        isinstance(statement, ForkResolution) and statement.root == mine.root
+        for statement in reader.statements(key)
     ):
         raise RefusedError(
             "That device was repaired before, and that works only once.",
             "Go on with another device: `passby device list` shows them.",
         )
     branches = [element for element in proof.elements if element]
-    starts = {branch[0].body.prev for branch in branches}
-    if proof.proof is not ProofTopic.FORK or len(starts) != 1:
+    parents = {branch[0].body.prev for branch in branches}
+    if proof.proof is not ProofTopic.FORK or len(parents) != 1:
         raise RefusedError(
             "Your node does not know yet where that chain forked, or something else is wrong.",
             "Connect to a neighbour who has the other branch, and try again.",
         )
-    held = reader.record_at(key, proof.seq)
-    held_id = held.entry.id if held is not None else b""
+    local_record = reader.record_at(key, proof.seq)
+    local_id = local_record.entry.id if local_record is not None else b""
     chosen = [
         branch[0]
         for branch in branches
-        if (branch[0].id.hex().startswith(prefix) if prefix else branch[0].id == held_id)
+        if (branch[0].id.hex().startswith(prefix) if prefix else branch[0].id == local_id)
     ]
     if len(chosen) != 1:
         ids = _(" and ").join(branch[0].id.hex()[:12] for branch in branches)
         raise UsageError(
             _("The branches begin with {ids}.", ids=ids), "Say which one you keep: --keep ID"
         )
-    kept = chosen[0]
-    given_up = [entry for branch in branches if branch[0].id != kept.id for entry in branch]
-    if kept.id != held_id:
-        given_up += [record.entry for record in _records_from(reader, key, proof.seq)]
-    if not may_be_abandoned(entry.body.type for entry in given_up):
+    branch_start = chosen[0]
+    abandoned = [
+        entry for branch in branches if branch[0].id != branch_start.id for entry in branch
+    ]
+    if branch_start.id != local_id:
+        abandoned += [record.entry for record in _records_from(reader, key, proof.seq)]
+    if not may_be_abandoned(entry.body.type for entry in abandoned):
         raise RefusedError(
             "The other branch holds a step of a trade. That binds others: you cannot give it up.",
             "Keep that branch, or go on with another device.",
         )
-    return kept
+    return branch_start
 
 
 def _records_from(reader: SqliteReader, key: bytes, seq: int) -> Iterator[Record]:

@@ -69,35 +69,39 @@ def own_device_key(session: Session, reader: SqliteReader, mine: Certificate, te
     if not is_id(text):
         return _device_named(session, reader, mine, text)
     prefix = session.identity(text)
-    found = [one for one in own_devices(reader, mine) if one.key.hex().startswith(prefix)]
-    if len(found) != 1:
+    matches = [
+        device for device in own_devices(reader, mine) if device.key.hex().startswith(prefix)
+    ]
+    if len(matches) != 1:
         count = (
-            _("{number} of your devices begin", number=len(found))
-            if found
+            _("{number} of your devices begin", number=len(matches))
+            if matches
             else _("None of your devices begins")
         )
         raise UsageError(
             _("{count} with {prefix}.", count=count, prefix=prefix),
             _("See your devices: {command}", command=session.line("device list")),
         )
-    return found[0].key
+    return matches[0].key
 
 
-def _device_named(session: Session, reader: SqliteReader, mine: Certificate, text: str) -> bytes:
+def _device_named(
+    session: Session, reader: SqliteReader, certificate: Certificate, text: str
+) -> bytes:
     from passby.node.api.resolve_matching import Candidate, named_by, question, telling_words
     from passby.node.trust.display_names import name_in
 
     devices = []
-    for device in own_devices(reader, mine):
+    for device in own_devices(reader, certificate):
         with suppress(LookupError):
             name, key = name_in(reader, device.key), device.key.hex()
             devices.append(Candidate(key, "device", name, detail=key[:8]))
-    named = named_by(telling_words(text), devices)
-    if len(named.found) == 1 and not named.is_guess:
-        return bytes.fromhex(named.found[0].id)
-    none = _("No device of yours is called “{name}”.", name=text)
+    resolution = named_by(telling_words(text), devices)
+    if len(resolution.found) == 1 and not resolution.is_guess:
+        return bytes.fromhex(resolution.found[0].id)
+    no_match = _("No device of yours is called “{name}”.", name=text)
     raise UsageError(
-        question(named.found, text) if named.found else none,
+        question(resolution.found, text) if resolution.found else no_match,
         _("See your devices: {command}", command=session.line("device list")),
     )
 
@@ -124,13 +128,13 @@ def publish_statement(session: Session, statement: bytes, *, must: bool = False)
     `must` is true.
     """
     try:
-        answer = session.post("/v1/statements", {"statement": statement.hex()})
+        response = session.post("/v1/statements", {"statement": statement.hex()})
     except NotRunningError:
         if must:
             raise
         session.note(_("  Your node is not running; neighbours learn of it from the new device."))
         return None
-    entry: str | None = answer["entry"]
+    entry: str | None = response["entry"]
     return entry
 
 
@@ -149,30 +153,30 @@ def take_over_from(session: Session, device: str, words_file: Path | None, *, ye
 
     Lists them and asks for confirmation first, unless `yes` is true.
     """
-    mine = own_certificate(session)
+    certificate = own_certificate(session)
     with open_ledger(session) as reader:
-        key = own_device_key(session, reader, mine, device).hex()
-    left = _whole(session, key)
+        key = own_device_key(session, reader, certificate, device).hex()
+    unfinished = _await_unfinished(session, key)
     if not yes:
         if not session.can_ask:
             raise UsageError("This blocks the lost device for good.", "If you are sure, add --yes.")
-        for line in _left_lines(left):
+        for line in _unfinished_lines(unfinished):
             click.echo(line)
         if not click.confirm(_("Is this right, and the device lost? It is blocked for good")):
             return
-    if not left["sealed"]:
-        _seal(session, bytes.fromhex(key), words_file)
-    done = session.post(f"/v1/devices/{key}/take-over")
-    session.out(done, lambda: _done_lines(session, done))
+    if not unfinished["sealed"]:
+        _revoke(session, bytes.fromhex(key), words_file)
+    response = session.post(f"/v1/devices/{key}/take-over")
+    session.out(response, lambda: _takeover_lines(session, response))
 
 
-def _whole(session: Session, key: str) -> dict[str, Any]:
+def _await_unfinished(session: Session, key: str) -> dict[str, Any]:
     """Wait until a lost device's chain is synced, and return its open listings and trades."""
     deadline = time.monotonic() + NEWEST_AWAITED_S
     while True:
-        left: dict[str, Any] = session.get(f"/v1/devices/{key}/left")
-        if left["newest"] or left["sealed"]:
-            return left
+        unfinished: dict[str, Any] = session.get(f"/v1/devices/{key}/left")
+        if unfinished["newest"] or unfinished["sealed"]:
+            return unfinished
         if time.monotonic() > deadline:
             raise RefusedError(
                 "No neighbour has said yet whether it holds later entries of that device.",
@@ -184,69 +188,72 @@ def _whole(session: Session, key: str) -> dict[str, Any]:
         time.sleep(0.2)
 
 
-def _seal(session: Session, key: bytes, words_file: Path | None) -> None:
+def _revoke(session: Session, key: bytes, words_file: Path | None) -> None:
     from passby.protocol.root_statements import Revocation
 
-    mine = own_certificate(session)
-    root = own_root_key(session, mine, words_file)
+    certificate = own_certificate(session)
+    root = own_root_key(session, certificate, words_file)
     with open_ledger(session) as reader:
         head = reader.head(key)
     if head is None:
         raise RefusedError("That device has written nothing.", "There is nothing to take over.")
-    seal = Revocation.issue(root, key, head.seq, head.id, formatting.now_ms())
-    publish_statement(session, seal.raw, must=True)
+    revocation = Revocation.issue(root, key, head.seq, head.id, formatting.now_ms())
+    publish_statement(session, revocation.raw, must=True)
 
 
-def _left_lines(left: dict[str, Any]) -> list[str]:
-    device = formatting.short(left["device"])
-    if not left["lots"] and not left["trades"]:
+def _unfinished_lines(unfinished: dict[str, Any]) -> list[str]:
+    device = formatting.short(unfinished["device"])
+    if not unfinished["lots"] and not unfinished["trades"]:
         return [_("Device {device} has nothing on offer, and nothing agreed.", device=device)]
     return [
         _("Device {device} has left:", device=device),
-        *(f"  {_lot_words(lot)}" for lot in left["lots"]),
+        *(f"  {_describe_listing(lot)}" for lot in unfinished["lots"]),
         *(
             _(
                 "  trade {id}: {state_words}",
-                id=formatting.short(one["id"]),
-                state_words=state_words(one),
+                id=formatting.short(trade["id"]),
+                state_words=state_words(trade),
             )
-            for one in left["trades"]
+            for trade in unfinished["trades"]
         ),
         _("It may have known of a hand-over that nobody else has seen."),
     ]
 
 
-def _lot_words(lot: dict[str, Any]) -> str:
+def _describe_listing(lot: dict[str, Any]) -> str:
     name = clean(lot["name"] or "?")
     if lot["side"] == "request":
         return _("wanted: {name}", name=name)
     paused = _(", paused") if lot["paused"] else ""
-    free = (
+    available = (
         formatting.amount(lot["amount"], lot["unit"]) if lot["amount"] else _("all of it promised")
     )
-    return f"{name}, {free}{paused}"
+    return f"{name}, {available}{paused}"
 
 
-def _done_lines(session: Session, done: dict[str, Any]) -> list[str]:
+def _takeover_lines(session: Session, response: dict[str, Any]) -> list[str]:
     lines = [
         _(
             "Device {device} is blocked, and this one goes on.",
-            device=formatting.short(done["device"]),
+            device=formatting.short(response["device"]),
         )
     ]
-    lines += [_("  on offer again: {lot_words}", lot_words=_lot_words(lot)) for lot in done["lots"]]
-    for trade in done["trades"]:
-        mark = formatting.short(trade["id"])
+    lines += [
+        _("  on offer again: {lot_words}", lot_words=_describe_listing(lot))
+        for lot in response["lots"]
+    ]
+    for trade in response["trades"]:
+        short_id = formatting.short(trade["id"])
         if trade["asked"]:
-            lines.append(_("  trade {mark}: the other side is asked to agree again", mark=mark))
+            lines.append(_("  trade {mark}: the other side is asked to agree again", mark=short_id))
         else:
-            write = session.line(f'say {mark} "..."')
+            chat_command = session.line(f'say {short_id} "..."')
             lines.append(
                 _(
                     "  trade {mark}: {why} Tell them: {write}",
-                    mark=mark,
+                    mark=short_id,
                     why=clean(trade["why"]),
-                    write=write,
+                    write=chat_command,
                 )
             )
     return [*lines, _("See what is agreed: {command}", command=session.line("trade list"))]
@@ -295,14 +302,17 @@ def trip_new(session: Session, *, mine: bool, leave: bool, words_file: Path | No
                 command=session.line("trade list"),
             ),
         )
-    former = renew(home, formatting.now_ms(), root)
+    old_directory = renew(home, formatting.now_ms(), root)
     author = session.home.ledger_key().public.hex()
-    answer = {"author": author, "former": str(former), "mine": root is not None}
+    result = {"author": author, "former": str(old_directory), "mine": root is not None}
     session.out(
-        answer,
+        result,
         lambda: [
             _("This device begins again, as {author}.", author=formatting.short(author)),
-            _("Your old home is {former}. Delete it when you no longer need it.", former=former),
+            _(
+                "Your old home is {former}. Delete it when you no longer need it.",
+                former=old_directory,
+            ),
             _("Next: {command}", command=session.line("up")),
         ],
     )

@@ -28,15 +28,15 @@ class DiagnosticsFeature(NodeFeature):
         from passby.node.home.data_directory import Home
 
         self._home = Home(node.home)
-        self._wrong_in_ledger: list[str] = []
-        node.tasks["the look at the ledger"] = self._look_at_ledger
-        node.health.checks["files"] = self._check
+        self._ledger_errors: list[str] = []
+        node.tasks["the look at the ledger"] = self._scan_ledger
+        node.health.checks["files"] = self._check_files
         node.health.notes.append(self._notes)
 
     @route("GET /v1/repairs")
     async def show(self) -> HomeFaults:
         """Show which files of your home cannot be read."""
-        return self._found()
+        return self._list_faults()
 
     @route("POST /v1/repairs")
     # a field of the API request
@@ -49,37 +49,37 @@ class DiagnosticsFeature(NodeFeature):
             decide(self._home.path, file, comes_back=not leave)
         except OSError as error:
             raise unwritable(self._home.path / file, error) from error
-        return self._found()
+        return self._list_faults()
 
-    async def _look_at_ledger(self) -> None:
+    async def _scan_ledger(self) -> None:
         """Scan the database for corruption daily, to find it in parts that are rarely read."""
         import trio
 
         from passby.node.storage.upgrade import wrong_in
 
         while True:
-            self._wrong_in_ledger = await trio.to_thread.run_sync(
+            self._ledger_errors = await trio.to_thread.run_sync(
                 wrong_in, self._home.database_path, abandon_on_cancel=True
             )
             await trio.sleep(LOOK_S)
 
-    def _found(self) -> HomeFaults:
+    def _list_faults(self) -> HomeFaults:
         from passby.node.features.diagnostics.file_checks import home_faults
 
-        return {"faults": list(home_faults(self._home, self._wrong_in_ledger))}
+        return {"faults": list(home_faults(self._home, self._ledger_errors))}
 
-    def _check(self) -> tuple[bool, str, str]:
+    def _check_files(self) -> tuple[bool, str, str]:
         """Return the health check result: (all files readable, description, suggested fix)."""
-        found = self._found()["faults"]
-        if not found:
+        faults = self._list_faults()["faults"]
+        if not faults:
             return True, _("all can be read"), ""
-        names = ", ".join(one["file"] for one in found)
+        names = ", ".join(fault["file"] for fault in faults)
         return False, _("cannot be read: {names}", names=names), _("`passby repair list`")
 
     def _notes(self) -> list[str]:
-        if not (found := self._found()["faults"]):
+        if not (faults := self._list_faults()["faults"]):
             return []
-        files = ", ".join(f"{one['name']} ({one['held']})" for one in found)
+        files = ", ".join(f"{fault['name']} ({fault['held']})" for fault in faults)
         return [
             _(
                 "Your node runs without what it cannot read: {files}. What helps:"

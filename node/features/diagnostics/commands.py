@@ -25,9 +25,9 @@ repair_command.examples = ("passby repair list", "passby repair back wishes.json
 def repair_list(session: Session, answer: HomeFaults) -> list[str]:
     """Say which files cannot be read, and what helps."""
     lines = []
-    for one in answer["faults"]:
-        lines.append(_("{file}: {held}", file=clean(one["file"]), held=clean(one["held"])))
-        lines += [f"  {clean(one['means'])}", f"  {clean(session.addressed(one['mend']))}"]
+    for fault in answer["faults"]:
+        lines.append(_("{file}: {held}", file=clean(fault["file"]), held=clean(fault["held"])))
+        lines += [f"  {clean(fault['means'])}", f"  {clean(session.addressed(fault['mend']))}"]
     return lines or [_("All files of your home can be read.")]
 
 
@@ -38,17 +38,21 @@ def repair_back(session: Session, *, file: str) -> None:
 
     What stands in its place by then stays in the home, under another name.
     """
-    answer = session.call(DiagnosticsFeature.decide, file)
-    again = _("{stop}, then {start}", stop=session.line("down"), start=session.line("up"))
-    session.out(answer, lambda: [_("It comes back at the next start: {again}", again=again)])
+    response = session.call(DiagnosticsFeature.decide, file)
+    restart_commands = _(
+        "{stop}, then {start}", stop=session.line("down"), start=session.line("up")
+    )
+    session.out(
+        response, lambda: [_("It comes back at the next start: {again}", again=restart_commands)]
+    )
 
 
 @repair_command.add("leave", "passby repair leave wishes.json.damaged-1")
 @click.argument("file")
 def repair_leave(session: Session, *, file: str) -> None:
     """Go on without a file, and hear of it no more. It stays in the home, under another name."""
-    answer = session.call(DiagnosticsFeature.decide, file, leave=True)
-    session.out(answer, lambda: [_("You hear of it no more.")])
+    response = session.call(DiagnosticsFeature.decide, file, leave=True)
+    session.out(response, lambda: [_("You hear of it no more.")])
 
 
 # The `upgrade` command: shows whether the last upgrade can be undone, and undoes it.
@@ -69,10 +73,10 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
 
     home = session.home
     upgrade = Upgrade(home.path)
-    said_since = upgrade.said_since(home.ledger_key().public)
+    new_entry_count = upgrade.said_since(home.ledger_key().public)
     if undo:
-        if said_since:
-            session.note(_reads_only(said_since))
+        if new_entry_count:
+            session.note(_read_only_warning(new_entry_count))
             if session.can_ask:
                 click.confirm(_("Go back all the same?"), abort=True)
         with home.lock():
@@ -89,23 +93,23 @@ def upgrade_command(session: Session, *, undo: bool) -> None:
         {
             "version": own_version(),
             "kept_until_ms": upgrade.kept_until_ms(),
-            "said_since": said_since,
+            "said_since": new_entry_count,
         },
-        lambda: _upgrade_lines(session, upgrade, said_since),
+        lambda: _upgrade_lines(session, upgrade, new_entry_count),
     )
 
 
-def _reads_only(said_since: int) -> str:
+def _read_only_warning(new_entry_count: int) -> str:
     """Return the warning that the old version is read-only until it re-syncs newer entries."""
     return _(
         "An old version may only read at first: you see all that it knows, and cannot offer, ask or"
         " answer. That ends once a neighbour's node has given back what yours has signed since the"
         " upgrade: {count}.",
-        count=formatting.count(said_since, "entry", "entries"),
+        count=formatting.count(new_entry_count, "entry", "entries"),
     )
 
 
-def _upgrade_lines(session: Session, upgrade: Upgrade, said_since: int) -> list[str]:
+def _upgrade_lines(session: Session, upgrade: Upgrade, new_entry_count: int) -> list[str]:
     from passby.node.version import own_version
 
     until_ms = upgrade.kept_until_ms()
@@ -129,5 +133,5 @@ def _upgrade_lines(session: Session, upgrade: Upgrade, said_since: int) -> list[
         *formatting.facts(
             [("first", session.line("down")), ("then", session.line("upgrade --undo"))],
         ),
-        *([_reads_only(said_since)] if said_since else []),
+        *([_read_only_warning(new_entry_count)] if new_entry_count else []),
     ]

@@ -68,21 +68,23 @@ def doctor_command(session: Session, *, mend: bool, accept_clock: bool) -> int:
             results[result["name"]] = result
     checks = list(results.values())
     ok = all(check["ok"] for check in checks)
-    session.out({"ok": ok, "checks": checks}, lambda: _lines(session, checks))
+    session.out({"ok": ok, "checks": checks}, lambda: _check_lines(session, checks))
     return Exit.DONE if ok else Exit.FAILED
 
 
-def _lines(session: Session, checks: list[CheckResult]) -> list[str]:
+def _check_lines(session: Session, checks: list[CheckResult]) -> list[str]:
     lines = []
     names = [clean(_(check["name"])) for check in checks]
-    wide, marks = max(map(formatting.width, names)), {True: _("ok"), False: _("bad")}
-    before = max(4, *map(len, marks.values()))
+    name_width, marks = max(map(formatting.width, names)), {True: _("ok"), False: _("bad")}
+    mark_width = max(4, *map(len, marks.values()))
     for name, check in zip(names, checks, strict=True):
-        mark = click.style(marks[check["ok"]].ljust(before), fg="green" if check["ok"] else "red")
-        lines.append(f"{mark} {name:<{wide}}  {clean(_(check['detail']))}")
+        mark = click.style(
+            marks[check["ok"]].ljust(mark_width), fg="green" if check["ok"] else "red"
+        )
+        lines.append(f"{mark} {name:<{name_width}}  {clean(_(check['detail']))}")
         if not check["ok"] and check.get("mend"):
             fix = _("fix: {what}", what=clean(session.addressed(_(check["mend"]))))
-            lines.append(f"{'':<{before + 1 + wide}}  {fix}")
+            lines.append(f"{'':<{mark_width + 1 + name_width}}  {fix}")
     return lines
 
 
@@ -104,41 +106,41 @@ def _repair(session: Session) -> int:
 
     home = session.home
     with home.lock():
-        damage = _damage(home)
+        damage = _find_corruption(home)
         if damage is None:
-            answer: dict[str, Any] = {"mended": False}
+            result: dict[str, Any] = {"mended": False}
             lines = [_("The ledger is in order; nothing was changed.")]
-            if (loss := _loss(home)) is not None:
+            if (loss := _find_lost_entries(home)) is not None:
                 lines = [
                     _("There is nothing to repair here, but {text}.", text=loss.text),
                     _(SENT_BACK),
                 ]
-            session.out(answer, lambda: lines)
+            session.out(result, lambda: lines)
             return Exit.DONE
         session.note(damage)
-        mended = mend(home.database_path)
-    answer = {
+        repair = mend(home.database_path)
+    result = {
         "mended": True,
         "damage": damage,
-        "kept": str(mended.kept),
-        "entries": mended.salvaged.entries,
-        "chains": len(mended.salvaged.heads),
-        "unreadable": mended.salvaged.unreadable,
+        "kept": str(repair.kept),
+        "entries": repair.salvaged.entries,
+        "chains": len(repair.salvaged.heads),
+        "unreadable": repair.salvaged.unreadable,
     }
-    entries = formatting.count(mended.salvaged.entries, "entry", "entries")
-    chains = formatting.count(len(mended.salvaged.heads), "chain")
+    entries = formatting.count(repair.salvaged.entries, "entry", "entries")
+    chains = formatting.count(len(repair.salvaged.heads), "chain")
     session.out(
-        answer,
+        result,
         lambda: [
             _("Repaired: {entries} of {chains} could be read.", entries=entries, chains=chains),
             _(SENT_BACK),
-            _("The damaged file is kept as {kept}.", kept=mended.kept),
+            _("The damaged file is kept as {kept}.", kept=repair.kept),
         ],
     )
     return Exit.DONE
 
 
-def _damage(home: Home) -> str | None:
+def _find_corruption(home: Home) -> str | None:
     """Return a description of the ledger's corruption, or None if it is intact or absent."""
     from passby.ledger.audit import audit
     from passby.ledger.audit_chain import AuditExit, Severity
@@ -154,14 +156,16 @@ def _damage(home: Home) -> str | None:
         report = audit(reader, int(time.time() * 1000), signatures=True)
         if report.exit_code is not AuditExit.CORRUPT:
             return next(iter(reader.integrity()), None)
-        return next(one.text for one in report.findings if one.severity is Severity.CORRUPT)
+        return next(
+            finding.text for finding in report.findings if finding.severity is Severity.CORRUPT
+        )
     except DamagedError as error:
         return error.message
     finally:
         reader.close()
 
 
-def _loss(home: Home) -> Finding | None:
+def _find_lost_entries(home: Home) -> Finding | None:
     """Return a finding if the newest entries of this device's chain are missing, or None."""
     from passby.ledger.reader_sqlite import SqliteReader
 
@@ -206,30 +210,30 @@ def all_checks(session: Session) -> Iterator[CheckResult]:
         yield _failed("config", error)
     else:
         listen, relays = config.listen, config.relay
-        yield _config(home, _("{name}, cell {cell}", name=config.name, cell=config.cell))
-    yield _keys(home)
+        yield _check_config(home, _("{name}, cell {cell}", name=config.name, cell=config.cell))
+    yield _check_keys(home)
     if home.policy_path.exists():
-        yield _policy(home)
-    yield _disk(home)
-    yield _clock(home)
-    yield _database(home)
-    yield _files(home)
+        yield _check_policy(home)
+    yield _check_disk(home)
+    yield _check_clock(home)
+    yield _check_database(home)
+    yield _check_files(home)
     if home.things_path.exists():
-        yield _things(home)
-    daemon = _daemon(session, home)
+        yield _check_items(home)
+    daemon = _check_daemon(session, home)
     yield daemon
     if not daemon["ok"]:
-        yield from (_port(session, address) for address in listen)
+        yield from (_check_port(session, address) for address in listen)
         return
     try:
         yield from session.get("/v1/doctor")["checks"]
         if relays:
-            yield _relays(relays, session.get("/v1/status")["addresses"])
+            yield _check_relays(relays, session.get("/v1/status")["addresses"])
     except LocalError as error:
         yield _failed(_("daemon's checks"), error)
 
 
-def _config(home: Home, detail: str) -> CheckResult:
+def _check_config(home: Home, detail: str) -> CheckResult:
     from passby.node.home.config import load
 
     try:
@@ -244,17 +248,17 @@ def _passed(name: str, detail: str) -> CheckResult:
 
 
 def _failed(name: str, error: LocalError) -> CheckResult:
-    return _found(name, error.message, error.hint)
+    return _problem(name, error.message, error.hint)
 
 
-def _found(name: str, detail: str, mend: str) -> CheckResult:
-    return {"name": name, "ok": False, "detail": detail, "mend": mend}
+def _problem(name: str, detail: str, fix: str) -> CheckResult:
+    return {"name": name, "ok": False, "detail": detail, "mend": fix}
 
 
 # --- checks of the data directory ----------------------------------------------------------
 
 
-def _keys(home: Home) -> CheckResult:
+def _check_keys(home: Home) -> CheckResult:
     from passby.protocol.keys import Certificate
 
     try:
@@ -264,13 +268,13 @@ def _keys(home: Home) -> CheckResult:
     except LocalError as error:
         return _failed("keys", error)
     except RemoteError as error:
-        return _found(
+        return _problem(
             "keys",
             _("{path} is damaged: {error}", path=home.path / "certificate", error=error),
             _("put it back from a copy of your home"),
         )
     if certificate.device != public:
-        return _found(
+        return _problem(
             "keys",
             _("the certificate is for another key than keys/ledger.key"),
             _("put both back from the same copy of your home"),
@@ -285,14 +289,14 @@ def _keys(home: Home) -> CheckResult:
     )
 
 
-def _policy(home: Home) -> CheckResult:
+def _check_policy(home: Home) -> CheckResult:
     from passby.ledger.witness_policy import parse_policy
     from passby.node.trust.policy_file import read_policy
 
     try:
         policy = parse_policy(read_policy(home.policy_path))
     except (LocalError, OSError) as error:
-        return _found(
+        return _problem(
             "policy",
             _("your node confirms no trade: {fault}", fault=getattr(error, "message", error)),
             _(
@@ -306,27 +310,27 @@ def _policy(home: Home) -> CheckResult:
     )
 
 
-def _disk(home: Home) -> CheckResult:
+def _check_disk(home: Home) -> CheckResult:
     free = shutil.disk_usage(home.path).free
     detail = _("{free:.1f} GB free", free=free / 1e9)
     if free >= DISK_MIN_BYTES:
         return _passed("disk", detail)
-    least = _("at least {megabytes} MB", megabytes=DISK_MIN_BYTES // 1_000_000)
-    return _found(
+    minimum = _("at least {megabytes} MB", megabytes=DISK_MIN_BYTES // 1_000_000)
+    return _problem(
         "disk",
         detail,
-        _("free some space on the disk of {path}: {least}", path=home.path, least=least),
+        _("free some space on the disk of {path}: {least}", path=home.path, least=minimum),
     )
 
 
-def _clock(home: Home) -> CheckResult:
+def _check_clock(home: Home) -> CheckResult:
     latest = max(
         (entry.stat().st_mtime for entry in home.path.iterdir() if entry.is_file()), default=0.0
     )
     ahead_s = latest - time.time()
     if ahead_s <= CLOCK_BEHIND_MAX_S:
         return _passed("clock", time.strftime("%Y-%m-%d %H:%M:%S %z"))
-    return _found(
+    return _problem(
         "clock",
         _(
             "this computer says {now}, but files in your home "
@@ -338,7 +342,7 @@ def _clock(home: Home) -> CheckResult:
     )
 
 
-def _database(home: Home) -> CheckResult:
+def _check_database(home: Home) -> CheckResult:
     if not home.database_path.exists():
         return _passed("database", _("none yet; the first `passby up` makes it"))
     try:
@@ -356,50 +360,50 @@ def _database(home: Home) -> CheckResult:
     except LocalError as error:
         return _failed("database", error)
     if verdict != "ok":
-        return _found(
+        return _problem(
             "database",
             f"{home.database_path}: {verdict}",
             _("stop the node with `passby down`, then repair it with `passby doctor --mend`"),
         )
     if loss is not None:
-        return _found("database", loss.text, SENT_BACK)
+        return _problem("database", loss.text, SENT_BACK)
     return _passed("database", _("in order, SQLite {version}", version=version))
 
 
-def _files(home: Home) -> CheckResult:
+def _check_files(home: Home) -> CheckResult:
     """Check that no files have been moved aside as corrupt."""
-    if not (aside := all_aside(home.path)):
+    if not (quarantined := all_aside(home.path)):
         return _passed("files", _("all can be read"))
-    names = ", ".join(str(one.path.relative_to(home.path)) for one in aside)
-    return _found("files", _("cannot be read: {names}", names=names), _("`passby repair list`"))
+    names = ", ".join(str(file.path.relative_to(home.path)) for file in quarantined)
+    return _problem("files", _("cannot be read: {names}", names=names), _("`passby repair list`"))
 
 
-def _things(home: Home) -> CheckResult:
+def _check_items(home: Home) -> CheckResult:
     """Check that the database of the user's items is readable."""
     from passby.ledger.item_events_sqlite import LifeStore
 
-    number, damage = 0, ""
+    item_count, damage = 0, ""
     try:
         with closing(LifeStore(home.things_path, is_read=True)) as store:
-            number, verdict = sum(1 for _ in store.every()), store.structure()
+            item_count, verdict = sum(1 for _ in store.every()), store.structure()
         damage = "" if verdict == "ok" else verdict
     except DamagedError as error:
         damage = error.message
     except LocalError as error:
         return _failed("things", error)
     if damage:
-        return _found(
+        return _problem(
             "things",
             _("{path} is damaged: {what}", path=home.things_path, what=damage),
             _("start your node anew: it keeps what can be read, and sets the file aside"),
         )
-    return _passed("things", _("{count} written down", count=formatting.count(number, "thing")))
+    return _passed("things", _("{count} written down", count=formatting.count(item_count, "thing")))
 
 
 # --- checks of the node --------------------------------------------------------------------
 
 
-def _daemon(session: Session, home: Home) -> CheckResult:
+def _check_daemon(session: Session, home: Home) -> CheckResult:
     """Check that the node is running and responds to API requests."""
     try:
         session.get("/v1/status")
@@ -407,7 +411,7 @@ def _daemon(session: Session, home: Home) -> CheckResult:
         pid = home.daemon_pid()
         if pid is None:
             return _failed("daemon", error)
-        return _found(
+        return _problem(
             "daemon",
             _("the node runs as process {pid}, but does not answer", pid=pid),
             _("wait a minute; if it still does not answer, end it: kill {pid}", pid=pid),
@@ -417,15 +421,19 @@ def _daemon(session: Session, home: Home) -> CheckResult:
     return _passed("daemon", _("answers, process {pid}", pid=home.daemon_pid() or "?"))
 
 
-def _relays(asked: tuple[str, ...], addresses: list[str]) -> CheckResult:
+def _check_relays(configured: tuple[str, ...], addresses: list[str]) -> CheckResult:
     """Check that the node has a relayed address through each of the configured relays."""
-    peers = [address.rpartition("/")[2] for address in asked]
-    silent = [one for one in peers if not any(f"/{one}/p2p-circuit/" in at for at in addresses)]
-    if not silent:
+    peers = [address.rpartition("/")[2] for address in configured]
+    unreachable = [
+        peer
+        for peer in peers
+        if not any(f"/{peer}/p2p-circuit/" in own_address for own_address in addresses)
+    ]
+    if not unreachable:
         return _passed("relay", _("others reach you through {relays}", relays=", ".join(peers)))
-    return _found(
+    return _problem(
         "relay",
-        _("others cannot reach you through {relays}", relays=", ".join(silent)),
+        _("others cannot reach you through {relays}", relays=", ".join(unreachable)),
         _(
             "Check that it runs, and that its owner has vouched for you; your node asks again by"
             " itself. If you changed this setting since the start, start your node again."
@@ -433,12 +441,12 @@ def _relays(asked: tuple[str, ...], addresses: list[str]) -> CheckResult:
     )
 
 
-def _port(session: Session, address: str) -> CheckResult:
+def _check_port(session: Session, address: str) -> CheckResult:
     """Check that the stopped node could listen on the multiaddr `address`."""
     parts = address.split("/")
     name = _("port {port}", port=parts[4] if len(parts) > 4 else "?")
     if len(parts) < 5 or parts[1] not in {"ip4", "ip6"} or parts[3] != "tcp":
-        return _found(
+        return _problem(
             name,
             _("{address} is no address to listen at", address=address),
             session.line("config set listen /ip4/0.0.0.0/tcp/4411"),
@@ -451,8 +459,8 @@ def _port(session: Session, address: str) -> CheckResult:
     except (OSError, ValueError, OverflowError) as error:
         if isinstance(error, OSError) and error.errno == errno.EADDRINUSE:
             message, hint = explain_listen_port_in_use(parts[2], int(parts[4]))
-            return _found(name, message, session.addressed(hint))
-        return _found(
+            return _problem(name, message, session.addressed(hint))
+        return _problem(
             name,
             _("your node cannot listen at {address}: {error}", address=address, error=error),
             _("stop the program that uses this port, or choose another: ")

@@ -17,9 +17,9 @@ from passby.protocol.errors import ConfigError
 from passby.protocol.i18n import gettext as _
 
 _TABLES: Final = tables(__file__)
-_HELD: Final = lines_of(_TABLES["held"])
-_MEANS: Final = lines_of(_TABLES["means"])
-_LOST_FOR_GOOD: Final = frozenset({"passby.db", "head.guard", "witness.guard", "keys/witness.key"})
+_CONTENTS: Final = lines_of(_TABLES["held"])
+_IMPACTS: Final = lines_of(_TABLES["means"])
+_NEVER_RESTORE: Final = frozenset({"passby.db", "head.guard", "witness.guard", "keys/witness.key"})
 """Files that must not be restored, because stale state could make the node sign twice."""
 
 
@@ -30,13 +30,13 @@ def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFaul
     `wrong_in_ledger` lists the errors from the last integrity check of the ledger.
     """
     if wrong_in_ledger:
-        yield _in_place(
+        yield _in_place_fault(
             home.database_path,
-            _(_HELD["passby.db"]),
+            _(_CONTENTS["passby.db"]),
             _("Some of it cannot be read: {what}", what=wrong_in_ledger[0]),
             _("Stop the node with `passby down`, then repair it with `passby doctor --mend`."),
         )
-    for path, read, held, means in (
+    for path, load, contents, impact in (
         (
             home.config_path,
             home.chosen,
@@ -57,33 +57,33 @@ def home_faults(home: Home, wrong_in_ledger: Sequence[str]) -> Iterator[HomeFaul
         ),
     ):
         try:
-            read()
+            load()
         except ConfigError as error:
-            yield _in_place(path, held, f"{means} {error.message}", error.hint)
-    for one in all_aside(home.path):
-        file = str(one.path.relative_to(home.path))
+            yield _in_place_fault(path, contents, f"{impact} {error.message}", error.hint)
+    for quarantined in all_aside(home.path):
+        file = str(quarantined.path.relative_to(home.path))
         yield {
             "file": file,
-            "name": one.name,
-            "held": _(_HELD.get(one.name) or "something of yours"),
-            "means": _(_MEANS.get(one.name) or "It begins empty."),
+            "name": quarantined.name,
+            "held": _(_CONTENTS.get(quarantined.name) or "something of yours"),
+            "means": _(_IMPACTS.get(quarantined.name) or "It begins empty."),
             "mend": _("Leave it so: `passby repair leave {file}`.", file=file)
-            if one.name in _LOST_FOR_GOOD
+            if quarantined.name in _NEVER_RESTORE
             else _(
                 "Mend it and bring it back: `passby repair back {file}`; or leave it so:"
                 " `passby repair leave {file}`.",
                 file=file,
             ),
-            "since_ms": one.at_ms,
+            "since_ms": quarantined.at_ms,
         }
 
 
-def _in_place(path: Path, held: str, means: str, mend: str) -> HomeFault:
+def _in_place_fault(path: Path, contents: str, impact: str, fix: str) -> HomeFault:
     return {
         "file": path.name,
         "name": path.name,
-        "held": held,
-        "means": means,
-        "mend": mend,
+        "held": contents,
+        "means": impact,
+        "mend": fix,
         "since_ms": None,
     }

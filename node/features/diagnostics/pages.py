@@ -18,10 +18,10 @@ async def repairs(visit: RequestContext) -> Response:
     return await visit.page(
         "repairs",
         faults=[
-            {**one, "since": formatting.moment(one["since_ms"], visit.now_ms, visit.zone)}
-            if one["since_ms"] is not None
-            else {**one, "since": ""}
-            for one in faults
+            {**fault, "since": formatting.moment(fault["since_ms"], visit.now_ms, visit.zone)}
+            if fault["since_ms"] is not None
+            else {**fault, "since": ""}
+            for fault in faults
         ],
         comes_back="done" in visit.query,
     )
@@ -29,29 +29,31 @@ async def repairs(visit: RequestContext) -> Response:
 
 async def decide(visit: RequestContext) -> Response:
     """Handle the form that restores a quarantined file or stops reporting it."""
-    is_left = visit.part("step") == "leave"
-    await visit.node.feature(DiagnosticsFeature).decide(visit.form.get("file", ""), leave=is_left)
-    return visit.go("/repairs" if is_left else "/repairs?done=back")
+    is_dismissed = visit.part("step") == "leave"
+    await visit.node.feature(DiagnosticsFeature).decide(
+        visit.form.get("file", ""), leave=is_dismissed
+    )
+    return visit.go("/repairs" if is_dismissed else "/repairs?done=back")
 
 
-async def _first_page(visit: RequestContext) -> list[HomeRow]:
+async def _home_rows(visit: RequestContext) -> list[HomeRow]:
     """Return an alert row for the home page if any file is corrupt, or else no rows."""
     faults = (await visit.node.feature(DiagnosticsFeature).show())["faults"]
     if not faults:
         return []
-    held = ", ".join(dict.fromkeys(one["held"] for one in faults))
-    me = visit.node.health.identity()["author"]
+    contents = ", ".join(dict.fromkeys(fault["held"] for fault in faults))
+    own_key = visit.node.health.identity()["author"]
     return [
         HomeRow(
             _("Your turn"),
             _("Something in your home cannot be read"),
-            _("Your node runs without it: {held}", held=held),
+            _("Your node runs without it: {held}", held=contents),
             "/repairs",
-            f"/houses/{me[:16]}.svg",
+            f"/houses/{own_key[:16]}.svg",
             _("See what helps"),
         )
     ]
 
 
 PATHS: Final[list[Path]] = [("GET", "/repairs", repairs), ("POST", "/repairs/{step}", decide)]
-SLOTS: Final[Slots] = {"home": _first_page}
+SLOTS: Final[Slots] = {"home": _home_rows}

@@ -39,20 +39,20 @@ class DiscoveryFeature(NodeFeature):
 
         if config.dht:
             cell = node.location_privacy.topic
-            table = Dht(
+            dht = Dht(
                 node.network, node.known, node.network_id, cell, node.told_addresses, node.clock
             )
-            table.missed = lambda: [one.peer for one in node.reconnector.missed()]
-            yield "the shared table of addresses", table.run
+            dht.missed = lambda: [lost_peer.peer for lost_peer in node.reconnector.missed()]
+            yield "the shared table of addresses", dht.run
         if config.ports == "ask":
             yield "the question to the router", partial(node.part(RouterPorts).keep, listen)
         else:
             node.router_ports.leave()
         if config.mdns:
-            yield "the search on the home network (mDNS)", partial(_find_at_home, node)
+            yield "the search on the home network (mDNS)", partial(_discover_on_lan, node)
 
 
-async def _find_at_home(node: Participant) -> None:
+async def _discover_on_lan(node: Participant) -> None:
     """Run mDNS discovery, and connect to peers on the LAN as they are found."""
     from passby.node.features.discovery.mdns import MdnsDiscovery, connect_found
     from passby.protocol.entry_types import topic_for
