@@ -1,19 +1,20 @@
-"""A table that nodes share: who is in a cell, found by anybody who knows any one node.
+"""A distributed hash table (DHT) for finding the nodes in a topic cell, starting from any node.
 
-Kademlia's lookup over streams of `/passby/table/1`. Nodes and keys are points; the distance of two
-is their XOR; a record is kept by the K nodes nearest to its key, which are found by asking ever
-nearer ones. A key is a hash of the cell, the network and the day: who would sit on a cell's key
-has to make new ids each day. It hides the cell from nobody who tries all cells.
+Lookups follow Kademlia, over streams of `/passby/table/1`. The distance between a node and a key is
+their XOR. The K nodes closest to a key store its provider records, and a lookup finds them by
+querying ever closer nodes. A key is a hash of the cell, the network and the day, so an attacker who
+wants to control a cell's key must generate new peer ids every day. The hash does not hide the cell
+from anyone who tries all cells.
 
-    asker     kind, 0 find or 1 provide; key b32; its own addresses, none for who cannot be dialled
-    answerer  addresses of providers, [those of] nodes nearer to the key
+    request    kind (0 find, 1 provide), key b32, the client's addresses (none if not diallable)
+    response   addresses of providers, addresses of nodes closer to the key
 
-As in `peer_exchange`, an address counts only with the IP that its owner is connected from, and one
-on a home network is told only to peers there.
+As in `peer_exchange`, a peer's own address is accepted only if it has the IP address that the peer
+is connected from, and LAN addresses are shared only with peers on that LAN.
 
-py-libp2p's own table (`kad_dht` of 0.8.1) is not used. Its protocol has one name for everybody, so
-that this node would serve all of IPFS. It bounds the records of a key, but not the keys. And it
-dials what it is told, past the gate.
+py-libp2p's DHT (`kad_dht` in 0.8.1) is not used, for three reasons. Its protocol id is shared by
+all networks, so this node would serve all of IPFS. It limits the records per key but not the number
+of keys. And it dials any address that it is given, bypassing the connection gate.
 """
 
 from __future__ import annotations
@@ -53,36 +54,51 @@ from passby.protocol.i18n import gettext as _
 from passby.protocol.limits import EXCHANGE_MAX, TABLE_ANSWER_MAX
 
 TABLE_AT_ONCE: Final = 3
-"""Questions of one search that are open at once, as Kademlia's authors have it."""
+"""Number of concurrent requests in one DHT lookup, as in the Kademlia paper."""
 TABLE_ASKED_MAX: Final = 24
-"""Questions of one search: log2 of a million nodes, and a few in vain."""
+"""Maximum number of requests in one DHT lookup: log2 of a million nodes, plus some failures."""
 TABLE_PROVIDERS_MAX: Final = 16
-"""Records of one key: twice the neighbours that a node looks for."""
+"""Maximum number of provider records per DHT key: twice the peers that a node aims for."""
 TABLE_SUBNET_MAX: Final = 4
-"""Records of one key from one subnet: who makes up ids does not fill it."""
+"""Maximum number of providers per DHT key from one subnet, so that Sybil ids cannot fill it."""
 TABLE_PLACE_MAX: Final = 8
-"""And from one place, as IPv6 has wider ones: neighbours with one provider share it."""
+"""Maximum number of providers per DHT key from one wider network, as given by `place_in`.
+
+In IPv6 that spans many subnets, and neighbours with the same ISP share it.
+"""
 TABLE_ASKS_BURST: Final = 40
-"""At once: one look searches for two keys, then provides, which are some questions each."""
+"""Burst size of the rate limit on DHT requests from one peer.
+
+One refresh looks up two keys and then registers as a provider, each with several requests.
+"""
 
 TABLE_NEAREST: Final = 8
-"""Nodes that keep a record, and that a search ends with: some are down at any time."""
+"""Kademlia's K: the number of closest nodes that store a record and that end a lookup.
+
+Several are needed because some are offline at any time.
+"""
 TABLE_EVERY_S: Final = 2 * 3600
-"""Between two searches for others of the own cell."""
+"""Seconds between DHT lookups for other nodes in this node's cell."""
 TABLE_MISSED_MAX: Final = 4
-"""Lost neighbours that one look searches for, each with some questions."""
+"""Maximum number of lost peers to look up in one DHT refresh. Each takes several requests."""
 TABLE_AGAIN_S: Final = 30
-"""Until a node that has no neighbour yet looks again whether there is one to ask."""
+"""Seconds to wait before trying a DHT refresh again while the node has no peers."""
 TABLE_RECORD_S: Final = 5 * 3600
-"""A record is kept for so long: one that is renewed in time twice."""
+"""Lifetime of a provider record in seconds, which covers two renewal intervals."""
 TABLE_CONTACTS_MAX: Final = 512
-"""Nodes of the table that are known of, 200 bytes each; the oldest of the fullest subnet goes."""
+"""Maximum number of DHT nodes in the routing table, at 200 bytes each.
+
+When it is full, the oldest contact in the most crowded network is evicted.
+"""
 TABLE_KEYS_MAX: Final = 1024
-"""Keys with records kept here; the oldest of those only from the fullest subnet goes first."""
+"""Maximum number of DHT keys for which this node stores provider records.
+
+The oldest key whose providers are all in the most crowded network is evicted first.
+"""
 TABLE_ASKS_PER_HOUR: Final = 120
-"""Questions answered for one peer; an honest one asks a few each TABLE_EVERY_S."""
+"""Rate limit on DHT requests from one peer. An honest peer sends a few per TABLE_EVERY_S."""
 TABLE_PEERS_MAX: Final = 1024
-"""Peers whose questions are counted; the oldest goes first, and starts afresh."""
+"""Maximum number of peers that the DHT's rate limiter tracks. The oldest is forgotten."""
 
 TABLE_PROTOCOL: Final = "/passby/table/1"
 log = logging.getLogger("passby.net")
@@ -90,18 +106,21 @@ K = TypeVar("K")
 
 
 def nearest(peers: Iterable[PeerId], key: bytes, most: int) -> list[PeerId]:
-    """Return the `most` peers nearest to a key, the nearest first."""
+    """Return up to `most` peers that are closest to a DHT key, closest first."""
     return sorted(peers, key=lambda peer: table_distance(peer, key))[:most]
 
 
 def _most_crowded(places: Mapping[K, Sequence[str | None]]) -> K:
-    """Return the oldest of those that lie only where most do: a crowd pushes out its own."""
+    """Choose the key to evict: the oldest of those that appear only in the most crowded networks.
+
+    A flood from one network therefore evicts only its own entries.
+    """
     crowd = Counter(place for each in places.values() for place in set(each))
     return max(places, key=lambda one: min(crowd[place] for place in places[one]))
 
 
 def _subnet_in(addresses: Iterable[str]) -> Subnet | None:
-    """Return the subnet of the first address that has an IP."""
+    """Return the subnet of the first multiaddr that contains an IP address, or None."""
     return next((subnet_of(found) for text in addresses if (found := ip_in(text))), None)
 
 
@@ -113,12 +132,12 @@ class _TableRecord:
 
 @dataclass(slots=True)
 class Lookup:
-    """What a search has come to.
+    """The progress and result of a DHT lookup.
 
     Attributes:
-        providers: peer -> addresses of those that provide the key.
-        answered: nodes that answered, the nearest first.
-        asked: how many were asked.
+        providers: the addresses of each peer that provides the key.
+        answered: the nodes that responded, closest first once the lookup has finished.
+        asked: the number of nodes that were queried.
     """
 
     providers: dict[PeerId, tuple[str, ...]] = field(default_factory=dict)
@@ -127,15 +146,15 @@ class Lookup:
 
 
 class Dht:
-    """This node's part of the table, and its searches in it.
+    """This node's DHT server and client, which stores provider records and runs lookups.
 
     Args:
-        network: carries the questions; its handler is set at once.
-        known: remembers whom a search has found.
-        network_id: 32 bytes that all nodes of one network share.
-        cell: the own topic cell.
-        own: gives the addresses at which this node may be found; none to search only.
-        clock: for the day.
+        network: the transport. The DHT's stream handler is registered on it immediately.
+        known: the address book in which discovered peers are recorded.
+        network_id: the 32-byte id that all nodes of one network share.
+        cell: this node's topic cell.
+        own: returns the addresses to advertise. With none, the node only performs lookups.
+        clock: the wall clock, which determines the day in the keys.
     """
 
     def __init__(
@@ -154,18 +173,18 @@ class Dht:
         self._own = own
         self._clock = clock
         self.missed: Callable[[], Sequence[PeerId]] = tuple
-        """Gives lost neighbours to search for, too."""
+        """Callback that returns the lost peers that each refresh should also look up."""
         self._contacts: dict[PeerId, tuple[str, ...]] = {}
-        """Nodes of the table, the latest at the end."""
+        """The routing table: addresses of known DHT nodes, most recently seen last."""
         self._records: dict[bytes, dict[PeerId, _TableRecord]] = {}
         self._asks = Buckets[PeerId](TABLE_ASKS_PER_HOUR / 3600, TABLE_ASKS_BURST, TABLE_PEERS_MAX)
         network.handle(TABLE_PROTOCOL, self._serve)
 
     def __len__(self) -> int:
-        """Return how many records are kept here."""
+        """Return the number of provider records that this node stores."""
         return sum(map(len, self._records.values()))
 
-    # --- answering ---------------------------------------------------------------------
+    # --- server ------------------------------------------------------------------------
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
@@ -194,7 +213,7 @@ class Dht:
         self._contacts[peer] = addresses
 
     def _keep(self, key: bytes, peer: PeerId, addresses: tuple[str, ...]) -> None:
-        """Keep a record, within bounds for each key, and of it for each subnet and place."""
+        """Store a provider record, within the limits per key, subnet and wider network."""
         now_s = trio.current_time()
         held = self._records.pop(key, {})
         held = {one: record for one, record in held.items() if record.until_s > now_s}
@@ -235,10 +254,10 @@ class Dht:
         ]
         return TableTold(tuple(providers), tuple(nodes))
 
-    # --- searching ---------------------------------------------------------------------
+    # --- client ------------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Search for others of the own cell, and be found by them, until cancelled."""
+        """Periodically look up the nodes in our cell and advertise this node, until cancelled."""
         while True:
             alone = not self._network.peers()
             if not alone:
@@ -246,10 +265,13 @@ class Dht:
             await trio.sleep(TABLE_AGAIN_S if alone else TABLE_EVERY_S)
 
     async def look(self) -> int:
-        """Search once, then provide; return how many others of the cell were found."""
+        """Refresh once: look up our cell, advertise this node and search for lost peers.
+
+        Returns the number of other nodes found in the cell.
+        """
         now_ms = self._clock()
         found: dict[PeerId, tuple[str, ...]] = {}
-        # Around midnight others' clocks, and records, may be of the day before.
+        # After midnight, records and other nodes' clocks may still use the previous day's key.
         for at_ms in dict.fromkeys((now_ms // DAY_MS, (now_ms - TABLE_RECORD_S * 1000) // DAY_MS)):
             key = cell_key(self._network_id, self._cell, at_ms * DAY_MS)
             found |= (await self.find(key)).providers
@@ -262,7 +284,7 @@ class Dht:
         return len(found)
 
     async def _meet_again(self, peer: PeerId, now_ms: int) -> None:
-        """Search for one peer, and connect with it where it proves itself."""
+        """Look up a lost peer's addresses and connect to it. The handshake verifies its identity."""
         search = await self.find(peer_key(self._network_id, peer, now_ms))
         if addresses := search.providers.get(peer):
             try:
@@ -271,7 +293,10 @@ class Dht:
                 log.debug("%s is not where the table says: %s", peer, error)
 
     async def provide(self, key: bytes) -> int:
-        """Have the nodes nearest to a key keep that this one provides it; return how many do."""
+        """Register this node as a provider of `key` with the closest nodes.
+
+        Returns the number of nodes that responded to the registration.
+        """
         if not self._own():
             return 0
         search = await self.find(key)
@@ -281,10 +306,10 @@ class Dht:
         return kept
 
     async def find(self, key: bytes) -> Lookup:
-        """Ask ever nearer nodes who provides a key, TABLE_ASKED_MAX at most."""
+        """Look up the providers of `key` by querying ever closer nodes, up to TABLE_ASKED_MAX."""
         search = Lookup()
         for peer, found in self._network.peers().items():
-            # Where a neighbour was dialled is known; callers may have told their address.
+            # We know where outbound peers listen. Inbound peers may have sent their addresses.
             if found.outbound:
                 self._meet(peer, tuple(f"{end}/p2p/{peer}" for end in found.addresses[:1]))
         here = self._network.peers().keys()
@@ -321,7 +346,11 @@ class Dht:
         search: Lookup,
         addresses: tuple[str, ...] = (),
     ) -> dict[PeerId, tuple[str, ...]] | None:
-        """Ask one node, and hang up if it was dialled for that; None if it does not answer."""
+        """Send one DHT request and return the closer nodes in the response, or None on failure.
+
+        Adds the providers to `search`. A connection that was opened for this request is closed
+        again.
+        """
         addresses = addresses or self._contacts.get(peer, ())
         was_connected = peer in self._network.peers()
         try:

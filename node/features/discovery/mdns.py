@@ -1,8 +1,8 @@
-"""Finding neighbours on the home network by multicast DNS (RFC 6762, RFC 6763).
+"""Peer discovery on the LAN with multicast DNS (RFC 6762, RFC 6763).
 
-We advertise a `_passby._tcp.local.` service with our peer id and the topic of our coarse
-cell in its TXT record, and look for others who do. What they say there is only a claim: the
-handshake proves it or not.
+The node advertises a `_passby._tcp.local.` service whose TXT record has its peer id and the gossip
+topic of its cell, and browses for other such services. Advertisements are not authenticated. The
+handshake verifies the peer id when the node connects.
 """
 
 from __future__ import annotations
@@ -27,19 +27,19 @@ from passby.node.network.rpc import connect_first
 from passby.protocol.errors import LocalError
 
 MDNS_LOOK_S: Final = 10
-"""Between two looks whether this machine has joined or left a network."""
+"""Seconds between checks of whether this machine has joined or left a network."""
 
 MDNS_FOUND_MAX: Final = 64
-"""Neighbours found on the home network that nobody has dialled yet."""
+"""Maximum number of peers found by mDNS that are queued, and that are dialled concurrently."""
 MDNS_ADDRESSES_MAX: Final = 8
-"""Addresses taken from one mDNS answer."""
+"""Maximum number of IP addresses in one mDNS advertisement. Further ones are ignored."""
 MDNS_DIALS_MAX: Final = 35
-"""Attempts to reach a neighbour that was found, with the waits of a redial: about half an hour."""
+"""Maximum number of attempts to dial a peer found by mDNS, about 30 minutes with backoff."""
 
 SERVICE: Final = "_passby._tcp.local."
 _log = logging.getLogger("passby.mdns")
 _PEER_ID: Final = re.compile(r"[1-9A-HJ-NP-Za-km-z]{32,63}", re.ASCII)
-"""Base58 in one DNS label."""
+"""Matches a base58 peer id that fits in one DNS label."""
 _TOPIC: Final = re.compile(r"[A-Za-z0-9._/:-]*", re.ASCII)
 _ADDRESS: Final = re.compile(r"/(ip4|ip6)/([^/]+)/tcp/(\d{1,5})(/p2p/.*)?")
 _CIRCUIT: Final = "/p2p-circuit"
@@ -49,25 +49,25 @@ _VERSION: Final = b"1"
 
 @dataclass(frozen=True, slots=True)
 class FoundNode:
-    """Somebody on the home network who says to be a passby node."""
+    """A passby node advertised on the LAN, whose identity is not verified yet."""
 
     peer: PeerId
     addresses: tuple[str, ...]
-    """Full multiaddrs, at least one."""
+    """The node's full multiaddrs, of which there is at least one."""
     topic: str
-    """The gossip topic of its coarse cell; may be empty."""
+    """The gossip topic of the node's cell, or ""."""
 
 
 class MdnsDiscovery:
-    """Advertises this node and finds others.
+    """Advertises this node on the LAN by mDNS, and discovers other nodes.
 
     Args:
-        peer_id: ours.
-        addresses: our multiaddrs, or what gives them, as `Network.addresses` does: then networks
-            count that this machine joins later. Loopback ones are left out unless `interfaces`
-            names loopback.
-        topic: the gossip topic of our coarse cell.
-        interfaces: IPv4 addresses of the interfaces to use; None means all of them.
+        peer_id: this node's peer id.
+        addresses: this node's multiaddrs, or a function that returns them, such as
+            `Network.addresses`. With a function, networks that the machine joins later are covered.
+            Loopback addresses are advertised only if `interfaces` is given.
+        topic: the gossip topic of this node's cell.
+        interfaces: the IPv4 addresses of the interfaces to use, or None for all.
     """
 
     def __init__(
@@ -83,14 +83,14 @@ class MdnsDiscovery:
         self._topic = topic
         self._zeroconf: Zeroconf | None = None
         self._found_in, self.found = trio.open_memory_channel[FoundNode](MDNS_FOUND_MAX)
-        """Neighbours, each again when it changes. When nobody reads, new ones are dropped."""
+        """Channel of discovered nodes, each sent again when it changes. Drops new ones if full."""
 
     @asynccontextmanager
     async def run(self) -> AsyncIterator[None]:
-        """Advertise and listen while the block lasts.
+        """Advertise this node and browse for others for the duration of the block.
 
-        Without multicast the log says so, and nothing is found: the other ways to find
-        neighbours must not fall with this one.
+        If multicast is unavailable, this logs a warning and finds nothing, so that the other
+        discovery methods keep working.
         """
         token = trio.lowlevel.current_trio_token()
         try:
@@ -107,10 +107,10 @@ class MdnsDiscovery:
 
     async def _begin(self, token: trio.lowlevel.TrioToken) -> None:
         try:
-            # Only trio's own thread may ask a network where it is.
+            # The network's addresses may only be read from the trio thread.
             at = self._addresses()
             self._zeroconf = await trio.to_thread.run_sync(self._start, token, at)
-        except Exception as error:  # noqa: BLE001  # OSError and zeroconf's own, by platform
+        except Exception as error:  # noqa: BLE001 - OSError or zeroconf's errors, by platform
             _log.warning("no neighbours by mDNS: %r", error)
 
     async def _end(self) -> None:
@@ -120,10 +120,10 @@ class MdnsDiscovery:
                 await trio.to_thread.run_sync(_stop, zeroconf, abandon_on_cancel=True)
 
     async def _follow_networks(self, token: trio.lowlevel.TrioToken, known: set[str]) -> None:
-        """Begin anew when this machine has other addresses, as after waking in another house.
+        """Restart mDNS whenever this machine's addresses change, such as on another Wi-Fi network.
 
-        Zeroconf joins the multicast group on the interfaces that there are when it starts. RFC
-        6762, section 8, wants everything announced again after a change of the network.
+        Zeroconf joins the multicast group only on the interfaces that exist when it starts. RFC
+        6762, section 8, also requires announcing again after a network change.
         """
         while True:
             await trio.sleep(MDNS_LOOK_S)
@@ -134,17 +134,20 @@ class MdnsDiscovery:
                 await self._begin(token)
 
     def _reachable_at(self) -> set[str]:
-        """Return the addresses of this machine, and those that its node can be dialled at."""
+        """Return this machine's IP addresses and the node's direct multiaddrs, to detect changes."""
         ips = [ip for adapter in ifaddr.get_adapters() for ip in adapter.ips]
         texts = {str(ip.ip) if ip.is_IPv4 else str(ip.ip[0]) for ip in ips}
-        # A container that starts brings a link-local address, which nobody is told.
+        # Ignore link-local addresses: each container start adds one, and they are never shared.
         own = {text for text in texts if not ipaddress.ip_address(text).is_link_local}
         return own.union(one for one in self._addresses() if _CIRCUIT not in one)
 
     def _start(self, token: trio.lowlevel.TrioToken, addresses: Sequence[str]) -> Zeroconf:
-        """Open the sockets, in a thread; zeroconf runs its own loop in another."""
+        """Start advertising and browsing. Blocks, so run it in a worker thread.
+
+        Zeroconf runs its own event loop in another thread.
+        """
         for interface in self._interfaces or ():
-            # zeroconf leaves its sockets open when it fails at this.
+            # Test the bind first, because zeroconf leaks its sockets if it fails.
             with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
                 probe.bind((interface, 0))
         zeroconf = (
@@ -176,7 +179,7 @@ class MdnsDiscovery:
                     )
                     if neighbour is not None and neighbour.peer != self._peer_id:
                         token.run_sync_soon(self._tell, neighbour)
-                except Exception as error:  # noqa: BLE001  # a stranger's packet, or we are leaving
+                except Exception as error:  # noqa: BLE001 - bad packet, or shutting down
                     _log.debug("mDNS answer of %r: %r", name, error)
 
             ServiceBrowser(zeroconf, SERVICE, handlers=[changed])
@@ -200,10 +203,10 @@ def _stop(zeroconf: Zeroconf) -> None:
 
 
 async def connect_found(network: Network, found: trio.MemoryReceiveChannel[FoundNode]) -> None:
-    """Connect to neighbours as they are found, until `found` is closed.
+    """Connect to each node that mDNS discovers, until the channel `found` is closed.
 
-    Who does not answer is tried again: a node is heard of before it listens, or while this machine
-    has no address in its network yet. What a neighbour says last counts.
+    Failed dials are retried, because a node may be advertised before it listens or before this
+    machine has an address on its network. A newer advertisement replaces the node's previous one.
     """
     dialling: dict[PeerId, trio.CancelScope] = {}
 
@@ -238,17 +241,17 @@ async def _connect(network: Network, neighbour: FoundNode) -> None:
 def advertisement(
     peer_id: PeerId, addresses: Sequence[str], topic: str, *, with_loopback: bool = False
 ) -> ServiceInfo | None:
-    """Build our service record; None when no address can be reached by another machine."""
+    """Build this node's mDNS service record, or return None if it has no usable address."""
     port = 0
     packed: list[bytes] = []
     for text in addresses:
         match = _ADDRESS.fullmatch(text)
-        if match is None or _CIRCUIT in text:  # that is where a relay is
+        if match is None or _CIRCUIT in text:  # a relayed address is the relay's, not ours
             continue
         ip = ipaddress.ip_address(match[2])
         if ip.is_unspecified or (ip.is_loopback and not with_loopback):
             continue
-        # One service has one port: the first address's.
+        # A service has only one port, so use that of the first address.
         port = port or int(match[3])
         if int(match[3]) == port and ip.packed not in packed:
             packed.append(ip.packed)
@@ -267,7 +270,10 @@ def advertisement(
 def read_advertisement(
     properties: Mapping[bytes, bytes | None], addresses: Sequence[str], port: int | None
 ) -> FoundNode | None:
-    """Read a stranger's record; None for whatever is no passby node's. Never raises."""
+    """Parse an untrusted mDNS record, returning None if it is not a valid passby node's.
+
+    Never raises.
+    """
     peer = _text(properties.get(b"id"))
     topic = _text(properties.get(b"topic") or b"")
     if (
@@ -286,7 +292,7 @@ def read_advertisement(
             ip = ipaddress.ip_address(text)
         except ValueError:
             continue
-        # A link-local address means nothing without its interface.
+        # A link-local address is unusable without its interface.
         if not (ip.is_unspecified or ip.is_multicast or ip.is_link_local):
             multiaddrs.append(f"/ip{ip.version}/{ip.compressed}/tcp/{port}/p2p/{peer}")
     return FoundNode(peer, tuple(multiaddrs), topic) if multiaddrs else None

@@ -1,7 +1,8 @@
-"""The port by which the home's router lets others in: asked for, renewed, given back.
+"""Requests, renews and removes the router's port mappings, using PCP, NAT-PMP or UPnP.
 
-A node that listens on this machine alone, or whose address is public, asks nobody. Otherwise `keep`
-asks the router after the start, at half of each port's life, and in each new network.
+No mapping is needed if the node listens only on loopback or has a public address. Otherwise
+`RouterPorts.keep` requests one at start-up, renews it after half its lifetime, and requests a new
+one whenever the machine changes networks.
 """
 
 from __future__ import annotations
@@ -42,27 +43,30 @@ from passby.node.network.subnets import (
 from passby.protocol.errors import Code, RemoteError
 
 LEASE_MIN_S: Final = 120
-"""A router that gives it for less is still asked only once a minute."""
+"""Shortest lease in seconds assumed for renewals, so they are at least a minute apart."""
 ASK_AGAIN_S: Final = 600
-"""After a refusal: somebody may have changed the router's settings."""
+"""Seconds before retrying a failed port mapping, in case the router's settings have changed."""
 LOOK_EVERY_S: Final = 15
-"""How often it is looked whether this machine has moved to another network; two small files."""
+"""Seconds between checks for a change of network. Each check reads two small files."""
 ROUTER_ANSWERS_S: Final = 8
-"""For how long an invite waits for the first answer: a router that cannot be asked takes six."""
+"""Maximum seconds that creating an invite waits for the first port mapping result.
+
+Finding out that the router does not respond takes six.
+"""
 GIVE_BACK_S: Final = 1.0
-"""For giving the port back when the node stops: nobody waits longer for that."""
+"""Timeout in seconds for removing port mappings at shutdown, so that stopping stays fast."""
 
 log = logging.getLogger("passby.net")
 
 
 class RouterPorts(OpenedPorts):
-    """Keeps the ports that routers open for this node.
+    """Maintains the router's port mappings for this node.
 
     Args:
-        addresses: where the node can be dialled, as multiaddrs without wildcards.
-        code_key: 32 secret bytes of this device. What the router knows it by follows from them, so
-            a node that was killed renews its port instead of being refused.
-        clock: of the day, which goes on while the machine sleeps.
+        addresses: returns the node's multiaddrs, without wildcard addresses.
+        code_key: a 32-byte secret of this device. The PCP nonce is derived from it, so a node that
+            was killed can renew its mapping instead of being refused.
+        clock: the wall clock, which keeps running while the machine is suspended.
     """
 
     def __init__(
@@ -76,22 +80,22 @@ class RouterPorts(OpenedPorts):
         self._clock = clock
         self._answered = trio.Event()
         self.on_opened: Callable[[], None] = lambda: None
-        """Called when others can reach this node at another port or address than before."""
+        """Callback for when the node's external address or port has changed."""
 
     async def answered(self) -> None:
-        """Wait until it is known what the router does, ROUTER_ANSWERS_S at most.
+        """Wait up to ROUTER_ANSWERS_S for the result of the first port mapping request.
 
-        Whoever is invited within seconds of the start would else get an address that leads nowhere.
+        Otherwise an invite created just after start-up would contain an unreachable address.
         """
         if self.state is PortState.ASKING:
             with trio.move_on_after(ROUTER_ANSWERS_S):
                 await self._answered.wait()
 
     async def keep(self, listen: Sequence[str]) -> None:
-        """Ask until cancelled; then give back what is open.
+        """Request and renew port mappings until cancelled, and then remove them.
 
         Args:
-            listen: where the node listens, as in its settings.
+            listen: the multiaddrs that the node listens on, as in its settings.
         """
         if all(ip is not None and ip.is_loopback for ip in map(ip_in, listen)):
             return
@@ -100,7 +104,7 @@ class RouterPorts(OpenedPorts):
             while True:
                 wanted, asked_ms = await self._look(), self._clock()
                 wait_ms = await self._ask(wanted) * 1000
-                # A clock that was set back is no reason to wait for it.
+                # If the clock was set back, renew at once instead of waiting for it to catch up.
                 while True:
                     await trio.sleep(LOOK_EVERY_S)
                     is_due = not 0 <= self._clock() - asked_ms < wait_ms
@@ -116,10 +120,10 @@ class RouterPorts(OpenedPorts):
         return await trio.to_thread.run_sync(wanted_ports, self._addresses())
 
     async def _ask(self, wanted: list[WantedPort]) -> float:
-        """Ask for all that is wanted; return for how many seconds nothing has to be asked."""
+        """Request or renew all wanted mappings, and return the seconds until the next renewal."""
         before = self.outside()
         for own in self._opened.keys() - {one.own for one in wanted}:
-            del self._opened[own]  # it was in another network
+            del self._opened[own]  # the machine has left that network
         wait_s = float(LEASE_S) / 2 if wanted else float("inf")
         said = PortState.UNNEEDED
         for one in wanted:
@@ -152,14 +156,14 @@ def _state(found: OpenedPort | NotOpened) -> PortState:
 
 
 def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
-    """Return what routers have to be asked for, if somebody is to be let in; nothing is sent.
+    """Return the port mappings needed for inbound connections, without sending anything.
 
-    That is the address of this home network, and each lasting IPv6 address: nothing is translated
-    there, but the router's firewall is in the way. A machine that has no address of a home network
-    has no home router.
+    These are one for the LAN's IPv4 address and one for each non-temporary public IPv6 address, up
+    to four in total. IPv6 needs no translation, but the router's firewall must be opened. A machine
+    without a private IPv4 address is assumed to have no home router.
 
     Args:
-        addresses: where the node can be dialled, as multiaddrs without wildcards.
+        addresses: the node's multiaddrs, without wildcard addresses.
     """
     ends = [
         (ip, int(text.split("/")[4]))
@@ -182,19 +186,19 @@ def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
     return wanted[:4]
 
 
-# Asking a router for a port, and giving it back, in each way that routers know.
+# Creating and removing one port mapping, with whichever protocol the router supports.
 
 
 async def open_port(
     wanted: WantedPort, nonce: bytes, outer_port: int, first: AskedBy = AskedBy.PCP
 ) -> OpenedPort | NotOpened:
-    """Ask for a port in one way after the other.
+    """Request a port mapping, trying PCP (falling back to NAT-PMP) and, for IPv4, UPnP.
 
     Args:
-        wanted: which one.
-        nonce: NONCE_BYTES, which only this node knows: the router lets nobody else change it.
-        outer_port: where others should reach it; the router may choose another one.
-        first: the way that has worked before.
+        wanted: the router, and the local address and port to map.
+        nonce: a secret of NONCE_BYTES, which stops others from changing a PCP mapping.
+        outer_port: the preferred external port. The router may choose another.
+        first: the protocol to try first, normally the one that worked last time.
     """
     said = NotOpened.SILENT
     is_v4 = wanted.own.version == 4
@@ -214,7 +218,7 @@ async def open_port(
 
 
 async def give_back(opened: OpenedPort, nonce: bytes) -> None:
-    """Close a port again; the router does so by itself when its time is over."""
+    """Ask the router to remove a port mapping. Otherwise it expires with its lease."""
     wanted = opened.wanted
     match opened.way:
         case AskedBy.PCP:
@@ -228,7 +232,7 @@ async def give_back(opened: OpenedPort, nonce: bytes) -> None:
 
 
 async def _by_datagram(wanted: WantedPort, nonce: bytes, outer_port: int) -> OpenedPort | NotOpened:
-    """Ask by PCP, and by NAT-PMP where the router knows nothing newer."""
+    """Request a mapping by PCP, falling back to NAT-PMP if the router does not support PCP."""
 
     def made_of(data: bytes) -> PcpAnswer | None:
         answer = parse_pcp_answer(data)
@@ -247,7 +251,7 @@ async def _by_datagram(wanted: WantedPort, nonce: bytes, outer_port: int) -> Ope
 
 
 async def open_by_nat_pmp(wanted: WantedPort, outer_port: int) -> OpenedPort | NotOpened:
-    """Ask a router that knows nothing newer than NAT-PMP."""
+    """Request a port mapping by NAT-PMP, from a router that does not support PCP."""
 
     def made_of(data: bytes) -> NatPmpPort | None:
         answer = parse_port_answer(data)
@@ -261,7 +265,7 @@ async def open_by_nat_pmp(wanted: WantedPort, outer_port: int) -> OpenedPort | N
         return NotOpened.SILENT
     if answer.result:
         return NotOpened.REFUSED
-    # A router without an outer address is no answer to wait for.
+    # Wrap the result in a tuple, so that "no external address" still counts as a response.
     told = await ask_router(
         wanted.router,
         wanted.own,
@@ -272,32 +276,34 @@ async def open_by_nat_pmp(wanted: WantedPort, outer_port: int) -> OpenedPort | N
     return read_opened(wanted, AskedBy.NAT_PMP, outer, answer.outer_port, answer.lifetime_s)
 
 
-# A question to the router in one datagram, sent again until it answers.
+# UDP requests to the router, retransmitted until it responds.
 
 WAITS_S: Final = (0.25, 0.5, 1.0, 2.0)
-"""How long each datagram's answer is waited for; doubled each time (RFC 6886, 3.1). A router that
-speaks answers within milliseconds."""
+"""Timeouts in seconds for successive transmissions of a request (RFC 6886, 3.1).
+
+A router that supports the protocol responds within milliseconds.
+"""
 DATAGRAM_MAX: Final = 1100
-"""The longest answer (RFC 6887, 7)."""
+"""Maximum size of a PCP response in bytes (RFC 6887, 7)."""
 
 Answer = TypeVar("Answer")
 PORT = 5351
-"""Of the router, for NAT-PMP and PCP alike."""
+"""The router's UDP port for both NAT-PMP and PCP."""
 
 
 async def ask_router(
     router: Router, own: Address, question: bytes, read: Callable[[bytes], Answer | None]
 ) -> Answer | None:
-    """Send a question until `read` makes something of an answer; None if the router is silent.
+    """Send a UDP request to the router with retries, and return the parsed response or None.
 
-    Only the router itself is heard. What `read` refuses is passed over, since others in the house
-    may send datagrams in its name.
+    Only datagrams from the router's address are received. Those that `read` rejects are ignored,
+    because other hosts on the LAN can spoof that address.
 
     Args:
-        router: whom to ask.
-        own: from which address of this machine.
-        question: the datagram.
-        read: returns None for an answer to something else.
+        router: the router to query.
+        own: the local address to send from.
+        question: the request datagram.
+        read: parses a datagram, and returns None if it responds to a different request.
     """
     with trio.socket.socket(_family(router), socket.SOCK_DGRAM) as sock:
         try:
@@ -314,13 +320,13 @@ async def ask_router(
                             continue
                         if answer is not None:
                             return answer
-        except OSError as error:  # nobody listens there, or this machine is in no network now
+        except OSError as error:  # the port is closed, or this machine is offline
             log.debug("the router %s: %s", router.address, error)
     return None
 
 
 def address_towards(router: Router) -> Address | None:
-    """Return from which address this machine reaches the router; nothing is sent."""
+    """Return the local IP address used to reach the router, or None. Sends no packets."""
     with socket.socket(_family(router), socket.SOCK_DGRAM) as sock:
         try:
             sock.connect(_end(router))
@@ -336,19 +342,21 @@ def _family(router: Router) -> socket.AddressFamily:
 def _end(router: Router) -> tuple[str, int] | tuple[str, int, int, int]:
     if router.address.version == 4:
         return str(router.address), PORT
-    # fe80::1 is another machine on each interface.
+    # A link-local address such as fe80::1 is a different host on each interface.
     scope = socket.if_nametoindex(router.interface) if router.address.is_link_local else 0
     return str(router.address), PORT, 0, scope
 
 
-# The Port Control Protocol, RFC 6887: its one question that is asked here, and the answer.
+# The MAP request and response of the Port Control Protocol (PCP, RFC 6887).
 #
-# question version u8 = 2 ‖ opcode u8 = 1 ‖ 0 u16 ‖ lifetime u32 ‖ own address b16 ‖ port answer
-# version u8 = 2 ‖ opcode u8 = 129 ‖ 0 u8 ‖ result u8 ‖ lifetime u32 ‖ epoch u32 ‖ 0 b12 ‖ port port
-# nonce b12 ‖ protocol u8 = 6 ‖ 0 b3 ‖ inner port u16 ‖ outer port u16 ‖ outer address b16
+#     request   version u8 = 2 ‖ opcode u8 = 1 ‖ 0 u16 ‖ lifetime u32 ‖ own address b16 ‖ mapping
+#     response  version u8 = 2 ‖ opcode u8 = 129 ‖ 0 u8 ‖ result u8 ‖ lifetime u32 ‖ epoch u32
+#               ‖ 0 b12 ‖ mapping
+#     mapping   nonce b12 ‖ protocol u8 = 6 ‖ 0 b3 ‖ internal port u16 ‖ external port u16
+#               ‖ external address b16
 #
-# An IPv4 address is written as IPv6 (::ffff:192.0.2.1). With IPv6 the router translates nothing,
-# and opens its firewall for the port.
+# IPv4 addresses are written as IPv4-mapped IPv6 (::ffff:192.0.2.1). For IPv6, the router does not
+# translate addresses but opens the port in its firewall.
 
 NONCE_BYTES: Final = 12
 SUCCESS: Final = 0
@@ -365,15 +373,16 @@ _HEAD: Final = struct.Struct(">BBxB")
 
 @dataclass(frozen=True, slots=True)
 class PcpAnswer:
-    """What a router answers.
+    """A router's response to a PCP port mapping request.
 
     Attributes:
-        result: SUCCESS, or why not (RFC 6887, 7.4); with UNSUPPORTED_VERSION nothing else is said.
-        lifetime_s: for how long that holds.
-        nonce: repeated from the question.
-        port: the inner one, repeated as well.
-        outer_port: where others reach it.
-        outer: at which address.
+        result: SUCCESS or an error code (RFC 6887, 7.4). With UNSUPPORTED_VERSION, the other fields
+            have their defaults.
+        lifetime_s: the seconds for which the mapping or the error is valid.
+        nonce: the nonce, echoed from the request.
+        port: the internal port, echoed from the request.
+        outer_port: the assigned external port.
+        outer: the assigned external IP address.
     """
 
     result: int
@@ -387,14 +396,14 @@ class PcpAnswer:
 def encode_pcp_question(
     own: Address, nonce: bytes, port: int, outer_port: int, lifetime_s: int
 ) -> bytes:
-    """Return the question for a TCP port; with a lifetime of 0 it is given back.
+    """Encode a PCP MAP request for a TCP port. A lifetime of 0 removes the mapping.
 
     Args:
-        own: where this machine sends it from.
-        nonce: NONCE_BYTES, the same for each question about this port.
-        port: on which the node listens.
-        outer_port: which one it would like to be reached at.
-        lifetime_s: for how long.
+        own: the local address from which the request is sent.
+        nonce: NONCE_BYTES that must be the same in every request about this mapping.
+        port: the port on which the node listens.
+        outer_port: the preferred external port.
+        lifetime_s: the requested lifetime in seconds.
     """
     nowhere = _NOWHERE if own.version == 4 else IPv6Address(0)
     return _QUESTION.pack(
@@ -412,7 +421,11 @@ def encode_pcp_question(
 
 
 def parse_pcp_answer(data: bytes) -> PcpAnswer:
-    """Read an answer; a router that speaks only NAT-PMP says UNSUPPORTED_VERSION."""
+    """Parse a PCP MAP response. A NAT-PMP response yields the result UNSUPPORTED_VERSION.
+
+    Raises:
+        RemoteError: the datagram is not a response to a TCP mapping request.
+    """
     if len(data) < _HEAD.size:
         raise RemoteError(Code.BAD_FIELD, "a PCP answer that is too short")
     version, opcode, result = _HEAD.unpack_from(data)
@@ -439,12 +452,13 @@ def _sixteen(address: Address) -> bytes:
     return b"\0" * 10 + b"\xff\xff" + address.packed
 
 
-# The NAT Port Mapping Protocol, RFC 6886: what older routers speak instead of PCP.
+# The NAT Port Mapping Protocol (NAT-PMP, RFC 6886), which older routers use instead of PCP.
 #
-# questions  0 u8 ‖ 0 u8                                                  the outer address
-#            0 u8 ‖ 2 u8 ‖ 0 u16 ‖ port u16 ‖ outer port u16 ‖ lifetime u32
-# answers    0 u8 ‖ 128 u8 ‖ result u16 ‖ epoch u32 ‖ address b4
-#            0 u8 ‖ 130 u8 ‖ result u16 ‖ epoch u32 ‖ port u16 ‖ outer port u16 ‖ lifetime u32
+#     requests   0 u8 ‖ 0 u8                                            get the external address
+#                0 u8 ‖ 2 u8 ‖ 0 u16 ‖ port u16 ‖ external port u16 ‖ lifetime u32
+#     responses  0 u8 ‖ 128 u8 ‖ result u16 ‖ epoch u32 ‖ address b4
+#                0 u8 ‖ 130 u8 ‖ result u16 ‖ epoch u32 ‖ port u16 ‖ external port u16 ‖ lifetime
+#                u32
 
 ADDRESS_QUESTION: Final = b"\0\0"
 _OLD_TCP: Final = 2
@@ -455,7 +469,7 @@ _PORT_ANSWER: Final = struct.Struct(">BBHIHHI")
 
 @dataclass(frozen=True, slots=True)
 class NatPmpPort:
-    """What a router answers about a port; with a result other than 0 it has given none."""
+    """A router's response to a NAT-PMP mapping request. A non-zero `result` is an error."""
 
     result: int
     port: int = 0
@@ -464,14 +478,14 @@ class NatPmpPort:
 
 
 def encode_port_question(port: int, outer_port: int, lifetime_s: int) -> bytes:
-    """Return the question for a TCP port; with a lifetime of 0 it is given back."""
-    # Whoever gives it back must suggest no outer port (RFC 6886, 3.4).
+    """Encode a NAT-PMP request to map a TCP port. A lifetime of 0 removes the mapping."""
+    # A removal must not suggest an external port (RFC 6886, 3.4).
     outer = outer_port if lifetime_s else 0
     return _PORT_QUESTION.pack(0, _OLD_TCP, 0, port, outer, lifetime_s)
 
 
 def parse_address_answer(data: bytes) -> IPv4Address | None:
-    """Return the router's outer address; None if it has none, or does not say."""
+    """Parse a NAT-PMP response with the router's external address. An error code gives None."""
     result = _result(data, 0)
     if result:
         return None
@@ -481,7 +495,7 @@ def parse_address_answer(data: bytes) -> IPv4Address | None:
 
 
 def parse_port_answer(data: bytes) -> NatPmpPort:
-    """Return what the router says about a port."""
+    """Parse a router's response to a NAT-PMP port mapping request."""
     result = _result(data, _OLD_TCP)
     if result:
         return NatPmpPort(result)

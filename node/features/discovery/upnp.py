@@ -1,7 +1,8 @@
-"""UPnP, Internet Gateway Device: how most home routers are asked for a port.
+"""Port mapping with UPnP Internet Gateway Device (IGD), which most home routers support.
 
-Only the router itself is asked, whatever device of the house calls itself one, and whatever address
-it names. The calls are those of WANIPConnection:1, in SOAP as UPnP Device Architecture 1.1 has it.
+Requests go only to the default gateway, even if another device on the LAN claims to be a router or
+a response points to another address. The actions are those of WANIPConnection:1, sent as SOAP
+according to UPnP Device Architecture 1.1.
 """
 
 from __future__ import annotations
@@ -33,19 +34,25 @@ from passby.node.network.subnets import Address, read_ip
 from passby.protocol.errors import Code, RemoteError
 
 FIND_UPNP_S: Final = 2.0
-"""Devices are asked to answer within one second."""
+"""Seconds to wait for responses to an SSDP search, which asks devices to reply within one."""
 UPNP_WITHIN_S: Final = 20
-"""One conversation, some six requests; a thread that hangs on a router is left behind."""
+"""Timeout in seconds for a whole UPnP exchange of about six requests.
+
+A thread that is still blocked on the router after that is abandoned.
+"""
 UPNP_ANSWER_MAX: Final = 2048
-"""Bytes of one answer to the search: a few header lines."""
+"""Maximum size in bytes of an SSDP search response, which has a few header lines."""
 UPNP_TEXT_MAX: Final = 128 * 1024
-"""Bytes that are read of a description or an answer: a large router describes itself in ten kB."""
+"""Maximum bytes read of a device description or SOAP response. Large routers send 10 kB."""
 UPNP_CALL_S: Final = 5
-"""To reach the router, and again for all of its answer."""
+"""Timeout in seconds for connecting to the router, and again for reading its response."""
 SERVICES_TRIED_MAX: Final = 4
-"""A router has a service for each kind of line that it knows, of which one is connected."""
+"""Maximum number of a router's WAN connection services to try.
+
+A router lists one for each type of uplink that it supports, and one of them is connected.
+"""
 PORTS_TRIED_MAX: Final = 8
-"""Outer ports that are tried where others have taken them, one after the other."""
+"""Maximum number of consecutive external ports to try when other hosts have mapped them."""
 
 _EVERYBODY: Final = ("239.255.255.250", 1900)
 _SEARCH: Final = (
@@ -56,7 +63,10 @@ _SEARCH: Final = (
     "ST: urn:schemas-upnp-org:device:InternetGatewayDevice:{version}\r\n\r\n"
 )
 _HEARD_MAX: Final = 64
-"""Answers that one search reads; a house has a few devices, and only the router's counts."""
+"""Maximum number of responses read in one SSDP search.
+
+A home has only a few devices, and only the router's response is used.
+"""
 _PERMANENT_ONLY: Final = "725"
 _CONFLICT: Final = "718"
 _WAN: Final = re.compile(r"urn:schemas-upnp-org:service:WAN(?:IP|PPP)Connection:[0-9]")
@@ -67,14 +77,14 @@ _ENVELOPE: Final = (
 )
 _FIELD: Final = re.compile(r"<(?:\w{1,20}:)?(\w{1,40})(?:\s[^<>]{0,200})?>([^<]+)")
 _Service = tuple[str, str]
-"""Its type, and the URL at which it is called."""
+"""A UPnP service, as (service type, control URL)."""
 Found = TypeVar("Found")
 log = logging.getLogger("passby.net")
 _talking = trio.CapacityLimiter(1)
 
 
 async def open_upnp_port(wanted: WantedPort, outer_port: int) -> OpenedPort | NotOpened:
-    """Ask for a port; of those that others have taken, the next free one."""
+    """Request a port mapping by UPnP, using the next free external port if it is taken."""
     where = await _find_router(wanted)
     if not where:
         return NotOpened.SILENT
@@ -82,14 +92,14 @@ async def open_upnp_port(wanted: WantedPort, outer_port: int) -> OpenedPort | No
 
 
 async def close_upnp_port(opened: OpenedPort) -> None:
-    """Give a port back."""
+    """Ask the router to delete a port mapping that was created by UPnP."""
     if opened.service is not None:
         outer = _outer(opened.outer_port)
         await _in_thread(partial(_call, opened.service, "DeletePortMapping", outer), None)
 
 
 async def _in_thread(talk: Callable[[], Found], otherwise: Found) -> Found:
-    """Run what blocks; return `otherwise` when the router holds it up."""
+    """Run a blocking UPnP exchange in a thread, returning `otherwise` if it times out."""
     with trio.move_on_after(UPNP_WITHIN_S):
         return await trio.to_thread.run_sync(talk, abandon_on_cancel=True, limiter=_talking)
     log.info("the router does not finish what it says by UPnP")
@@ -97,7 +107,7 @@ async def _in_thread(talk: Callable[[], Found], otherwise: Found) -> Found:
 
 
 async def _find_router(wanted: WantedPort) -> str:
-    """Return the URL at which the router describes itself; "" if it does not speak UPnP."""
+    """Find the URL of the router's UPnP device description by SSDP, or return ""."""
     with trio.socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         try:
             await sock.bind((str(wanted.own), 0))
@@ -121,10 +131,10 @@ async def _find_router(wanted: WantedPort) -> str:
 
 
 def read_location(data: bytes, router: Address) -> str:
-    """Return the URL in an answer to the search.
+    """Return the URL in the Location header of an SSDP search response.
 
     Raises:
-        RemoteError: there is none, or it leads to another machine than the router.
+        RemoteError: the response is not a success, or its URL does not point to the router.
     """
     status, *lines = data.decode("ascii", "replace").split("\r\n")
     parted = (line.partition(":") for line in lines)
@@ -146,11 +156,14 @@ def _leads_to(where: str, router: Address) -> bool:
         return False
 
 
-# --- in a thread ---------------------------------------------------------------------------
+# --- blocking calls, run in a worker thread ------------------------------------------------
 
 
 def _open(where: str, wanted: WantedPort, outer_port: int) -> OpenedPort | NotOpened:
-    """Ask the first service that is connected: a dead one may take a port, which leads nowhere."""
+    """Map the port on the router's first connected WAN service that accepts it.
+
+    A disconnected service might accept a mapping that does not work.
+    """
     for service in _services(where, wanted.router.address)[:SERVICES_TRIED_MAX]:
         status = _call(service, "GetStatusInfo", {}).get("NewConnectionStatus", "Connected")
         outer = read_ip(_call(service, "GetExternalIPAddress", {}).get("NewExternalIPAddress", ""))
@@ -163,11 +176,11 @@ def _open(where: str, wanted: WantedPort, outer_port: int) -> OpenedPort | NotOp
 
 
 def _services(where: str, router: Address) -> list[_Service]:
-    """Return the services for ports that a router lists, as far as they are its own."""
+    """Return the WAN connection services in the description that are hosted on the router."""
     text = _ask(where, "", {})
     base, found = _fields(text).get("URLBase", where), []
     for part in map(_fields, re.split(r"<(?:\w{1,20}:)?service>", text)[1:]):
-        with suppress(ValueError):  # no URL
+        with suppress(ValueError):  # invalid URL
             kind, url = part.get("serviceType", ""), urljoin(base, part.get("controlURL", ""))
             if _WAN.fullmatch(kind) and _leads_to(url, router):
                 found.append((kind, url))
@@ -175,10 +188,10 @@ def _services(where: str, router: Address) -> list[_Service]:
 
 
 def _add(service: _Service, wanted: WantedPort, first: int) -> int:
-    """Return the first outer port that is free and was opened; 0 if the router refuses."""
+    """Map the first free external port from `first` on and return it, or 0 on failure."""
     ours = {"NewInternalPort": str(wanted.port), "NewInternalClient": str(wanted.own)}
     for port in range(first, min(first + PORTS_TRIED_MAX, 65536)):
-        # Many routers would take it from whoever has it.
+        # Check first, because many routers would silently overwrite another host's mapping.
         taken = _call(service, "GetSpecificPortMappingEntry", _outer(port))
         if "NewInternalClient" in taken and not ours.items() <= taken.items():
             continue
@@ -197,7 +210,7 @@ def _outer(port: int) -> dict[str, str]:
 
 
 def _call(service: _Service, action: str, values: dict[str, str]) -> dict[str, str]:
-    """Return the values of an answer; among them "errorCode" if the call has failed."""
+    """Invoke a SOAP action and return the response's fields, with "errorCode" on failure."""
     kind, url = service
     said = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
     headers = {"Content-Type": 'text/xml; charset="utf-8"', "SOAPAction": f'"{kind}#{action}"'}
@@ -208,12 +221,12 @@ def _call(service: _Service, action: str, values: dict[str, str]) -> dict[str, s
 
 
 def _fields(text: str) -> dict[str, str]:
-    """Return the text of each element by its name. Routers write XML that no parser takes."""
+    """Return the text of each XML element by name, using a regex since routers send invalid XML."""
     return {name: value.strip().replace("&amp;", "&") for name, value in _FIELD.findall(text)}
 
 
 def _ask(url: str, body: str, headers: dict[str, str]) -> str:
-    """Return what the router answers at a URL that leads to it, "" for nothing."""
+    """Send a GET, or a POST if `body` is given, and return the response body or "" on error."""
     parts = urlsplit(url)
     path = parts._replace(scheme="", netloc="", fragment="").geturl() or "/"
     host, port = parts.hostname or "", parts.port or 80
@@ -221,7 +234,7 @@ def _ask(url: str, body: str, headers: dict[str, str]) -> str:
     lines = [f"{'POST' if body else 'GET'} {path} HTTP/1.1", *map(": ".join, said.items())]
     try:
         with socket.create_connection((host, port), UPNP_CALL_S) as link:
-            # In one piece, which http.client does not do: some routers read only the first.
+            # Send in one write, unlike http.client, because some routers read only the first.
             link.sendall("\r\n".join([*lines, "", body]).encode())
             with HTTPResponse(cast(socket.socket, _Answer(link))) as answer:
                 answer.begin()
@@ -232,7 +245,7 @@ def _ask(url: str, body: str, headers: dict[str, str]) -> str:
 
 
 class _Answer(io.RawIOBase):
-    """What a router sends, within a size and a time: `http.client` alone keeps to neither."""
+    """Socket wrapper that limits a response's size and total time, which `http.client` does not."""
 
     def __init__(self, link: socket.socket) -> None:
         self._link, self._left, self._ends_s = link, UPNP_TEXT_MAX, time.monotonic() + UPNP_CALL_S

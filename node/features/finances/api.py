@@ -1,4 +1,4 @@
-"""Money in plain sight: who owes whom, and what the person's trades have brought them."""
+"""API routes for the user's trading totals and outstanding payments."""
 
 from __future__ import annotations
 
@@ -12,26 +12,26 @@ if TYPE_CHECKING:
 
 
 class FinancesFeature(NodeFeature):
-    """Sums over the trades of all of the person's devices."""
+    """Computes totals and debts over the trades of all the user's devices."""
 
     def __init__(self, node: Service) -> None:
         from passby.node.features.finances.totals import TotalsApi
 
         self._sums = TotalsApi(node.participant)
-        vars(node)["sums"] = self._sums  # where programs of before look for it
+        vars(node)["sums"] = self._sums  # for backward compatibility
         self.deals_of = node.deals_of = self._sums.deals_of
 
     @route("GET /v1/totals")
     async def totals(self, from_ms: int = 0, until_ms: int | None = None) -> Json:
-        """Return what was earned, spent, given, got, lent, borrowed, swapped and saved.
+        """Return how much the user earned, spent, saved, gave, got, lent, borrowed and swapped.
 
         Args:
-            from_ms: what counts from then on.
-            until_ms: and before then; None: up to now.
+            from_ms: the start of the period, in Unix milliseconds.
+            until_ms: the exclusive end of the period, or None for now.
         """
         return await self._sums.totals(from_ms, until_ms)
 
     @route("GET /v1/owed")
     async def owed(self) -> Json:
-        """Return what is agreed to be paid and not confirmed, by whom, and what settles it."""
+        """Return the agreed payments that are not confirmed yet, and how to settle each."""
         return await self._sums.owed()

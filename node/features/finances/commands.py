@@ -1,4 +1,4 @@
-"""totals, owed: what your trades have brought you, and who still owes whom."""
+"""The `totals` and `owed` commands, which show trading totals and outstanding payments."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def _total_lines(session: Session, found: dict[str, Any], *, each: bool) -> list
 
 
 def _table(head: str, named: list[tuple[str, dict[str, Any]]]) -> list[str]:
-    """Return a line for each name, without the columns in which nobody has anything."""
+    """Return a table with one row of totals per name, leaving out empty columns."""
     kinds = [
         kind
         for kind in (*_MONEY, *_THINGS)
