@@ -110,22 +110,24 @@ def nearest(peers: Iterable[PeerId], key: bytes, most: int) -> list[PeerId]:
     return sorted(peers, key=lambda peer: table_distance(peer, key))[:most]
 
 
-def _most_crowded(places: Mapping[K, Sequence[str | None]]) -> K:
+def _most_crowded(networks_by_key: Mapping[K, Sequence[str | None]]) -> K:
     """Choose the key to evict: the oldest of those that appear only in the most crowded networks.
 
     A flood from one network therefore evicts only its own entries.
     """
-    crowd = Counter(place for each in places.values() for place in set(each))
-    return max(places, key=lambda one: min(crowd[place] for place in places[one]))
+    counts = Counter(network for networks in networks_by_key.values() for network in set(networks))
+    return max(
+        networks_by_key, key=lambda key: min(counts[network] for network in networks_by_key[key])
+    )
 
 
 def _subnet_in(addresses: Iterable[str]) -> Subnet | None:
     """Return the subnet of the first multiaddr that contains an IP address, or None."""
-    return next((subnet_of(found) for text in addresses if (found := ip_in(text))), None)
+    return next((subnet_of(ip) for address in addresses if (ip := ip_in(address))), None)
 
 
 @dataclass(slots=True)
-class _TableRecord:
+class _ProviderRecord:
     addresses: tuple[str, ...]
     until_s: float
 
@@ -167,7 +169,7 @@ class Dht:
         clock: Clock,
     ) -> None:
         self._network = network
-        self._known = known
+        self._known_peers = known
         self._network_id = network_id
         self._cell = cell
         self._own = own
@@ -176,8 +178,10 @@ class Dht:
         """Callback that returns the lost peers that each refresh should also look up."""
         self._contacts: dict[PeerId, tuple[str, ...]] = {}
         """The routing table: addresses of known DHT nodes, most recently seen last."""
-        self._records: dict[bytes, dict[PeerId, _TableRecord]] = {}
-        self._asks = Buckets[PeerId](TABLE_ASKS_PER_HOUR / 3600, TABLE_ASKS_BURST, TABLE_PEERS_MAX)
+        self._records: dict[bytes, dict[PeerId, _ProviderRecord]] = {}
+        self._rate_limiter = Buckets[PeerId](
+            TABLE_ASKS_PER_HOUR / 3600, TABLE_ASKS_BURST, TABLE_PEERS_MAX
+        )
         network.handle(TABLE_PROTOCOL, self._serve)
 
     def __len__(self) -> int:
@@ -188,18 +192,24 @@ class Dht:
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
-            asked = parse_table_asked(await read_framed(stream, EXCHANGE_MAX))
-            asker = stream.peer
-            seen = ip_of(self._network, asker)
-            own = tuple(text for text in asked.own if seen is not None and ip_in(text) == seen)
-            own = tuple(text for text in own if peer_in(text) == asker)
-            answer = TableTold((), ())
-            if self._asks.take(asker, trio.current_time()):
-                self._meet(asker, own)
-                if asked.kind is TableKind.PROVIDE and own:
-                    self._keep(asked.key, asker, own)
-                answer = self._answer(asker, asked.key, seen)
-            packed = encode_table_told(answer)
+            request = parse_table_asked(await read_framed(stream, EXCHANGE_MAX))
+            client = stream.peer
+            client_ip = ip_of(self._network, client)
+            client_addresses = tuple(
+                address
+                for address in request.own
+                if client_ip is not None and ip_in(address) == client_ip
+            )
+            client_addresses = tuple(
+                address for address in client_addresses if peer_in(address) == client
+            )
+            response = TableTold((), ())
+            if self._rate_limiter.take(client, trio.current_time()):
+                self._meet(client, client_addresses)
+                if request.kind is TableKind.PROVIDE and client_addresses:
+                    self._keep(request.key, client, client_addresses)
+                response = self._build_response(client, request.key, client_ip)
+            packed = encode_table_told(response)
             await stream.send_all(encode_uvarint(len(packed)) + packed)
 
     def _meet(self, peer: PeerId, addresses: tuple[str, ...]) -> None:
@@ -208,49 +218,58 @@ class Dht:
         self._contacts.pop(peer, None)
         while len(self._contacts) >= TABLE_CONTACTS_MAX:
             del self._contacts[
-                _most_crowded({one: [place_in(at)] for one, at in self._contacts.items()})
+                _most_crowded(
+                    {
+                        contact: [place_in(contact_addresses)]
+                        for contact, contact_addresses in self._contacts.items()
+                    }
+                )
             ]
         self._contacts[peer] = addresses
 
     def _keep(self, key: bytes, peer: PeerId, addresses: tuple[str, ...]) -> None:
         """Store a provider record, within the limits per key, subnet and wider network."""
         now_s = trio.current_time()
-        held = self._records.pop(key, {})
-        held = {one: record for one, record in held.items() if record.until_s > now_s}
-        held.pop(peer, None)
-        near = [record.addresses for record in held.values()]
+        providers = self._records.pop(key, {})
+        providers = {
+            provider: record for provider, record in providers.items() if record.until_s > now_s
+        }
+        providers.pop(peer, None)
+        provider_addresses = [record.addresses for record in providers.values()]
         if (
-            len(held) < TABLE_PROVIDERS_MAX
-            and sum(_subnet_in(one) == _subnet_in(addresses) for one in near) < TABLE_SUBNET_MAX
-            and sum(place_in(one) == place_in(addresses) for one in near) < TABLE_PLACE_MAX
+            len(providers) < TABLE_PROVIDERS_MAX
+            and sum(_subnet_in(other) == _subnet_in(addresses) for other in provider_addresses)
+            < TABLE_SUBNET_MAX
+            and sum(place_in(other) == place_in(addresses) for other in provider_addresses)
+            < TABLE_PLACE_MAX
         ):
-            held[peer] = _TableRecord(addresses, now_s + TABLE_RECORD_S)
+            providers[peer] = _ProviderRecord(addresses, now_s + TABLE_RECORD_S)
         while len(self._records) >= TABLE_KEYS_MAX:
             del self._records[
                 _most_crowded(
                     {
-                        one: [place_in(record.addresses) for record in by.values()]
-                        for one, by in self._records.items()
+                        stored_key: [place_in(record.addresses) for record in records.values()]
+                        for stored_key, records in self._records.items()
                     }
                 )
             ]
-        if held:
-            self._records[key] = held
+        if providers:
+            self._records[key] = providers
 
-    def _answer(self, asker: PeerId, key: bytes, seen: Address | None) -> TableTold:
+    def _build_response(self, client: PeerId, key: bytes, client_ip: Address | None) -> TableTold:
         now_s = trio.current_time()
         providers = [
-            text
+            address
             for peer, record in self._records.get(key, {}).items()
-            if peer != asker and record.until_s > now_s
-            for text in record.addresses
-            if may_hear(seen, text)
+            if peer != client and record.until_s > now_s
+            for address in record.addresses
+            if may_hear(client_ip, address)
         ]
         nodes = [
-            text
-            for peer in nearest(self._contacts.keys() - {asker}, key, TABLE_NEAREST)
-            for text in self._contacts[peer]
-            if may_hear(seen, text)
+            address
+            for peer in nearest(self._contacts.keys() - {client}, key, TABLE_NEAREST)
+            for address in self._contacts[peer]
+            if may_hear(client_ip, address)
         ]
         return TableTold(tuple(providers), tuple(nodes))
 
@@ -270,23 +289,23 @@ class Dht:
         Returns the number of other nodes found in the cell.
         """
         now_ms = self._clock()
-        found: dict[PeerId, tuple[str, ...]] = {}
+        providers: dict[PeerId, tuple[str, ...]] = {}
         # After midnight, records and other nodes' clocks may still use the previous day's key.
-        for at_ms in dict.fromkeys((now_ms // DAY_MS, (now_ms - TABLE_RECORD_S * 1000) // DAY_MS)):
-            key = cell_key(self._network_id, self._cell, at_ms * DAY_MS)
-            found |= (await self.find(key)).providers
-        for peer, addresses in found.items():
-            self._known.tell(peer, addresses, "table")
+        for day in dict.fromkeys((now_ms // DAY_MS, (now_ms - TABLE_RECORD_S * 1000) // DAY_MS)):
+            key = cell_key(self._network_id, self._cell, day * DAY_MS)
+            providers |= (await self.find(key)).providers
+        for peer, addresses in providers.items():
+            self._known_peers.tell(peer, addresses, "table")
         await self.provide(cell_key(self._network_id, self._cell, now_ms))
         await self.provide(peer_key(self._network_id, self._network.peer_id, now_ms))
         for peer in tuple(self.missed())[:TABLE_MISSED_MAX]:
-            await self._meet_again(peer, now_ms)
-        return len(found)
+            await self._reconnect(peer, now_ms)
+        return len(providers)
 
-    async def _meet_again(self, peer: PeerId, now_ms: int) -> None:
+    async def _reconnect(self, peer: PeerId, now_ms: int) -> None:
         """Look up a lost peer's addresses and connect to it. The handshake verifies its identity."""
-        search = await self.find(peer_key(self._network_id, peer, now_ms))
-        if addresses := search.providers.get(peer):
+        lookup = await self.find(peer_key(self._network_id, peer, now_ms))
+        if addresses := lookup.providers.get(peer):
             try:
                 await connect_first(self._network, addresses, keep=False)
             except LocalError as error:
@@ -299,51 +318,53 @@ class Dht:
         """
         if not self._own():
             return 0
-        search = await self.find(key)
-        kept = 0
-        for peer in search.answered[:TABLE_NEAREST]:
-            kept += await self._ask(peer, TableKind.PROVIDE, key, Lookup()) is not None
-        return kept
+        lookup = await self.find(key)
+        registered = 0
+        for peer in lookup.answered[:TABLE_NEAREST]:
+            registered += await self._query(peer, TableKind.PROVIDE, key, Lookup()) is not None
+        return registered
 
     async def find(self, key: bytes) -> Lookup:
         """Look up the providers of `key` by querying ever closer nodes, up to TABLE_ASKED_MAX."""
-        search = Lookup()
-        for peer, found in self._network.peers().items():
+        lookup = Lookup()
+        for peer, connection in self._network.peers().items():
             # We know where outbound peers listen. Inbound peers may have sent their addresses.
-            if found.outbound:
-                self._meet(peer, tuple(f"{end}/p2p/{peer}" for end in found.addresses[:1]))
-        here = self._network.peers().keys()
-        asked: set[PeerId] = {self._network.peer_id}
-        hearsay: dict[PeerId, tuple[str, ...]] = dict.fromkeys(here, ()) | self._contacts
-        while search.asked < TABLE_ASKED_MAX:
-            failed = asked - set(search.answered)
-            close = nearest(hearsay.keys() - failed, key, TABLE_NEAREST)
-            batch = [peer for peer in close if peer not in asked][:TABLE_AT_ONCE]
+            if connection.outbound:
+                self._meet(
+                    peer, tuple(f"{address}/p2p/{peer}" for address in connection.addresses[:1])
+                )
+        connected = self._network.peers().keys()
+        queried: set[PeerId] = {self._network.peer_id}
+        candidates: dict[PeerId, tuple[str, ...]] = dict.fromkeys(connected, ()) | self._contacts
+        while lookup.asked < TABLE_ASKED_MAX:
+            failed = queried - set(lookup.answered)
+            closest = nearest(candidates.keys() - failed, key, TABLE_NEAREST)
+            batch = [peer for peer in closest if peer not in queried][:TABLE_AT_ONCE]
             if not batch:
                 break
-            asked.update(batch)
-            search.asked += len(batch)
+            queried.update(batch)
+            lookup.asked += len(batch)
             async with trio.open_nursery() as nursery:
                 for peer in batch:
-                    nursery.start_soon(self._ask_into, peer, key, search, hearsay)
-        search.answered = nearest(search.answered, key, len(search.answered))
-        return search
+                    nursery.start_soon(self._query_into, peer, key, lookup, candidates)
+        lookup.answered = nearest(lookup.answered, key, len(lookup.answered))
+        return lookup
 
-    async def _ask_into(
-        self, peer: PeerId, key: bytes, search: Lookup, hearsay: dict[PeerId, tuple[str, ...]]
+    async def _query_into(
+        self, peer: PeerId, key: bytes, lookup: Lookup, candidates: dict[PeerId, tuple[str, ...]]
     ) -> None:
-        nodes = await self._ask(peer, TableKind.FIND, key, search, hearsay.get(peer, ()))
+        nodes = await self._query(peer, TableKind.FIND, key, lookup, candidates.get(peer, ()))
         if nodes is not None:
-            search.answered.append(peer)
+            lookup.answered.append(peer)
             for node, addresses in nodes.items():
-                hearsay.setdefault(node, addresses)
+                candidates.setdefault(node, addresses)
 
-    async def _ask(
+    async def _query(
         self,
         peer: PeerId,
         kind: TableKind,
         key: bytes,
-        search: Lookup,
+        lookup: Lookup,
         addresses: tuple[str, ...] = (),
     ) -> dict[PeerId, tuple[str, ...]] | None:
         """Send one DHT request and return the closer nodes in the response, or None on failure.
@@ -358,9 +379,9 @@ class Dht:
                 await self._dial(peer, addresses)
             packed = encode_table_asked(TableAsked(kind, key, tuple(self._own())))
             framed = encode_uvarint(len(packed)) + packed
-            answer = await ask(self._network, peer, TABLE_PROTOCOL, framed, TABLE_ANSWER_MAX)
-            told = parse_table_told(answer)
-            seen = ip_of(self._network, peer)
+            data = await ask(self._network, peer, TABLE_PROTOCOL, framed, TABLE_ANSWER_MAX)
+            response = parse_table_told(data)
+            peer_ip = ip_of(self._network, peer)
         except (LocalError, RemoteError) as error:
             log.debug("%s does not answer a question of the table: %s", peer, error)
             self._contacts.pop(peer, None)
@@ -373,18 +394,20 @@ class Dht:
                     await self._network.disconnect(peer, forget=False)
         if addresses:
             self._meet(peer, addresses)
-        search.providers |= self._by_peer(told.providers, seen)
-        return self._by_peer(told.nodes, seen)
+        lookup.providers |= self._group_by_peer(response.providers, peer_ip)
+        return self._group_by_peer(response.nodes, peer_ip)
 
     async def _dial(self, peer: PeerId, addresses: Sequence[str]) -> None:
         if not addresses:
             raise LocalError(_("No address of {peer} is known.", peer=peer))
         await connect_first(self._network, addresses, keep=False)
 
-    def _by_peer(self, texts: Sequence[str], seen: Address | None) -> dict[PeerId, tuple[str, ...]]:
-        found: dict[PeerId, tuple[str, ...]] = {}
-        for text in texts:
-            peer = peer_in(text)
-            if peer not in (None, self._network.peer_id) and may_hear(seen, text):
-                found[str(peer)] = (*found.get(str(peer), ()), text)
-        return found
+    def _group_by_peer(
+        self, addresses: Sequence[str], peer_ip: Address | None
+    ) -> dict[PeerId, tuple[str, ...]]:
+        by_peer: dict[PeerId, tuple[str, ...]] = {}
+        for address in addresses:
+            peer = peer_in(address)
+            if peer not in (None, self._network.peer_id) and may_hear(peer_ip, address):
+                by_peer[str(peer)] = (*by_peer.get(str(peer), ()), address)
+        return by_peer

@@ -82,7 +82,7 @@ class MdnsDiscovery:
         self._addresses = addresses if callable(addresses) else lambda: addresses
         self._topic = topic
         self._zeroconf: Zeroconf | None = None
-        self._found_in, self.found = trio.open_memory_channel[FoundNode](MDNS_FOUND_MAX)
+        self._found_sender, self.found = trio.open_memory_channel[FoundNode](MDNS_FOUND_MAX)
         """Channel of discovered nodes, each sent again when it changes. Drops new ones if full."""
 
     @asynccontextmanager
@@ -95,31 +95,31 @@ class MdnsDiscovery:
         token = trio.lowlevel.current_trio_token()
         try:
             async with trio.open_nursery() as nursery:
-                now = self._reachable_at()
-                await self._begin(token)
-                nursery.start_soon(self._follow_networks, token, now)
+                addresses = self._current_addresses()
+                await self._start_zeroconf(token)
+                nursery.start_soon(self._watch_networks, token, addresses)
                 yield
                 nursery.cancel_scope.cancel()
         finally:
-            self._found_in.close()
+            self._found_sender.close()
             with trio.CancelScope(shield=True):
-                await self._end()
+                await self._stop_zeroconf()
 
-    async def _begin(self, token: trio.lowlevel.TrioToken) -> None:
+    async def _start_zeroconf(self, token: trio.lowlevel.TrioToken) -> None:
         try:
             # The network's addresses may only be read from the trio thread.
-            at = self._addresses()
-            self._zeroconf = await trio.to_thread.run_sync(self._start, token, at)
+            addresses = self._addresses()
+            self._zeroconf = await trio.to_thread.run_sync(self._start, token, addresses)
         except Exception as error:  # noqa: BLE001 - OSError or zeroconf's errors, by platform
             _log.warning("no neighbours by mDNS: %r", error)
 
-    async def _end(self) -> None:
+    async def _stop_zeroconf(self) -> None:
         zeroconf, self._zeroconf = self._zeroconf, None
         if zeroconf is not None:
             with trio.move_on_after(limits.LEAVE_WITHIN_S):
                 await trio.to_thread.run_sync(_stop, zeroconf, abandon_on_cancel=True)
 
-    async def _follow_networks(self, token: trio.lowlevel.TrioToken, known: set[str]) -> None:
+    async def _watch_networks(self, token: trio.lowlevel.TrioToken, previous: set[str]) -> None:
         """Restart mDNS whenever this machine's addresses change, such as on another Wi-Fi network.
 
         Zeroconf joins the multicast group only on the interfaces that exist when it starts. RFC
@@ -127,19 +127,19 @@ class MdnsDiscovery:
         """
         while True:
             await trio.sleep(MDNS_LOOK_S)
-            now = self._reachable_at()
-            if now != known:
-                known = now
-                await self._end()
-                await self._begin(token)
+            current = self._current_addresses()
+            if current != previous:
+                previous = current
+                await self._stop_zeroconf()
+                await self._start_zeroconf(token)
 
-    def _reachable_at(self) -> set[str]:
+    def _current_addresses(self) -> set[str]:
         """Return this machine's IP addresses and the node's direct multiaddrs, to detect changes."""
         ips = [ip for adapter in ifaddr.get_adapters() for ip in adapter.ips]
         texts = {str(ip.ip) if ip.is_IPv4 else str(ip.ip[0]) for ip in ips}
         # Ignore link-local addresses: each container start adds one, and they are never shared.
-        own = {text for text in texts if not ipaddress.ip_address(text).is_link_local}
-        return own.union(one for one in self._addresses() if _CIRCUIT not in one)
+        routable = {text for text in texts if not ipaddress.ip_address(text).is_link_local}
+        return routable.union(address for address in self._addresses() if _CIRCUIT not in address)
 
     def _start(self, token: trio.lowlevel.TrioToken, addresses: Sequence[str]) -> Zeroconf:
         """Start advertising and browsing. Blocks, so run it in a worker thread.
@@ -165,36 +165,36 @@ class MdnsDiscovery:
             if info is not None:
                 zeroconf.register_service(info, allow_name_change=False)
 
-            def changed(
+            def on_service_change(
                 zeroconf: Zeroconf, service_type: str, name: str, state_change: ServiceStateChange
             ) -> None:
                 if state_change is ServiceStateChange.Removed or name.startswith(self._peer_id):
                     return
                 try:
                     info = zeroconf.get_service_info(service_type, name, timeout=_RESOLVE_MS)
-                    neighbour = (
+                    node = (
                         None
                         if info is None
                         else read_advertisement(info.properties, info.parsed_addresses(), info.port)
                     )
-                    if neighbour is not None and neighbour.peer != self._peer_id:
-                        token.run_sync_soon(self._tell, neighbour)
+                    if node is not None and node.peer != self._peer_id:
+                        token.run_sync_soon(self._emit, node)
                 except Exception as error:  # noqa: BLE001 - bad packet, or shutting down
                     _log.debug("mDNS answer of %r: %r", name, error)
 
-            ServiceBrowser(zeroconf, SERVICE, handlers=[changed])
+            ServiceBrowser(zeroconf, SERVICE, handlers=[on_service_change])
         except BaseException:
             zeroconf.close()
             raise
         return zeroconf
 
-    def _tell(self, neighbour: FoundNode) -> None:
+    def _emit(self, node: FoundNode) -> None:
         try:
-            self._found_in.send_nowait(neighbour)
+            self._found_sender.send_nowait(node)
         except trio.WouldBlock:
-            _log.debug("nobody reads mDNS: %r dropped", neighbour)
+            _log.debug("nobody reads mDNS: %r dropped", node)
         except (trio.ClosedResourceError, trio.BrokenResourceError):
-            _log.debug("found too late: %r", neighbour)
+            _log.debug("found too late: %r", node)
 
 
 def _stop(zeroconf: Zeroconf) -> None:
@@ -210,29 +210,29 @@ async def connect_found(network: Network, found: trio.MemoryReceiveChannel[Found
     """
     dialling: dict[PeerId, trio.CancelScope] = {}
 
-    async def dial(neighbour: FoundNode, scope: trio.CancelScope) -> None:
+    async def dial(node: FoundNode, scope: trio.CancelScope) -> None:
         with scope:
-            await _connect(network, neighbour)
-        if dialling.get(neighbour.peer) is scope:
-            del dialling[neighbour.peer]
+            await _connect(network, node)
+        if dialling.get(node.peer) is scope:
+            del dialling[node.peer]
 
     async with trio.open_nursery() as nursery:
-        async for neighbour in found:
-            if neighbour.peer in dialling:
-                dialling[neighbour.peer].cancel()
+        async for node in found:
+            if node.peer in dialling:
+                dialling[node.peer].cancel()
             elif len(dialling) >= MDNS_FOUND_MAX:
-                _log.debug("too many at once: %r passed over", neighbour)
+                _log.debug("too many at once: %r passed over", node)
                 continue
-            scope = dialling[neighbour.peer] = trio.CancelScope()
-            nursery.start_soon(dial, neighbour, scope)
+            scope = dialling[node.peer] = trio.CancelScope()
+            nursery.start_soon(dial, node, scope)
 
 
-async def _connect(network: Network, neighbour: FoundNode) -> None:
+async def _connect(network: Network, node: FoundNode) -> None:
     for attempt in range(MDNS_DIALS_MAX):
         try:
-            await connect_first(network, neighbour.addresses)
+            await connect_first(network, node.addresses)
         except LocalError as error:
-            _log.info("cannot connect to %s: %s", neighbour.peer, error)
+            _log.info("cannot connect to %s: %s", node.peer, error)
         else:
             return
         await trio.sleep(redial_after_s(attempt, 0.5))
@@ -244,9 +244,9 @@ def advertisement(
     """Build this node's mDNS service record, or return None if it has no usable address."""
     port = 0
     packed: list[bytes] = []
-    for text in addresses:
-        match = _ADDRESS.fullmatch(text)
-        if match is None or _CIRCUIT in text:  # a relayed address is the relay's, not ours
+    for address in addresses:
+        match = _ADDRESS.fullmatch(address)
+        if match is None or _CIRCUIT in address:  # a relayed address is the relay's, not ours
             continue
         ip = ipaddress.ip_address(match[2])
         if ip.is_unspecified or (ip.is_loopback and not with_loopback):
@@ -274,8 +274,8 @@ def read_advertisement(
 
     Never raises.
     """
-    peer = _text(properties.get(b"id"))
-    topic = _text(properties.get(b"topic") or b"")
+    peer = _decode_ascii(properties.get(b"id"))
+    topic = _decode_ascii(properties.get(b"topic") or b"")
     if (
         properties.get(b"v") != _VERSION
         or peer is None
@@ -298,7 +298,7 @@ def read_advertisement(
     return FoundNode(peer, tuple(multiaddrs), topic) if multiaddrs else None
 
 
-def _text(raw: bytes | None) -> str | None:
+def _decode_ascii(raw: bytes | None) -> str | None:
     try:
         return None if raw is None else raw.decode("ascii")
     except UnicodeDecodeError:

@@ -78,7 +78,7 @@ class RouterPorts(OpenedPorts):
             code_key, person=b"passby port", digest_size=NONCE_BYTES
         ).digest()
         self._clock = clock
-        self._answered = trio.Event()
+        self._first_result = trio.Event()
         self.on_opened: Callable[[], None] = lambda: None
         """Callback for when the node's external address or port has changed."""
 
@@ -89,7 +89,7 @@ class RouterPorts(OpenedPorts):
         """
         if self.state is PortState.ASKING:
             with trio.move_on_after(ROUTER_ANSWERS_S):
-                await self._answered.wait()
+                await self._first_result.wait()
 
     async def keep(self, listen: Sequence[str]) -> None:
         """Request and renew port mappings until cancelled, and then remove them.
@@ -102,12 +102,12 @@ class RouterPorts(OpenedPorts):
         self.state = PortState.ASKING
         try:
             while True:
-                wanted, asked_ms = await self._look(), self._clock()
-                wait_ms = await self._ask(wanted) * 1000
+                wanted, requested_ms = await self._look(), self._clock()
+                wait_ms = await self._request_all(wanted) * 1000
                 # If the clock was set back, renew at once instead of waiting for it to catch up.
                 while True:
                     await trio.sleep(LOOK_EVERY_S)
-                    is_due = not 0 <= self._clock() - asked_ms < wait_ms
+                    is_due = not 0 <= self._clock() - requested_ms < wait_ms
                     if is_due or await self._look() != wanted:
                         break
         finally:
@@ -119,40 +119,42 @@ class RouterPorts(OpenedPorts):
     async def _look(self) -> list[WantedPort]:
         return await trio.to_thread.run_sync(wanted_ports, self._addresses())
 
-    async def _ask(self, wanted: list[WantedPort]) -> float:
+    async def _request_all(self, wanted: list[WantedPort]) -> float:
         """Request or renew all wanted mappings, and return the seconds until the next renewal."""
-        before = self.outside()
-        for own in self._opened.keys() - {one.own for one in wanted}:
-            del self._opened[own]  # the machine has left that network
+        old_external = self.outside()
+        for local_ip in self._opened.keys() - {mapping.own for mapping in wanted}:
+            del self._opened[local_ip]  # the machine has left that network
         wait_s = float(LEASE_S) / 2 if wanted else float("inf")
-        said = PortState.UNNEEDED
-        for one in wanted:
-            found = await self._ask_one(one)
-            if isinstance(found, OpenedPort):
-                self._opened[one.own] = found
-                wait_s = min(wait_s, max(found.lifetime_s, LEASE_MIN_S) / 2)
+        state = PortState.UNNEEDED
+        for mapping in wanted:
+            result = await self._request_mapping(mapping)
+            if isinstance(result, OpenedPort):
+                self._opened[mapping.own] = result
+                wait_s = min(wait_s, max(result.lifetime_s, LEASE_MIN_S) / 2)
             else:
-                self._opened.pop(one.own, None)
+                self._opened.pop(mapping.own, None)
                 wait_s = min(wait_s, ASK_AGAIN_S)
-            if one.own.version == 4:
-                said = _state(found)
-        self.state = said
-        self._answered.set()
-        if self.outside() != before:
+            if mapping.own.version == 4:
+                state = _port_state(result)
+        self.state = state
+        self._first_result.set()
+        if self.outside() != old_external:
             log.info("the router lets others in at %s", self.outside() or "no port")
             self.on_opened()
         return wait_s
 
-    async def _ask_one(self, wanted: WantedPort) -> OpenedPort | NotOpened:
-        held = self._opened.get(wanted.own)
-        port, way = (wanted.port, AskedBy.PCP) if held is None else (held.outer_port, held.way)
-        return await open_port(wanted, self._nonce, port, way)
+    async def _request_mapping(self, wanted: WantedPort) -> OpenedPort | NotOpened:
+        existing = self._opened.get(wanted.own)
+        port, protocol = (
+            (wanted.port, AskedBy.PCP) if existing is None else (existing.outer_port, existing.way)
+        )
+        return await open_port(wanted, self._nonce, port, protocol)
 
 
-def _state(found: OpenedPort | NotOpened) -> PortState:
-    if isinstance(found, OpenedPort):
-        return PortState.OPEN if found.is_outside else PortState.BEHIND
-    return PortState.REFUSED if found is NotOpened.REFUSED else PortState.SILENT
+def _port_state(result: OpenedPort | NotOpened) -> PortState:
+    if isinstance(result, OpenedPort):
+        return PortState.OPEN if result.is_outside else PortState.BEHIND
+    return PortState.REFUSED if result is NotOpened.REFUSED else PortState.SILENT
 
 
 def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
@@ -165,23 +167,23 @@ def wanted_ports(addresses: Sequence[str]) -> list[WantedPort]:
     Args:
         addresses: the node's multiaddrs, without wildcard addresses.
     """
-    ends = [
-        (ip, int(text.split("/")[4]))
-        for text in addresses
-        if "/p2p-circuit" not in text and (ip := ip_in(text)) is not None
+    endpoints = [
+        (ip, int(address.split("/")[4]))
+        for address in addresses
+        if "/p2p-circuit" not in address and (ip := ip_in(address)) is not None
     ]
     router = router_v4()
-    own = None if router is None else address_towards(router)
-    if router is None or own is None or own.is_loopback or not is_at_home(own):
+    lan_ip = None if router is None else address_towards(router)
+    if router is None or lan_ip is None or lan_ip.is_loopback or not is_at_home(lan_ip):
         return []
-    wanted = [WantedPort(router, ip, port) for ip, port in ends if ip == own]
+    wanted = [WantedPort(router, ip, port) for ip, port in endpoints if ip == lan_ip]
     router = router_v6()
     if router is not None:
-        passing = passing_addresses()
+        temporary = passing_addresses()
         wanted += [
             WantedPort(router, ip, port)
-            for ip, port in ends
-            if ip.version == 6 and not is_at_home(ip) and str(ip) not in passing
+            for ip, port in endpoints
+            if ip.version == 6 and not is_at_home(ip) and str(ip) not in temporary
         ]
     return wanted[:4]
 
@@ -200,21 +202,22 @@ async def open_port(
         outer_port: the preferred external port. The router may choose another.
         first: the protocol to try first, normally the one that worked last time.
     """
-    said = NotOpened.SILENT
+    failure = NotOpened.SILENT
     is_v4 = wanted.own.version == 4
-    for way in sorted(
-        (AskedBy.PCP, AskedBy.UPNP) if is_v4 else (AskedBy.PCP,), key=lambda one: one != first
+    for protocol in sorted(
+        (AskedBy.PCP, AskedBy.UPNP) if is_v4 else (AskedBy.PCP,),
+        key=lambda candidate: candidate != first,
     ):
-        match way:
+        match protocol:
             case AskedBy.UPNP:
-                found = await upnp.open_upnp_port(wanted, outer_port)
+                result = await upnp.open_upnp_port(wanted, outer_port)
             case _:
-                found = await _by_datagram(wanted, nonce, outer_port)
-        if isinstance(found, OpenedPort):
-            return found
-        if found is NotOpened.REFUSED:
-            said = found
-    return said
+                result = await _open_by_pcp(wanted, nonce, outer_port)
+        if isinstance(result, OpenedPort):
+            return result
+        if result is NotOpened.REFUSED:
+            failure = result
+    return failure
 
 
 async def give_back(opened: OpenedPort, nonce: bytes) -> None:
@@ -222,58 +225,62 @@ async def give_back(opened: OpenedPort, nonce: bytes) -> None:
     wanted = opened.wanted
     match opened.way:
         case AskedBy.PCP:
-            question = encode_pcp_question(wanted.own, nonce, wanted.port, 0, 0)
-            await ask_router(wanted.router, wanted.own, question, parse_pcp_answer)
+            request = encode_pcp_question(wanted.own, nonce, wanted.port, 0, 0)
+            await ask_router(wanted.router, wanted.own, request, parse_pcp_answer)
         case AskedBy.NAT_PMP:
-            question = encode_port_question(wanted.port, 0, 0)
-            await ask_router(wanted.router, wanted.own, question, parse_port_answer)
+            request = encode_port_question(wanted.port, 0, 0)
+            await ask_router(wanted.router, wanted.own, request, parse_port_answer)
         case AskedBy.UPNP:
             await upnp.close_upnp_port(opened)
 
 
-async def _by_datagram(wanted: WantedPort, nonce: bytes, outer_port: int) -> OpenedPort | NotOpened:
+async def _open_by_pcp(wanted: WantedPort, nonce: bytes, outer_port: int) -> OpenedPort | NotOpened:
     """Request a mapping by PCP, falling back to NAT-PMP if the router does not support PCP."""
 
-    def made_of(data: bytes) -> PcpAnswer | None:
-        answer = parse_pcp_answer(data)
-        is_ours = (answer.nonce, answer.port) == (nonce, wanted.port)
-        return answer if is_ours or answer.result == UNSUPPORTED_VERSION else None
+    def parse_if_ours(data: bytes) -> PcpAnswer | None:
+        response = parse_pcp_answer(data)
+        is_ours = (response.nonce, response.port) == (nonce, wanted.port)
+        return response if is_ours or response.result == UNSUPPORTED_VERSION else None
 
-    question = encode_pcp_question(wanted.own, nonce, wanted.port, outer_port, LEASE_S)
-    answer = await ask_router(wanted.router, wanted.own, question, made_of)
-    if answer is None:
+    request = encode_pcp_question(wanted.own, nonce, wanted.port, outer_port, LEASE_S)
+    response = await ask_router(wanted.router, wanted.own, request, parse_if_ours)
+    if response is None:
         return NotOpened.SILENT
-    if answer.result == UNSUPPORTED_VERSION:
+    if response.result == UNSUPPORTED_VERSION:
         return await open_by_nat_pmp(wanted, outer_port)
-    if answer.result != SUCCESS:
+    if response.result != SUCCESS:
         return NotOpened.REFUSED
-    return read_opened(wanted, AskedBy.PCP, answer.outer, answer.outer_port, answer.lifetime_s)
+    return read_opened(
+        wanted, AskedBy.PCP, response.outer, response.outer_port, response.lifetime_s
+    )
 
 
 async def open_by_nat_pmp(wanted: WantedPort, outer_port: int) -> OpenedPort | NotOpened:
     """Request a port mapping by NAT-PMP, from a router that does not support PCP."""
 
-    def made_of(data: bytes) -> NatPmpPort | None:
-        answer = parse_port_answer(data)
-        return answer if answer.result or answer.port == wanted.port else None
+    def parse_if_ours(data: bytes) -> NatPmpPort | None:
+        response = parse_port_answer(data)
+        return response if response.result or response.port == wanted.port else None
 
     if wanted.own.version != 4:
         return NotOpened.SILENT
-    question = encode_port_question(wanted.port, outer_port, LEASE_S)
-    answer = await ask_router(wanted.router, wanted.own, question, made_of)
-    if answer is None:
+    request = encode_port_question(wanted.port, outer_port, LEASE_S)
+    response = await ask_router(wanted.router, wanted.own, request, parse_if_ours)
+    if response is None:
         return NotOpened.SILENT
-    if answer.result:
+    if response.result:
         return NotOpened.REFUSED
     # Wrap the result in a tuple, so that "no external address" still counts as a response.
-    told = await ask_router(
+    address_response = await ask_router(
         wanted.router,
         wanted.own,
         ADDRESS_QUESTION,
         lambda data: (parse_address_answer(data),),
     )
-    outer = None if told is None else told[0]
-    return read_opened(wanted, AskedBy.NAT_PMP, outer, answer.outer_port, answer.lifetime_s)
+    external_ip = None if address_response is None else address_response[0]
+    return read_opened(
+        wanted, AskedBy.NAT_PMP, external_ip, response.outer_port, response.lifetime_s
+    )
 
 
 # UDP requests to the router, retransmitted until it responds.
@@ -308,18 +315,18 @@ async def ask_router(
     with trio.socket.socket(_family(router), socket.SOCK_DGRAM) as sock:
         try:
             await sock.bind((str(own), 0))
-            await sock.connect(_end(router))
+            await sock.connect(_socket_address(router))
             for wait_s in WAITS_S:
                 await sock.send(question)
                 with trio.move_on_after(wait_s):
                     while True:
                         try:
-                            answer = read(await sock.recv(DATAGRAM_MAX))
+                            response = read(await sock.recv(DATAGRAM_MAX))
                         except RemoteError as error:
                             log.debug("the router %s says: %s", router.address, error)
                             continue
-                        if answer is not None:
-                            return answer
+                        if response is not None:
+                            return response
         except OSError as error:  # the port is closed, or this machine is offline
             log.debug("the router %s: %s", router.address, error)
     return None
@@ -329,7 +336,7 @@ def address_towards(router: Router) -> Address | None:
     """Return the local IP address used to reach the router, or None. Sends no packets."""
     with socket.socket(_family(router), socket.SOCK_DGRAM) as sock:
         try:
-            sock.connect(_end(router))
+            sock.connect(_socket_address(router))
         except OSError:
             return None
         return read_ip(sock.getsockname()[0])
@@ -339,7 +346,7 @@ def _family(router: Router) -> socket.AddressFamily:
     return socket.AF_INET if router.address.version == 4 else socket.AF_INET6
 
 
-def _end(router: Router) -> tuple[str, int] | tuple[str, int, int, int]:
+def _socket_address(router: Router) -> tuple[str, int] | tuple[str, int, int, int]:
     if router.address.version == 4:
         return str(router.address), PORT
     # A link-local address such as fe80::1 is a different host on each interface.
@@ -363,12 +370,12 @@ SUCCESS: Final = 0
 UNSUPPORTED_VERSION: Final = 1
 _VERSION: Final = 2
 _MAP: Final = 1
-_ANSWER: Final = 0x80
+_RESPONSE_BIT: Final = 0x80
 _TCP: Final = 6
-_NOWHERE: Final = IPv4Address(0)
-_QUESTION: Final = struct.Struct(">BBHI16s12sB3xHH16s")
-_ANSWERED: Final = struct.Struct(">BBxBII12x12sB3xHH16s")
-_HEAD: Final = struct.Struct(">BBxB")
+_UNSPECIFIED_V4: Final = IPv4Address(0)
+_PCP_REQUEST: Final = struct.Struct(">BBHI16s12sB3xHH16s")
+_PCP_RESPONSE: Final = struct.Struct(">BBxBII12x12sB3xHH16s")
+_PCP_HEADER: Final = struct.Struct(">BBxB")
 
 
 @dataclass(frozen=True, slots=True)
@@ -390,7 +397,7 @@ class PcpAnswer:
     nonce: bytes = b""
     port: int = 0
     outer_port: int = 0
-    outer: Address = _NOWHERE
+    outer: Address = _UNSPECIFIED_V4
 
 
 def encode_pcp_question(
@@ -405,18 +412,18 @@ def encode_pcp_question(
         outer_port: the preferred external port.
         lifetime_s: the requested lifetime in seconds.
     """
-    nowhere = _NOWHERE if own.version == 4 else IPv6Address(0)
-    return _QUESTION.pack(
+    unspecified = _UNSPECIFIED_V4 if own.version == 4 else IPv6Address(0)
+    return _PCP_REQUEST.pack(
         _VERSION,
         _MAP,
         0,
         lifetime_s,
-        _sixteen(own),
+        _as_ipv6_bytes(own),
         nonce,
         _TCP,
         port,
         outer_port,
-        _sixteen(nowhere),
+        _as_ipv6_bytes(unspecified),
     )
 
 
@@ -426,27 +433,29 @@ def parse_pcp_answer(data: bytes) -> PcpAnswer:
     Raises:
         RemoteError: the datagram is not a response to a TCP mapping request.
     """
-    if len(data) < _HEAD.size:
+    if len(data) < _PCP_HEADER.size:
         raise RemoteError(Code.BAD_FIELD, "a PCP answer that is too short")
-    version, opcode, result = _HEAD.unpack_from(data)
-    if not opcode & _ANSWER:
+    version, opcode, result = _PCP_HEADER.unpack_from(data)
+    if not opcode & _RESPONSE_BIT:
         raise RemoteError(Code.BAD_FIELD, "a PCP question instead of an answer")
     if version != _VERSION:
         return PcpAnswer(UNSUPPORTED_VERSION)
     if result == UNSUPPORTED_VERSION:
         return PcpAnswer(result)
-    if len(data) < _ANSWERED.size or opcode != _MAP | _ANSWER:
+    if len(data) < _PCP_RESPONSE.size or opcode != _MAP | _RESPONSE_BIT:
         raise RemoteError(Code.BAD_FIELD, "a PCP answer to something else")
     _, _, result, lifetime_s, _epoch_s, nonce, protocol, port, outer_port, outer = (
-        _ANSWERED.unpack_from(data)
+        _PCP_RESPONSE.unpack_from(data)
     )
     if protocol != _TCP:
         raise RemoteError(Code.BAD_FIELD, "a PCP answer about another protocol")
-    found = IPv6Address(outer)
-    return PcpAnswer(result, lifetime_s, nonce, port, outer_port, found.ipv4_mapped or found)
+    external_ip = IPv6Address(outer)
+    return PcpAnswer(
+        result, lifetime_s, nonce, port, outer_port, external_ip.ipv4_mapped or external_ip
+    )
 
 
-def _sixteen(address: Address) -> bytes:
+def _as_ipv6_bytes(address: Address) -> bytes:
     if isinstance(address, IPv6Address):
         return address.packed
     return b"\0" * 10 + b"\xff\xff" + address.packed
@@ -461,10 +470,10 @@ def _sixteen(address: Address) -> bytes:
 #                u32
 
 ADDRESS_QUESTION: Final = b"\0\0"
-_OLD_TCP: Final = 2
-_PORT_QUESTION: Final = struct.Struct(">BBHHHI")
-_OLD_HEAD: Final = struct.Struct(">BBHI")
-_PORT_ANSWER: Final = struct.Struct(">BBHIHHI")
+_PMP_MAP_TCP: Final = 2
+_PMP_REQUEST: Final = struct.Struct(">BBHHHI")
+_PMP_HEADER: Final = struct.Struct(">BBHI")
+_PMP_RESPONSE: Final = struct.Struct(">BBHIHHI")
 
 
 @dataclass(frozen=True, slots=True)
@@ -481,34 +490,34 @@ def encode_port_question(port: int, outer_port: int, lifetime_s: int) -> bytes:
     """Encode a NAT-PMP request to map a TCP port. A lifetime of 0 removes the mapping."""
     # A removal must not suggest an external port (RFC 6886, 3.4).
     outer = outer_port if lifetime_s else 0
-    return _PORT_QUESTION.pack(0, _OLD_TCP, 0, port, outer, lifetime_s)
+    return _PMP_REQUEST.pack(0, _PMP_MAP_TCP, 0, port, outer, lifetime_s)
 
 
 def parse_address_answer(data: bytes) -> IPv4Address | None:
     """Parse a NAT-PMP response with the router's external address. An error code gives None."""
-    result = _result(data, 0)
+    result = _pmp_result_code(data, 0)
     if result:
         return None
-    if len(data) < _OLD_HEAD.size + 4:
+    if len(data) < _PMP_HEADER.size + 4:
         raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer without an address")
-    return IPv4Address(data[_OLD_HEAD.size : _OLD_HEAD.size + 4])
+    return IPv4Address(data[_PMP_HEADER.size : _PMP_HEADER.size + 4])
 
 
 def parse_port_answer(data: bytes) -> NatPmpPort:
     """Parse a router's response to a NAT-PMP port mapping request."""
-    result = _result(data, _OLD_TCP)
+    result = _pmp_result_code(data, _PMP_MAP_TCP)
     if result:
         return NatPmpPort(result)
-    if len(data) < _PORT_ANSWER.size:
+    if len(data) < _PMP_RESPONSE.size:
         raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer without a port")
-    _, _, _, _, port, outer_port, lifetime_s = _PORT_ANSWER.unpack_from(data)
+    _, _, _, _, port, outer_port, lifetime_s = _PMP_RESPONSE.unpack_from(data)
     return NatPmpPort(0, port, outer_port, lifetime_s)
 
 
-def _result(data: bytes, opcode: int) -> int:
-    if len(data) < _OLD_HEAD.size:
+def _pmp_result_code(data: bytes, opcode: int) -> int:
+    if len(data) < _PMP_HEADER.size:
         raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer that is too short")
-    version, answered, result, _epoch_s = _OLD_HEAD.unpack_from(data)
-    if version != 0 or answered != opcode | _ANSWER:
+    version, response_opcode, result, _epoch_s = _PMP_HEADER.unpack_from(data)
+    if version != 0 or response_opcode != opcode | _RESPONSE_BIT:
         raise RemoteError(Code.BAD_FIELD, "a NAT-PMP answer to something else")
     return int(result)

@@ -54,7 +54,7 @@ A router lists one for each type of uplink that it supports, and one of them is 
 PORTS_TRIED_MAX: Final = 8
 """Maximum number of consecutive external ports to try when other hosts have mapped them."""
 
-_EVERYBODY: Final = ("239.255.255.250", 1900)
+_SSDP_MULTICAST: Final = ("239.255.255.250", 1900)
 _SEARCH: Final = (
     "M-SEARCH * HTTP/1.1\r\n"
     "HOST: 239.255.255.250:1900\r\n"
@@ -62,7 +62,7 @@ _SEARCH: Final = (
     "MX: 1\r\n"
     "ST: urn:schemas-upnp-org:device:InternetGatewayDevice:{version}\r\n\r\n"
 )
-_HEARD_MAX: Final = 64
+_SSDP_RESPONSES_MAX: Final = 64
 """Maximum number of responses read in one SSDP search.
 
 A home has only a few devices, and only the router's response is used.
@@ -80,28 +80,30 @@ _Service = tuple[str, str]
 """A UPnP service, as (service type, control URL)."""
 Found = TypeVar("Found")
 log = logging.getLogger("passby.net")
-_talking = trio.CapacityLimiter(1)
+_thread_limiter = trio.CapacityLimiter(1)
 
 
 async def open_upnp_port(wanted: WantedPort, outer_port: int) -> OpenedPort | NotOpened:
     """Request a port mapping by UPnP, using the next free external port if it is taken."""
-    where = await _find_router(wanted)
-    if not where:
+    location = await _find_router(wanted)
+    if not location:
         return NotOpened.SILENT
-    return await _in_thread(partial(_open, where, wanted, outer_port), NotOpened.SILENT)
+    return await _in_thread(partial(_open, location, wanted, outer_port), NotOpened.SILENT)
 
 
 async def close_upnp_port(opened: OpenedPort) -> None:
     """Ask the router to delete a port mapping that was created by UPnP."""
     if opened.service is not None:
-        outer = _outer(opened.outer_port)
-        await _in_thread(partial(_call, opened.service, "DeletePortMapping", outer), None)
+        arguments = _port_arguments(opened.outer_port)
+        await _in_thread(partial(_soap_call, opened.service, "DeletePortMapping", arguments), None)
 
 
-async def _in_thread(talk: Callable[[], Found], otherwise: Found) -> Found:
+async def _in_thread(exchange: Callable[[], Found], otherwise: Found) -> Found:
     """Run a blocking UPnP exchange in a thread, returning `otherwise` if it times out."""
     with trio.move_on_after(UPNP_WITHIN_S):
-        return await trio.to_thread.run_sync(talk, abandon_on_cancel=True, limiter=_talking)
+        return await trio.to_thread.run_sync(
+            exchange, abandon_on_cancel=True, limiter=_thread_limiter
+        )
     log.info("the router does not finish what it says by UPnP")
     return otherwise
 
@@ -115,11 +117,11 @@ async def _find_router(wanted: WantedPort) -> str:
                 socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton(str(wanted.own))
             )
             for version in (1, 2):
-                await sock.sendto(_SEARCH.format(version=version).encode(), _EVERYBODY)
+                await sock.sendto(_SEARCH.format(version=version).encode(), _SSDP_MULTICAST)
             with trio.move_on_after(FIND_UPNP_S):
-                for _ in range(_HEARD_MAX):
-                    data, (came_from, _port) = await sock.recvfrom(UPNP_ANSWER_MAX)
-                    if read_ip(came_from) != wanted.router.address:
+                for _ in range(_SSDP_RESPONSES_MAX):
+                    data, (sender, _port) = await sock.recvfrom(UPNP_ANSWER_MAX)
+                    if read_ip(sender) != wanted.router.address:
                         continue
                     try:
                         return read_location(data, wanted.router.address)
@@ -137,21 +139,21 @@ def read_location(data: bytes, router: Address) -> str:
         RemoteError: the response is not a success, or its URL does not point to the router.
     """
     status, *lines = data.decode("ascii", "replace").split("\r\n")
-    parted = (line.partition(":") for line in lines)
-    headers = {name.strip().lower(): value.strip() for name, _, value in parted}
-    where = headers.get("location", "")
+    split_lines = (line.partition(":") for line in lines)
+    headers = {name.strip().lower(): value.strip() for name, _, value in split_lines}
+    location = headers.get("location", "")
     if not status.startswith("HTTP/1.1 200"):
         raise RemoteError(Code.BAD_FIELD, "no answer to a search by UPnP")
-    if not _leads_to(where, router):
+    if not _points_to_router(location, router):
         raise RemoteError(Code.BAD_FIELD, "a router that describes itself somewhere else")
-    return where
+    return location
 
 
-def _leads_to(where: str, router: Address) -> bool:
+def _points_to_router(url: str, router: Address) -> bool:
     try:
-        parts = urlsplit(where)
-        is_there = parts.scheme == "http" and read_ip(parts.hostname or "") == router
-        return is_there and parts.port != 0 and where.isprintable() and where.isascii()
+        parts = urlsplit(url)
+        is_router = parts.scheme == "http" and read_ip(parts.hostname or "") == router
+        return is_router and parts.port != 0 and url.isprintable() and url.isascii()
     except ValueError:
         return False
 
@@ -165,56 +167,70 @@ def _open(where: str, wanted: WantedPort, outer_port: int) -> OpenedPort | NotOp
     A disconnected service might accept a mapping that does not work.
     """
     for service in _services(where, wanted.router.address)[:SERVICES_TRIED_MAX]:
-        status = _call(service, "GetStatusInfo", {}).get("NewConnectionStatus", "Connected")
-        outer = read_ip(_call(service, "GetExternalIPAddress", {}).get("NewExternalIPAddress", ""))
-        opened = read_opened(wanted, AskedBy.UPNP, outer, outer_port, LEASE_S)
+        status = _soap_call(service, "GetStatusInfo", {}).get("NewConnectionStatus", "Connected")
+        external_ip = read_ip(
+            _soap_call(service, "GetExternalIPAddress", {}).get("NewExternalIPAddress", "")
+        )
+        opened = read_opened(wanted, AskedBy.UPNP, external_ip, outer_port, LEASE_S)
         if status in {"Connected", "Up"} and isinstance(opened, OpenedPort):
-            port = _add(service, wanted, outer_port)
+            port = _add_mapping(service, wanted, outer_port)
             if port:
                 return replace(opened, outer_port=port, service=service)
     return NotOpened.REFUSED
 
 
-def _services(where: str, router: Address) -> list[_Service]:
+def _services(location: str, router: Address) -> list[_Service]:
     """Return the WAN connection services in the description that are hosted on the router."""
-    text = _ask(where, "", {})
-    base, found = _fields(text).get("URLBase", where), []
-    for part in map(_fields, re.split(r"<(?:\w{1,20}:)?service>", text)[1:]):
+    text = _ask(location, "", {})
+    base, services = _fields(text).get("URLBase", location), []
+    for fields in map(_fields, re.split(r"<(?:\w{1,20}:)?service>", text)[1:]):
         with suppress(ValueError):  # invalid URL
-            kind, url = part.get("serviceType", ""), urljoin(base, part.get("controlURL", ""))
-            if _WAN.fullmatch(kind) and _leads_to(url, router):
-                found.append((kind, url))
-    return found
+            service_type, url = (
+                fields.get("serviceType", ""),
+                urljoin(base, fields.get("controlURL", "")),
+            )
+            if _WAN.fullmatch(service_type) and _points_to_router(url, router):
+                services.append((service_type, url))
+    return services
 
 
-def _add(service: _Service, wanted: WantedPort, first: int) -> int:
+def _add_mapping(service: _Service, wanted: WantedPort, first: int) -> int:
     """Map the first free external port from `first` on and return it, or 0 on failure."""
-    ours = {"NewInternalPort": str(wanted.port), "NewInternalClient": str(wanted.own)}
+    own_target = {"NewInternalPort": str(wanted.port), "NewInternalClient": str(wanted.own)}
     for port in range(first, min(first + PORTS_TRIED_MAX, 65536)):
         # Check first, because many routers would silently overwrite another host's mapping.
-        taken = _call(service, "GetSpecificPortMappingEntry", _outer(port))
-        if "NewInternalClient" in taken and not ours.items() <= taken.items():
+        existing = _soap_call(service, "GetSpecificPortMappingEntry", _port_arguments(port))
+        if "NewInternalClient" in existing and not own_target.items() <= existing.items():
             continue
-        asked = _outer(port) | ours | {"NewEnabled": "1", "NewPortMappingDescription": "passby"}
-        answer = _call(service, "AddPortMapping", asked | {"NewLeaseDuration": str(LEASE_S)})
-        if answer.get("errorCode") == _PERMANENT_ONLY:
-            answer = _call(service, "AddPortMapping", asked | {"NewLeaseDuration": "0"})
-        error = answer.get("errorCode")
+        arguments = (
+            _port_arguments(port)
+            | own_target
+            | {"NewEnabled": "1", "NewPortMappingDescription": "passby"}
+        )
+        response = _soap_call(
+            service, "AddPortMapping", arguments | {"NewLeaseDuration": str(LEASE_S)}
+        )
+        if response.get("errorCode") == _PERMANENT_ONLY:
+            response = _soap_call(service, "AddPortMapping", arguments | {"NewLeaseDuration": "0"})
+        error = response.get("errorCode")
         if error != _CONFLICT:
             return 0 if error else port
     return 0
 
 
-def _outer(port: int) -> dict[str, str]:
+def _port_arguments(port: int) -> dict[str, str]:
     return {"NewRemoteHost": "", "NewExternalPort": str(port), "NewProtocol": "TCP"}
 
 
-def _call(service: _Service, action: str, values: dict[str, str]) -> dict[str, str]:
+def _soap_call(service: _Service, action: str, values: dict[str, str]) -> dict[str, str]:
     """Invoke a SOAP action and return the response's fields, with "errorCode" on failure."""
-    kind, url = service
-    said = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
-    headers = {"Content-Type": 'text/xml; charset="utf-8"', "SOAPAction": f'"{kind}#{action}"'}
-    body = _ENVELOPE.format(action=action, kind=kind, values=said)
+    service_type, url = service
+    arguments_xml = "".join(f"<{name}>{value}</{name}>" for name, value in values.items())
+    headers = {
+        "Content-Type": 'text/xml; charset="utf-8"',
+        "SOAPAction": f'"{service_type}#{action}"',
+    }
+    body = _ENVELOPE.format(action=action, kind=service_type, values=arguments_xml)
     text = _ask(url, body, headers | {"Content-Length": str(len(body))})
     log.debug("UPnP %s: %.500r", action, text)
     return ({} if f"{action}Response" in text else {"errorCode": "none"}) | _fields(text)
@@ -230,25 +246,29 @@ def _ask(url: str, body: str, headers: dict[str, str]) -> str:
     parts = urlsplit(url)
     path = parts._replace(scheme="", netloc="", fragment="").geturl() or "/"
     host, port = parts.hostname or "", parts.port or 80
-    said = {"Host": f"{host}:{port}", "Connection": "close", **headers}
-    lines = [f"{'POST' if body else 'GET'} {path} HTTP/1.1", *map(": ".join, said.items())]
+    all_headers = {"Host": f"{host}:{port}", "Connection": "close", **headers}
+    lines = [f"{'POST' if body else 'GET'} {path} HTTP/1.1", *map(": ".join, all_headers.items())]
     try:
-        with socket.create_connection((host, port), UPNP_CALL_S) as link:
+        with socket.create_connection((host, port), UPNP_CALL_S) as sock:
             # Send in one write, unlike http.client, because some routers read only the first.
-            link.sendall("\r\n".join([*lines, "", body]).encode())
-            with HTTPResponse(cast(socket.socket, _Answer(link))) as answer:
-                answer.begin()
-                return answer.read(UPNP_TEXT_MAX).decode(errors="replace")
+            sock.sendall("\r\n".join([*lines, "", body]).encode())
+            with HTTPResponse(cast(socket.socket, _LimitedReader(sock))) as response:
+                response.begin()
+                return response.read(UPNP_TEXT_MAX).decode(errors="replace")
     except (OSError, HTTPException, ValueError, OverflowError) as error:
         log.debug("the router does not answer by UPnP: %s", error)
         return ""
 
 
-class _Answer(io.RawIOBase):
+class _LimitedReader(io.RawIOBase):
     """Socket wrapper that limits a response's size and total time, which `http.client` does not."""
 
     def __init__(self, link: socket.socket) -> None:
-        self._link, self._left, self._ends_s = link, UPNP_TEXT_MAX, time.monotonic() + UPNP_CALL_S
+        self._socket, self._bytes_left, self._deadline_s = (
+            link,
+            UPNP_TEXT_MAX,
+            time.monotonic() + UPNP_CALL_S,
+        )
 
     def makefile(self, _mode: str) -> io.BufferedReader:
         return io.BufferedReader(self)
@@ -257,10 +277,10 @@ class _Answer(io.RawIOBase):
         return True
 
     def readinto(self, into: Any) -> int:
-        left_s = self._ends_s - time.monotonic()
-        if left_s <= 0 or not self._left:
+        left_s = self._deadline_s - time.monotonic()
+        if left_s <= 0 or not self._bytes_left:
             return 0
-        self._link.settimeout(left_s)
-        count = self._link.recv_into(into, min(len(into), self._left))
-        self._left -= count
+        self._socket.settimeout(left_s)
+        count = self._socket.recv_into(into, min(len(into), self._bytes_left))
+        self._bytes_left -= count
         return count

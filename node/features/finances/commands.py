@@ -12,8 +12,8 @@ from passby.node.parsing.times import local_zone
 from passby.protocol.i18n import gettext as _
 from passby.protocol.i18n import gettext_plural
 
-_MONEY: Final = ("earned", "spent", "saved")
-_THINGS: Final = {
+_MONEY_KINDS: Final = ("earned", "spent", "saved")
+_ITEM_LABELS: Final = {
     "gave": "gave away",
     "got": "got as a gift",
     "lent": "lent",
@@ -38,23 +38,23 @@ def totals_command(session: Session, *, when: tuple[str, ...], each: bool) -> No
     from passby.node.parsing.periods import parse_period
 
     period = parse_period(" ".join(when) or _("this year"), formatting.now_ms(), local_zone())
-    found = session.get("/v1/totals", from_ms=period.from_ms, until_ms=period.until_ms)
+    totals = session.get("/v1/totals", from_ms=period.from_ms, until_ms=period.until_ms)
     session.out(
-        found,
+        totals,
         lambda: [
-            *_total_lines(session, found, each=each),
+            *_total_lines(session, totals, each=each),
             *(
                 line
-                for tell in command_hooks("totals")
-                for line in tell(session, found["from_ms"], found["until_ms"])
+                for hook in command_hooks("totals")
+                for line in hook(session, totals["from_ms"], totals["until_ms"])
             ),
         ],
     )
 
 
-def _total_lines(session: Session, found: dict[str, Any], *, each: bool) -> list[str]:
-    sums = found["sums"]
-    first, last = (formatting.day(at) for at in (found["from_ms"], found["until_ms"] - 1))
+def _total_lines(session: Session, totals: dict[str, Any], *, each: bool) -> list[str]:
+    sums = totals["sums"]
+    first, last = (formatting.day(at_ms) for at_ms in (totals["from_ms"], totals["until_ms"] - 1))
     if first == last:
         span = _("On {day}", day=first)
     else:
@@ -64,70 +64,80 @@ def _total_lines(session: Session, found: dict[str, Any], *, each: bool) -> list
             _("{span}, no trade of yours has come to its end.", span=span),
             _("See what is under way: {command}", command=session.line("trade list")),
         ]
-    money = {kind: _sum(sums[kind]) for kind in _MONEY}
+    money = {kind: _format_sums(sums[kind]) for kind in _MONEY_KINDS}
     if sums["saved"]:
         money["saved"] = money["saved"] or _("nothing")
-    things = [(words, _things(sums["counts"][kind])) for kind, words in _THINGS.items()]
-    lines = [f"{span}:", *formatting.facts([*money.items(), *things])]
+    item_counts = [
+        (label, _format_item_count(sums["counts"][kind])) for kind, label in _ITEM_LABELS.items()
+    ]
+    lines = [f"{span}:", *formatting.facts([*money.items(), *item_counts])]
     if sums["saved"]:
-        lines.append(f"  {clean(found['saved_means'])}")
+        lines.append(f"  {clean(totals['saved_means'])}")
     if sums["uncompared"]:
-        said = gettext_plural(
+        note = gettext_plural(
             sums["uncompared"],
             "One thing that you got or borrowed never had a price to compare with.",
             "{number} things that you got or borrowed never had a price to compare with.",
         )
-        lines.append(f"  {said}")
-    if found["unread"]:
-        said = gettext_plural(
-            found["unread"],
+        lines.append(f"  {note}")
+    if totals["unread"]:
+        note = gettext_plural(
+            totals["unread"],
             "One trade is left out: its terms are not held here.",
             "{number} trades are left out: their terms are not held here.",
         )
-        lines.append(f"  {said}")
-    people = [(formatting.who(one["author_name"], one["author"]), one) for one in found["people"]]
-    kinds = [
-        (formatting.category(one["category"]) or _("other things"), one) for one in found["kinds"]
+        lines.append(f"  {note}")
+    people = [
+        (formatting.who(person["author_name"], person["author"]), person)
+        for person in totals["people"]
     ]
-    lines += ["", *_table("with", people), "", *_table("what", kinds)]
+    kinds = [
+        (formatting.category(group["category"]) or _("other things"), group)
+        for group in totals["kinds"]
+    ]
+    lines += ["", *_totals_table("with", people), "", *_totals_table("what", kinds)]
     if each:
-        rows = [_deal_row(deal) for deal in found["deals"]]
+        rows = [_deal_row(deal) for deal in totals["deals"]]
         lines += ["", *formatting.table(["day", "you", "what", ">money", "with", "trade"], rows)]
     return lines
 
 
-def _table(head: str, named: list[tuple[str, dict[str, Any]]]) -> list[str]:
+def _totals_table(heading: str, groups: list[tuple[str, dict[str, Any]]]) -> list[str]:
     """Return a table with one row of totals per name, leaving out empty columns."""
     kinds = [
         kind
-        for kind in (*_MONEY, *_THINGS)
+        for kind in (*_MONEY_KINDS, *_ITEM_LABELS)
         if any(
-            _sum(one["sums"][kind]) if kind in _MONEY else one["sums"]["counts"][kind]
-            for _, one in named
+            _format_sums(group["sums"][kind])
+            if kind in _MONEY_KINDS
+            else group["sums"]["counts"][kind]
+            for _, group in groups
         )
     ]
     rows = [
         [
             name,
             *(
-                _sum(one["sums"][kind])
-                if kind in _MONEY
-                else str(one["sums"]["counts"][kind] or "")
+                _format_sums(group["sums"][kind])
+                if kind in _MONEY_KINDS
+                else str(group["sums"]["counts"][kind] or "")
                 for kind in kinds
             ),
         ]
-        for name, one in named
+        for name, group in groups
     ]
-    return formatting.table([head, *(f">{_THINGS.get(kind, kind)}" for kind in kinds)], rows)
+    return formatting.table(
+        [heading, *(f">{_ITEM_LABELS.get(kind, kind)}" for kind in kinds)], rows
+    )
 
 
 def _deal_row(deal: dict[str, Any]) -> list[str]:
     amount = formatting.amount(deal["amount"], deal["unit"])
-    what = _("{amount} of {thing}", amount=amount, thing=clean(deal["name"] or "something"))
+    description = _("{amount} of {thing}", amount=amount, thing=clean(deal["name"] or "something"))
     return [
         formatting.day(deal["at_ms"]),
-        _(_THINGS.get(deal["kind"], deal["kind"])),
-        what,
+        _(_ITEM_LABELS.get(deal["kind"], deal["kind"])),
+        description,
         formatting.money(deal["minor"], deal["currency"]) if deal["minor"] else "",
         formatting.who(deal["author_name"], deal["author"]),
         formatting.short(deal["trade"]),
@@ -137,30 +147,35 @@ def _deal_row(deal: dict[str, Any]) -> list[str]:
 @command("owed", "passby owed")
 def owed_command(session: Session) -> None:
     """See what is agreed but not paid yet, and who owes whom."""
-    found = session.get("/v1/owed")
-    session.out(found, lambda: _owed_lines(session, found))
+    owed = session.get("/v1/owed")
+    session.out(owed, lambda: _owed_lines(session, owed))
 
 
-def _owed_lines(session: Session, found: dict[str, Any]) -> list[str]:
-    if not found["debts"]:
+def _owed_lines(session: Session, owed: dict[str, Any]) -> list[str]:
+    if not owed["debts"]:
         return [_("Nobody owes you money, and you owe nobody.")]
     rows = []
-    for debt in found["debts"]:
-        who = formatting.who(debt["author_name"], debt["author"])
+    for debt in owed["debts"]:
+        name = formatting.who(debt["author_name"], debt["author"])
         rows.append(
             [
-                _("{name} owes you", name=who) if debt["to_you"] else _("you owe {name}", name=who),
+                _("{name} owes you", name=name)
+                if debt["to_you"]
+                else _("you owe {name}", name=name),
                 formatting.money(debt["minor"], debt["currency"]),
                 clean(debt["name"] or "something"),
-                _due(debt),
+                _due_text(debt),
                 session.line(clean(debt["command"]).removeprefix("passby ")),
             ]
         )
     lines = formatting.table(
         ["who", _(">how much"), "for", "due", _("to settle it")], rows, squeeze=2
     )
-    sums = [("due to you", _sum(found["to_you"])), ("due by you", _sum(found["by_you"]))]
-    if any(not debt["to_you"] for debt in found["debts"]):
+    sums = [
+        ("due to you", _format_sums(owed["to_you"])),
+        ("due by you", _format_sums(owed["by_you"])),
+    ]
+    if any(not debt["to_you"] for debt in owed["debts"]):
         lines += [
             "",
             _("What you owe is settled once the other side says that the money has come."),
@@ -168,17 +183,17 @@ def _owed_lines(session: Session, found: dict[str, Any]) -> list[str]:
     return [*lines, *formatting.facts(sums)]
 
 
-def _due(debt: dict[str, Any]) -> str:
+def _due_text(debt: dict[str, Any]) -> str:
     if debt["said_paid_ms"]:
         return _("said to be paid")
     return _("now") if debt["due"] else _("at the hand-over")
 
 
-def _sum(money: list[dict[str, Any]]) -> str:
+def _format_sums(money: list[dict[str, Any]]) -> str:
     return ", ".join(
-        formatting.money(one["minor"], one["currency"]) for one in money if one["minor"]
+        formatting.money(total["minor"], total["currency"]) for total in money if total["minor"]
     )
 
 
-def _things(number: int) -> str:
-    return formatting.count(number, "thing") if number else ""
+def _format_item_count(count: int) -> str:
+    return formatting.count(count, "thing") if count else ""
