@@ -1,1 +1,1 @@
-"""The local API: HTTP over the unix socket, for the command line and other local programs."""
+"""The local API: JSON over HTTP on a Unix socket, used by the CLI and other local programs."""

@@ -1,8 +1,8 @@
-"""HTTP/1.1 over the daemon's unix socket: one request a connection, nothing shared.
+"""A minimal HTTP/1.1 client for the daemon's Unix socket, with one connection per request.
 
-Read by hand, since importing any HTTP library, h11 too, takes longer than the rest of the
-command. The other end is our own daemon, behind a socket that only this user can open; an answer
-that it cannot have given still becomes one clear error.
+Responses are parsed by hand because importing any HTTP library, even h11, takes longer than the
+rest of a command. The server is our own daemon, behind a socket that only this user can open, but a
+malformed response still results in one clear error.
 """
 
 from __future__ import annotations
@@ -31,38 +31,41 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-# The last changing request without an answer: whoever types the same again means the same.
-# A node may be killed, or too slow, after it has written what was asked for. The key of such a
-# request stays in a small file of the home. The same request again soon after has the same key,
-# so that the node does it only once (`asked.GivenAnswers`).
+# A node may be killed, or respond too slowly, after it has carried out a mutating request. The
+# client therefore saves the idempotency key of the last request without a response in a small file
+# in the data directory. If the user soon repeats the command, the request reuses that key, and the
+# node performs it only once (`routing.IdempotencyCache`).
 
 MEANT_AGAIN_S: Final = 3600
-"""How long the same request is taken for the one without an answer: later it is meant anew."""
+"""Seconds during which repeating a request that got no response counts as a retry.
+
+After this time, an identical request gets a new idempotency key and is carried out again.
+"""
 
 
 class Unanswered:
-    """Remembers one request in a file.
+    """Persists the idempotency key of the last request that got no response.
 
     Args:
-        path: the file; it is there only while there is such a request.
+        path: the file that stores the key. It is deleted when a retry gets a response.
     """
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def key_of(self, said: bytes) -> str:
-        """Return the key that this request had when it got no answer, or a new one."""
+        """Return the saved idempotency key for the serialised request `said`, or a new random key."""
         return self._kept(said) or os.urandom(16).hex()
 
     def keep(self, said: bytes, key: str) -> None:
-        """Remember a request that got no answer, as far as the disk can."""
+        """Save the idempotency key of a request that got no response. Ignores disk errors."""
         from passby.node.home.atomic_files import replace_private
 
         with suppress(OSError):
             replace_private(self._path, f"{_digest(said)} {key}\n".encode())
 
     def forget(self, said: bytes) -> None:
-        """Forget this request: it has its answer."""
+        """Delete the saved idempotency key if it belongs to the serialised request `said`."""
         if self._kept(said):
             with suppress(OSError):
                 self._path.unlink(missing_ok=True)
@@ -82,34 +85,47 @@ def _digest(said: bytes) -> str:
 
 
 ANSWER_WITHIN_S: Final = 60.0
-"""A full batch of lots on a slow disk takes seconds; after a minute something is wrong."""
+"""Default timeout in seconds for the daemon's response.
+
+A full batch of listings takes seconds on a slow disk, so a minute of silence indicates a problem.
+"""
 READ_BYTES: Final = 64 * 1024
 LINE_MAX: Final = 8 * 1024
-"""A status line, header or chunk size; ours are under a hundred bytes."""
+"""Maximum length in bytes of a status line, header or chunk size line. Ours are under 100 bytes."""
 OK: Final = range(200, 300)
 _ENDING: Final = frozenset({"/v1/shutdown", "/v1/restart"})
-"""Here no answer is one, too; and nobody wants the next node to end as well."""
+"""Routes that stop the node, and are therefore never retried.
+
+A dropped connection is an expected outcome of these routes, and a retry could stop the next node
+too.
+"""
 _MOMENT_MIN: Final = 10**12
-"""A time in Unix milliseconds is larger, and hardly anything else is."""
+"""Smallest integer that is assumed to be a Unix timestamp in milliseconds.
+
+Hardly any other value in a request is this large.
+"""
 LATER: Final = 202
-"""Another device of the person does it once it is awake: said in the shape of a refusal."""
+"""HTTP status of a deferred action, such as one that awaits another of the user's devices.
+
+The response body has the form of an error.
+"""
 
 
 class BrokenOffError(LocalError):
-    """The daemon went away in the middle of its answer."""
+    """The connection to the daemon broke during the response, or the response was malformed."""
 
 
 class NoAnswerError(LocalError):
-    """The daemon said nothing for too long."""
+    """The daemon did not respond before the timeout."""
 
 
 class Client:
-    """Speaks with the daemon of one home.
+    """A synchronous client for the local API of a running daemon.
 
     Args:
-        home: whose daemon.
-        how_to_start: the command that starts it, for the hint when it is not there.
-        typed: the command line that the requests are for, if a person has typed one.
+        home: the daemon's data directory.
+        how_to_start: the command that starts the daemon, shown as a hint if it is not running.
+        typed: the command line that the user typed, if any. Used to recognise a repeated command.
     """
 
     def __init__(self, home: Home, how_to_start: str, typed: Sequence[str] = ()) -> None:
@@ -127,15 +143,16 @@ class Client:
         query: dict[str, Any] | None = None,
         within_s: float = ANSWER_WITHIN_S,
     ) -> Any:
-        """Return the JSON that the daemon answers.
+        """Send a request to the daemon and return the decoded JSON response.
 
-        A request that changes something has a key. If the connection breaks before the answer is
-        here, it is sent again once with the same key: the daemon does it once, and answers alike.
-        The same holds if the same is asked again soon after no answer came.
+        A mutating request carries an idempotency key. If the connection breaks before the response
+        arrives, the request is retried once with the same key, so the daemon performs it only once
+        and returns the same response. The key is also reused if the same request is made again soon
+        after it got no response.
 
         Raises:
-            NotRunningError: no daemon answers on this home.
-            LocalError: what the daemon refuses, with its hint and exit code.
+            NotRunningError: no daemon is running on this data directory.
+            LocalError: the daemon rejected the request. Carries the daemon's hint and exit code.
         """
         if method == "GET" or path in _ENDING:
             data = b"".join(self._exchange(method, path, body, query, within_s))
@@ -157,7 +174,7 @@ class Client:
         query: dict[str, Any] | None,
         within_s: float,
     ) -> bytes:
-        """Return the answer to a request that must be done once, however often it is sent."""
+        """Send a request with an idempotency key, retrying once, and return the response body."""
         same = _without_moments(body) if self._typed else body
         said = repr((method, path, same, query, *self._typed)).encode()
         key = self._unanswered.key_of(said)
@@ -190,15 +207,18 @@ class Client:
         )
 
     def content(self, path: str) -> bytes:
-        """Return an answer that is no JSON, such as a photo; raise as `call` does."""
+        """GET `path` and return the raw response body, such as a photo.
+
+        Raises the errors of `call`.
+        """
         return b"".join(self._exchange("GET", path, None, None, ANSWER_WITHIN_S))
 
     def lines(self, path: str, query: dict[str, Any] | None = None) -> Iterator[str]:
-        """Yield the lines of an answer as they come, for NDJSON and event streams.
+        """GET `path` and yield the response's lines as they arrive, for NDJSON and event streams.
 
         Raises:
-            NotRunningError: no daemon answers on this home.
-            LocalError: what the daemon refuses, or an answer that broke off.
+            NotRunningError: no daemon is running on this data directory.
+            LocalError: the daemon rejected the request, or the response was cut off.
         """
         rest = b""
         for part in self._exchange("GET", path, None, query, ANSWER_WITHIN_S):
@@ -217,7 +237,7 @@ class Client:
         within_s: float,
         key: str = "",
     ) -> Iterator[bytes]:
-        """Yield the body of a good answer; raise what a bad one says."""
+        """Send one request and yield the response body in chunks. Raises `LocalError` on failure."""
         asked = {key: str(value) for key, value in (query or {}).items() if value is not None}
         if asked:
             from urllib.parse import urlencode
@@ -276,7 +296,11 @@ class Client:
 
 
 def _without_moments(said: Any) -> Any:
-    """Return what is asked for, without times: "in 2 weeks" is another one whenever it is typed."""
+    """Return a copy of a request body with its timestamps replaced by None.
+
+    A relative time such as "in 2 weeks" gives a different timestamp each time, which would make a
+    repeated command look like a new request.
+    """
     match said:
         case dict():
             return {name: _without_moments(value) for name, value in said.items()}
@@ -289,12 +313,12 @@ def _without_moments(said: Any) -> Any:
 
 
 def _body(answer: BufferedReader) -> Iterator[bytes]:
-    """Yield the body of a good answer; raise what a bad one says.
+    """Parse an HTTP response and yield its body in chunks.
 
     Raises:
-        LocalError: what the daemon refused.
-        EOFError: the answer ends too early.
-        ValueError: it is no HTTP.
+        LocalError: the status is not 2xx, or is 202 (`LATER`).
+        EOFError: the response is truncated.
+        ValueError: the response is not valid HTTP.
     """
     version, _, rest = _line(answer).partition(b" ")
     if not version.startswith(b"HTTP/1."):
@@ -340,7 +364,7 @@ def _line(answer: BufferedReader) -> bytes:
 
 
 def refusal(status: int, answer: Any) -> LocalError:
-    """Return what the API has refused, from its answer."""
+    """Convert the status and decoded JSON body of an API error response to an exception."""
     match answer:
         case {"error": {"message": str(message), "hint": str(hint), "now": list(now)}}:
             return ChangedError(message, hint, now)

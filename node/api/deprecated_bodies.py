@@ -1,7 +1,8 @@
-"""What a request says, as a class: `LotsApi_edit` has the fields that `LotsApi.edit` asks for.
+"""Request body classes for programs that import them by a deprecated name, such as `EditBody`.
 
-The node makes these classes from its methods. This module is for programs that import them by their
-former names, as `EditBody`; nothing else loads it.
+The router generates these classes from the signatures of route methods. For example, `LotsApi_edit`
+has one field for each body parameter of `LotsApi.edit`. This module is loaded only to resolve a
+deprecated name.
 """
 
 from __future__ import annotations
