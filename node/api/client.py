@@ -78,10 +78,10 @@ class Unanswered:
         return None
 
 
-def _digest(said: bytes) -> str:
+def _digest(request: bytes) -> str:
     import hashlib
 
-    return hashlib.blake2b(said, digest_size=16).hexdigest()
+    return hashlib.blake2b(request, digest_size=16).hexdigest()
 
 
 ANSWER_WITHIN_S: Final = 60.0
@@ -93,13 +93,13 @@ READ_BYTES: Final = 64 * 1024
 LINE_MAX: Final = 8 * 1024
 """Maximum length in bytes of a status line, header or chunk size line. Ours are under 100 bytes."""
 OK: Final = range(200, 300)
-_ENDING: Final = frozenset({"/v1/shutdown", "/v1/restart"})
+_STOP_ROUTES: Final = frozenset({"/v1/shutdown", "/v1/restart"})
 """Routes that stop the node, and are therefore never retried.
 
 A dropped connection is an expected outcome of these routes, and a retry could stop the next node
 too.
 """
-_MOMENT_MIN: Final = 10**12
+_TIMESTAMP_MIN: Final = 10**12
 """Smallest integer that is assumed to be a Unix timestamp in milliseconds.
 
 Hardly any other value in a request is this large.
@@ -131,7 +131,7 @@ class Client:
     def __init__(self, home: Home, how_to_start: str, typed: Sequence[str] = ()) -> None:
         self._home = home
         self._how_to_start = how_to_start
-        self._typed = typed
+        self._command_line = typed
         self._unanswered = Unanswered(home.unanswered_path)
 
     def call(
@@ -154,19 +154,19 @@ class Client:
             NotRunningError: no daemon is running on this data directory.
             LocalError: the daemon rejected the request. Carries the daemon's hint and exit code.
         """
-        if method == "GET" or path in _ENDING:
+        if method == "GET" or path in _STOP_ROUTES:
             data = b"".join(self._exchange(method, path, body, query, within_s))
         else:
-            data = self._once(method, path, body, query, within_s)
-        answer = _decoded(data)
-        if answer is None:
+            data = self._send_idempotent(method, path, body, query, within_s)
+        response = _decode_json(data)
+        if response is None:
             raise BrokenOffError(
                 "The daemon's answer is no JSON.",
                 "The daemon and this command may be of different versions: restart the daemon.",
             )
-        return answer
+        return response
 
-    def _once(
+    def _send_idempotent(
         self,
         method: str,
         path: str,
@@ -175,28 +175,28 @@ class Client:
         within_s: float,
     ) -> bytes:
         """Send a request with an idempotency key, retrying once, and return the response body."""
-        same = _without_moments(body) if self._typed else body
-        said = repr((method, path, same, query, *self._typed)).encode()
-        key = self._unanswered.key_of(said)
-        for is_again in (False, True):
+        stable_body = _strip_timestamps(body) if self._command_line else body
+        fingerprint = repr((method, path, stable_body, query, *self._command_line)).encode()
+        key = self._unanswered.key_of(fingerprint)
+        for is_retry in (False, True):
             try:
                 data = b"".join(self._exchange(method, path, body, query, within_s, key))
             except BrokenOffError:
-                self._unanswered.keep(said, key)
-                if is_again:
+                self._unanswered.keep(fingerprint, key)
+                if is_retry:
                     raise
             except (NoAnswerError, KeyboardInterrupt):
-                self._unanswered.keep(said, key)
+                self._unanswered.keep(fingerprint, key)
                 raise
             except NotRunningError:
-                if is_again:
+                if is_retry:
                     break
                 raise
             except LocalError:
-                self._unanswered.forget(said)
+                self._unanswered.forget(fingerprint)
                 raise
             else:
-                self._unanswered.forget(said)
+                self._unanswered.forget(fingerprint)
                 return data
         raise BrokenOffError(
             "The node stopped before it could answer.",
@@ -220,13 +220,13 @@ class Client:
             NotRunningError: no daemon is running on this data directory.
             LocalError: the daemon rejected the request, or the response was cut off.
         """
-        rest = b""
-        for part in self._exchange("GET", path, None, query, ANSWER_WITHIN_S):
-            *whole, rest = (rest + part).split(b"\n")
-            for line in whole:
+        partial_line = b""
+        for chunk in self._exchange("GET", path, None, query, ANSWER_WITHIN_S):
+            *complete_lines, partial_line = (partial_line + chunk).split(b"\n")
+            for line in complete_lines:
                 yield line.decode()
-        if rest:
-            yield rest.decode()
+        if partial_line:
+            yield partial_line.decode()
 
     def _exchange(
         self,
@@ -238,11 +238,11 @@ class Client:
         key: str = "",
     ) -> Iterator[bytes]:
         """Send one request and yield the response body in chunks. Raises `LocalError` on failure."""
-        asked = {key: str(value) for key, value in (query or {}).items() if value is not None}
-        if asked:
+        params = {key: str(value) for key, value in (query or {}).items() if value is not None}
+        if params:
             from urllib.parse import urlencode
 
-            path += "?" + urlencode(asked)
+            path += "?" + urlencode(params)
         data = body if isinstance(body, bytes) else json.dumps(body).encode() if body else b""
         head = (
             f"{method} {path} HTTP/1.1\r\nHost: passby\r\nConnection: close\r\n"
@@ -250,10 +250,10 @@ class Client:
             + (f"Idempotency-Key: {key}\r\n" if key else "")
             + f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
         )
-        with self._connect(within_s) as link, link.makefile("rb") as answer:
+        with self._connect(within_s) as sock, sock.makefile("rb") as response:
             try:
-                link.sendall(head.encode("ascii") + data)
-                yield from _body(answer)
+                sock.sendall(head.encode("ascii") + data)
+                yield from _read_response(response)
             except TimeoutError:
                 raise NoAnswerError(
                     _("The daemon did not answer within {within_s:.0f} s.", within_s=within_s),
@@ -270,49 +270,49 @@ class Client:
 
     def _connect(self, within_s: float) -> socket.socket:
         path = self._home.reachable_socket()
-        link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        link.settimeout(within_s)
+        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+        sock.settimeout(within_s)
         try:
-            link.connect(str(path))
+            sock.connect(str(path))
         except (FileNotFoundError, ConnectionRefusedError):
-            link.close()
+            sock.close()
             raise NotRunningError(
                 _("The node of {path} is not running.", path=self._home.path),
                 _("Start it: {how_to_start}", how_to_start=self._how_to_start),
             ) from None
         except PermissionError:
-            link.close()
+            sock.close()
             raise ConfigError(
                 _("You may not open {socket_path}.", socket_path=self._home.socket_path),
                 "Run passby as the user who started the node.",
             ) from None
         except OSError as error:
-            link.close()
+            sock.close()
             raise LocalError(
                 _("The daemon cannot be reached: {why}.", why=error.strerror or error),
                 "It may be overloaded; try again in a moment.",
             ) from None
-        return link
+        return sock
 
 
-def _without_moments(said: Any) -> Any:
+def _strip_timestamps(body: Any) -> Any:
     """Return a copy of a request body with its timestamps replaced by None.
 
     A relative time such as "in 2 weeks" gives a different timestamp each time, which would make a
     repeated command look like a new request.
     """
-    match said:
+    match body:
         case dict():
-            return {name: _without_moments(value) for name, value in said.items()}
+            return {name: _strip_timestamps(value) for name, value in body.items()}
         case list() | tuple():
-            return [_without_moments(value) for value in said]
-        case int() if said >= _MOMENT_MIN:
+            return [_strip_timestamps(value) for value in body]
+        case int() if body >= _TIMESTAMP_MIN:
             return None
         case _:
-            return said
+            return body
 
 
-def _body(answer: BufferedReader) -> Iterator[bytes]:
+def _read_response(response: BufferedReader) -> Iterator[bytes]:
     """Parse an HTTP response and yield its body in chunks.
 
     Raises:
@@ -320,44 +320,44 @@ def _body(answer: BufferedReader) -> Iterator[bytes]:
         EOFError: the response is truncated.
         ValueError: the response is not valid HTTP.
     """
-    version, _, rest = _line(answer).partition(b" ")
+    version, _, rest = _read_line(response).partition(b" ")
     if not version.startswith(b"HTTP/1."):
         raise ValueError("no HTTP")
     status = int(rest[:3])
     headers = {}
-    while field := _line(answer):
+    while field := _read_line(response):
         name, _, value = field.partition(b":")
         headers[name.strip().lower()] = value.strip().lower()
-    parts = _parts(answer, headers)
+    chunks = _parts(response, headers)
     if status not in OK or status == LATER:
-        raise refusal(status, _decoded(b"".join(parts)))
-    yield from parts
+        raise refusal(status, _decode_json(b"".join(chunks)))
+    yield from chunks
 
 
 def _parts(answer: BufferedReader, headers: dict[bytes, bytes]) -> Iterator[bytes]:
     if headers.get(b"transfer-encoding") == b"chunked":
-        while size := int(_line(answer).split(b";")[0], 16):
-            yield from _exactly(answer, size)
-            if _line(answer):
+        while size := int(_read_line(answer).split(b";")[0], 16):
+            yield from _read_exactly(answer, size)
+            if _read_line(answer):
                 raise ValueError("a chunk longer than it says")
     elif b"content-length" in headers:
-        yield from _exactly(answer, int(headers[b"content-length"]))
+        yield from _read_exactly(answer, int(headers[b"content-length"]))
     else:
-        while part := answer.read1(READ_BYTES):
-            yield part
+        while chunk := answer.read1(READ_BYTES):
+            yield chunk
 
 
-def _exactly(answer: BufferedReader, size: int) -> Iterator[bytes]:
+def _read_exactly(response: BufferedReader, size: int) -> Iterator[bytes]:
     while size > 0:
-        part = answer.read1(min(size, READ_BYTES))
-        if not part:
+        chunk = response.read1(min(size, READ_BYTES))
+        if not chunk:
             raise EOFError
-        size -= len(part)
-        yield part
+        size -= len(chunk)
+        yield chunk
 
 
-def _line(answer: BufferedReader) -> bytes:
-    line = answer.readline(LINE_MAX)
+def _read_line(response: BufferedReader) -> bytes:
+    line = response.readline(LINE_MAX)
     if not line.endswith(b"\n"):
         raise EOFError
     return line.rstrip(b"\r\n")
@@ -369,8 +369,8 @@ def refusal(status: int, answer: Any) -> LocalError:
         case {"error": {"message": str(message), "hint": str(hint), "now": list(now)}}:
             return ChangedError(message, hint, now)
         case {"error": {"message": str(message), "exit_code": int(code)} as error}:
-            known = Exit(code) if code in list(Exit) else Exit.FAILED
-            return LocalError(message, str(error.get("hint") or ""), known)
+            exit_code = Exit(code) if code in list(Exit) else Exit.FAILED
+            return LocalError(message, str(error.get("hint") or ""), exit_code)
         case _:
             return LocalError(
                 _("The daemon refused without a reason (HTTP {status}).", status=status),
@@ -378,7 +378,7 @@ def refusal(status: int, answer: Any) -> LocalError:
             )
 
 
-def _decoded(data: bytes) -> Any:
+def _decode_json(data: bytes) -> Any:
     try:
         return json.loads(data)
     except (RecursionError, ValueError):

@@ -14,12 +14,16 @@ from passby.node.api.routing import BodyHandler, routes
 
 
 @cache
-def _bodies() -> dict[str, type[Any]]:
-    kinds = [one.kind for *_, one in routes(lambda kind: kind) if isinstance(one, BodyHandler)]
-    return {kind.__name__.replace(".", "_"): kind for kind in kinds}
+def _body_types() -> dict[str, type[Any]]:
+    body_types = [
+        handler.kind
+        for *_, handler in routes(lambda component: component)
+        if isinstance(handler, BodyHandler)
+    ]
+    return {body_type.__name__.replace(".", "_"): body_type for body_type in body_types}
 
 
 def __getattr__(name: str) -> type[Any]:
-    if name.startswith("__") or name not in _bodies():
+    if name.startswith("__") or name not in _body_types():
         raise AttributeError(name)
-    return _bodies()[name]
+    return _body_types()[name]
