@@ -1,6 +1,6 @@
-"""How much one request of the local API may ask for, each with its reason.
+"""Limits of the local API, each with its reason.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes. Durations have their unit in the name.
 """
 
 from __future__ import annotations
@@ -8,10 +8,13 @@ from __future__ import annotations
 from typing import Final
 
 ANSWER_AWAITED_MAX_S: Final = 30 * 24 * 3600
-"""How long a proposal may wait and a quote may stand: as long as messages wait for their reader."""
+"""Maximum seconds for which a proposal may await a response or a quote may stay valid.
+
+This equals the time for which undelivered messages are retained.
+"""
 API_LIST_MAX: Final = 1000
-"""Members of one list in an answer."""
+"""Maximum number of elements in one list of an API response."""
 API_LEAVE_WITHIN_S: Final = 1
-"""How long a stopping node goes on answering whom it has begun to answer."""
+"""Seconds that a node waits at shutdown for API requests in progress to finish."""
 WHICH_SHOWN: Final = 4
-"""Things that one question names: more are looked up in a list."""
+"""Maximum number of candidates named in a "Which one?" question. The rest are only counted."""

@@ -1,7 +1,8 @@
-"""What the local API makes of a sentence before anything is said to neighbours.
+"""API routes that parse a typed sentence into a listing or a command, without publishing anything.
 
-A page shows it beside the words, so that whoever types sees what others will read. Fields that were
-filled in besides win over the words; one that cannot be read does not hold up the others.
+The web UI displays the result next to the input, so the user sees what other people will read.
+Values in separate form fields override the sentence, and an invalid field does not prevent the
+others from being parsed.
 """
 
 from __future__ import annotations
@@ -51,18 +52,19 @@ from passby.protocol.errors import UsageError
 
 T = TypeVar("T")
 Typed = Annotated[str, Meta(max_length=400)]
-"""A field of a form. The readers themselves take fewer characters of most, and say so."""
+"""The text of a form field. Most field parsers enforce a shorter limit with their own error."""
 
 
 class UnderstandBody(msgspec.Struct, forbid_unknown_fields=True):
-    """What somebody has or wants, as typed.
+    """Request body of `POST /v1/understand`: a description of a listing as the user typed it.
 
     Attributes:
         words: the sentence.
-        side: whether they have it or want it.
-        lend: whether it is lent; None has the words decide.
-        measure: which quarts are meant, where the home's settings do not say.
-        amount, price, until, window, place: what was typed besides; each wins over the words.
+        side: whether the listing is an offer or a request.
+        lend: whether the listing is a loan, or None to infer that from the sentence.
+        measure: US or imperial, for units such as quarts. Defaults to the node's setting.
+        amount, price, until, window, place: the text of separate form fields. Each overrides the
+        sentence.
     """
 
     words: str
@@ -77,7 +79,7 @@ class UnderstandBody(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class ParsePreviewApi(RunningApiComponent):
-    """Reads sentences for this home."""
+    """Routes that parse free text into a new listing or into changes to an offer."""
 
     def __init__(self, running: RunningNode, places: OwnPlaces, lots: LotsApi) -> None:
         super().__init__(running)
@@ -86,8 +88,8 @@ class ParsePreviewApi(RunningApiComponent):
 
     @route("POST /v1/understand")
     async def lot(self, body: UnderstandBody) -> Json:
-        """Return the lot that was typed; or, where the words mean two things, both."""
-        # A place from abroad takes up to a second, in which the node must answer others.
+        """Parse a description into a listing, or return both interpretations if it is ambiguous."""
+        # Looking up a place abroad can take a second, which must not block the event loop.
         answer = await trio.to_thread.run_sync(self._lot, body)
         if (lot := answer["lot"]) is None:
             return {**answer, "known": None, "category": None}
@@ -97,7 +99,10 @@ class ParsePreviewApi(RunningApiComponent):
 
     @route("POST /v1/lots/{id}/understand")
     async def news(self, id: str, words: str) -> Json:
-        """Return what "now 40 euro, a week longer" changes of an offer; or both readings."""
+        """Parse an edit such as "now 40 euro, a week longer" into changes to an offer's fields.
+
+        Returns both interpretations if the text is ambiguous. The offer itself is not changed.
+        """
         return await trio.to_thread.run_sync(self._news, self._lots.lot(id), words)
 
     def _lot(self, body: UnderstandBody) -> Json:
@@ -111,7 +116,10 @@ class ParsePreviewApi(RunningApiComponent):
         faults: dict[str, Json] = {}
 
         def filled_in(field: str, how: Callable[[str], T], otherwise: T) -> T:
-            """Return what was typed into a field, and keep what is wrong with it."""
+            """Parse a form field.
+
+            Returns `otherwise` if it is empty or invalid, and records any error.
+            """
             try:
                 return how(typed) if (typed := getattr(body, field).strip()) else otherwise
             except UsageError as error:
@@ -145,7 +153,10 @@ class ParsePreviewApi(RunningApiComponent):
         }
 
     def _besides(self, said: Sentence, body: UnderstandBody, faults: dict[str, Json]) -> Json:
-        """Return the times and places in the words; a place that nobody knows is a fault."""
+        """Return the listing fields for the times, places and limits in a sentence.
+
+        An unknown place is recorded in `faults` instead of raising an error.
+        """
         has_place = bool(body.place.strip())
         try:
             return said_besides(body.side, said, self._cell, has_place=has_place)
@@ -158,7 +169,10 @@ class ParsePreviewApi(RunningApiComponent):
     def _terms(
         self, said: Sentence, amount: TypedAmount, currency: str, body: UnderstandBody
     ) -> Json | None:
-        """Return the price that the words name; None for an offer without one."""
+        """Return the price in a sentence as JSON, or the default price if the sentence has none.
+
+        The default is no limit for a request, free for a loan, and None for any other offer.
+        """
         if said.price is not None:
             per = said.price.per
             if isinstance(per, TypedAmount) and per.unit is not amount.unit:
@@ -199,7 +213,7 @@ class ParsePreviewApi(RunningApiComponent):
 
 
 class _HomeReader:
-    """How this home writes, and what time it is there."""
+    """Parses user input with the node's currency, language conventions, time zone and current time."""
 
     def __init__(self, config: Config, now_ms: int, measure: Measure | None) -> None:
         self.currency = config.currency
@@ -209,9 +223,13 @@ class _HomeReader:
         self.measure: Measure | None = measure or _measure(config)
 
     def clear(self, words: str, side: str) -> str:
-        """Return what the reader makes of a sentence, in words with one meaning; else as typed."""
+        """Rewrite a free-form sentence as an unambiguous listing description.
+
+        Returns `words` unchanged if the sentence is unclear, does not fit `side`, or would lose
+        information.
+        """
         if '"' in words:
-            return words  # names that are marked as such
+            return words  # keep quoted names as typed
         known = KnownHere(self.currency, self.habits)
         found = read(words, Now(self.now_ms, self.zone, self.habits.month_first), known)
         if (
@@ -247,7 +265,7 @@ _SAID_OF: Final = {
     "offer": frozenset({"sell", "give", "lend"}),
     "request": frozenset({"request", "borrow", "ride"}),
 }
-"""What a reading says of what somebody has, or wants."""
+"""The parser's intents that describe an offer, and those that describe a request."""
 
 
 def _measure(config: Config) -> Measure | None:
@@ -255,7 +273,7 @@ def _measure(config: Config) -> Measure | None:
 
 
 def _asked(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
-    """Return both things that words may mean, each with what says it clearly."""
+    """Return a clarifying question for ambiguous input, with the values that select each meaning."""
     readings: list[Json]
     if isinstance(error, AmbiguousMeasure):
         readings = [
@@ -270,21 +288,22 @@ def _asked(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
     return {"question": error.message, "readings": readings}
 
 
-# What somebody types in a sentence, as the terminal, pages and programs ask it of the node.
-# The answer is only a reading. Whoever shows it does what it says by its `line`, or by its `lot`.
-
 _PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
-"""Commands that make a lot of a sentence."""
+"""CLI commands that publish a listing described by a sentence."""
 
 
 class ReadingApi(RunningApiComponent):
-    """Reads sentences for this home, with the names of who and what is known here.
+    """The route that parses a sentence into a command, for the CLI, the web UI and other programs.
+
+    The route changes nothing. The caller runs the returned command `line` or publishes the returned
+    `lot`.
 
     Args:
-        names: returns the names of neighbours, and of what is on offer or agreed.
-        understood: makes a lot of what is offered or asked for.
-        has_borrowed: tells whether something on loan is here, which nobody shall sell by mistake.
-        subjects: returns all that a sentence can be about.
+        names: returns the names of known people and the names of the user's listings.
+        understood: parses the description of an offer or request into a listing.
+        has_borrowed: returns whether the user has a borrowed item, which must not be sold by
+            mistake.
+        subjects: returns the listings, trades and conversations that a sentence can refer to.
     """
 
     def __init__(
@@ -309,12 +328,14 @@ class ReadingApi(RunningApiComponent):
         *,
         steps: bool = False,
     ) -> Json:
-        """Return what a sentence says, or what must be asked first.
+        """Parse a sentence into an intent and a command line, or return a clarifying question.
 
         Args:
-            words: as they were typed.
-            commands: first words that are commands where it was typed, and no part of a sentence.
-            steps: read it against what is open, too, and say which steps it means there.
+            words: the sentence as the user typed it.
+            commands: the caller's command names. At the start of `words`, these count as commands
+                and not as part of the sentence.
+            steps: also interpret the sentence against open listings and trades, and return the
+                resulting actions.
         """
         config, (people, things) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)
@@ -331,7 +352,7 @@ class ReadingApi(RunningApiComponent):
             return answer
         command = found.line[0]
         if "--text" in found.line:
-            return answer  # which the sentence alone does not say
+            return answer  # a preview from the sentence alone would omit this text
         text = offer_text(found.reading)
         side: Literal["offer", "request"] = "request" if command == "request" else "offer"
         lot = await self._understood.lot(
