@@ -90,12 +90,12 @@ class ParsePreviewApi(RunningApiComponent):
     async def lot(self, body: UnderstandBody) -> Json:
         """Parse a description into a listing, or return both interpretations if it is ambiguous."""
         # Looking up a place abroad can take a second, which must not block the event loop.
-        answer = await trio.to_thread.run_sync(self._lot, body)
-        if (lot := answer["lot"]) is None:
-            return {**answer, "known": None, "category": None}
+        response = await trio.to_thread.run_sync(self._parse_listing, body)
+        if (lot := response["lot"]) is None:
+            return {**response, "known": None, "category": None}
         name = lot["name"]
         category = lot.get("category") or self._lots.category(name)
-        return {**answer, "known": self._lots.knows(name), "category": category}
+        return {**response, "known": self._lots.knows(name), "category": category}
 
     @route("POST /v1/lots/{id}/understand")
     async def news(self, id: str, words: str) -> Json:
@@ -103,116 +103,120 @@ class ParsePreviewApi(RunningApiComponent):
 
         Returns both interpretations if the text is ambiguous. The offer itself is not changed.
         """
-        return await trio.to_thread.run_sync(self._news, self._lots.lot(id), words)
+        return await trio.to_thread.run_sync(self._parse_edit, self._lots.lot(id), words)
 
-    def _lot(self, body: UnderstandBody) -> Json:
-        reader = _HomeReader(self._running.config(), self._node.clock(), body.measure)
+    def _parse_listing(self, body: UnderstandBody) -> Json:
+        parser = _InputParser(self._running.config(), self._node.clock(), body.measure)
         words = with_hour(" ".join(body.words.split()))
         try:
-            said = reader.sentence(reader.clear(with_clear_hour(words), body.side), lend=body.lend)
+            sentence = parser.sentence(
+                parser.clear(with_clear_hour(words), body.side), lend=body.lend
+            )
         except (TwoReadings, AmbiguousMeasure) as error:
-            unread: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
-            return unread | _asked(error, words)
-        faults: dict[str, Json] = {}
+            empty_result: Json = {"lot": None, "every_s": None, "notes": [], "understood": []}
+            return empty_result | _ambiguity_json(error, words)
+        field_errors: dict[str, Json] = {}
 
-        def filled_in(field: str, how: Callable[[str], T], otherwise: T) -> T:
+        def parse_field(field: str, parse: Callable[[str], T], default: T) -> T:
             """Parse a form field.
 
             Returns `otherwise` if it is empty or invalid, and records any error.
             """
             try:
-                return how(typed) if (typed := getattr(body, field).strip()) else otherwise
+                return parse(text) if (text := getattr(body, field).strip()) else default
             except UsageError as error:
-                faults[field] = {"message": error.message, "hint": error.hint}
-                return otherwise
+                field_errors[field] = {"message": error.message, "hint": error.hint}
+                return default
 
-        amount = filled_in("amount", reader.amount, said.amount)
+        amount = parse_field("amount", parser.amount, sentence.amount)
         lot: dict[str, Any] = {
             "side": body.side,
-            "name": name_for_all(said, amount),
+            "name": name_for_all(sentence, amount),
             "unit": amount.unit.value,
             "amount": amount.value,
-            "price": filled_in(
+            "price": parse_field(
                 "price",
-                lambda text: reader.terms(text, amount),
-                self._terms(said, amount, reader.currency, body),
+                lambda text: parser.terms(text, amount),
+                self._price_json(sentence, amount, parser.currency, body),
             ),
-            **self._besides(said, body, faults),
+            **self._extra_fields(sentence, body, field_errors),
         }
-        if body.side == "offer" and (body.lend or said.is_lent):
+        if body.side == "offer" and (body.lend or sentence.is_lent):
             lot["lent_s"] = lot["lent_s"] or LENT_FOR_S
-        lot["until_ms"] = filled_in("until", reader.until, lot["until_ms"])
-        lot["window"] = filled_in("window", reader.window, lot.get("window"))
-        lot["cell"] = filled_in("place", self._cell, lot.get("cell"))
+        lot["until_ms"] = parse_field("until", parser.until, lot["until_ms"])
+        lot["window"] = parse_field("window", parser.window, lot.get("window"))
+        lot["cell"] = parse_field("place", self._find_cell, lot.get("cell"))
         return {
             "lot": {key: value for key, value in lot.items() if value is not None},
-            "every_s": said.every_s if body.side == "offer" else None,
-            "notes": [*said.notes, *loan_notes(body.side, said)],
-            "understood": list(said.understood),
-            **({"faults": faults} if faults else {}),
+            "every_s": sentence.every_s if body.side == "offer" else None,
+            "notes": [*sentence.notes, *loan_notes(body.side, sentence)],
+            "understood": list(sentence.understood),
+            **({"faults": field_errors} if field_errors else {}),
         }
 
-    def _besides(self, said: Sentence, body: UnderstandBody, faults: dict[str, Json]) -> Json:
+    def _extra_fields(
+        self, sentence: Sentence, body: UnderstandBody, field_errors: dict[str, Json]
+    ) -> Json:
         """Return the listing fields for the times, places and limits in a sentence.
 
         An unknown place is recorded in `faults` instead of raising an error.
         """
         has_place = bool(body.place.strip())
         try:
-            return said_besides(body.side, said, self._cell, has_place=has_place)
+            return said_besides(body.side, sentence, self._find_cell, has_place=has_place)
         except UsageError as error:
-            if said.place is None or has_place:
+            if sentence.place is None or has_place:
                 raise
-            faults["place"] = {"message": error.message, "hint": error.hint}
-            return said_besides(body.side, said, self._cell, has_place=True)
+            field_errors["place"] = {"message": error.message, "hint": error.hint}
+            return said_besides(body.side, sentence, self._find_cell, has_place=True)
 
-    def _terms(
-        self, said: Sentence, amount: TypedAmount, currency: str, body: UnderstandBody
+    def _price_json(
+        self, sentence: Sentence, amount: TypedAmount, currency: str, body: UnderstandBody
     ) -> Json | None:
         """Return the price in a sentence as JSON, or the default price if the sentence has none.
 
         The default is no limit for a request, free for a loan, and None for any other offer.
         """
-        if said.price is not None:
-            per = said.price.per
+        if sentence.price is not None:
+            per = sentence.price.per
             if isinstance(per, TypedAmount) and per.unit is not amount.unit:
-                return terms_json(said.price._replace(per="all").price(amount))
-            return terms_json(said.price.price(amount))
+                return terms_json(sentence.price._replace(per="all").price(amount))
+            return terms_json(sentence.price.price(amount))
         if body.side == "request":
             return {"minor": ANY_PRICE_MINOR, "per_amount": amount.value, "currency": currency}
-        if said.is_lent or body.lend:
+        if sentence.is_lent or body.lend:
             return {"minor": 0, "per_amount": amount.value, "currency": currency}
         return None
 
-    def _news(self, lot: Json, words: str) -> Json:
-        reader = _HomeReader(self._running.config(), self._node.clock(), None)
+    def _parse_edit(self, lot: Json, words: str) -> Json:
+        parser = _InputParser(self._running.config(), self._node.clock(), None)
         try:
-            said = read_change(
+            change = read_change(
                 words,
                 lot_facts(lot),
-                reader.now_ms,
-                reader.zone,
-                reader.currency,
-                reader.measure,
-                reader.habits,
+                parser.now_ms,
+                parser.zone,
+                parser.currency,
+                parser.measure,
+                parser.habits,
             )
         except NothingLeft:
             return {"changes": {}, "every_s": None, "gone": True, "understood": []}
         except (TwoReadings, AmbiguousMeasure) as error:
-            unread: Json = {"changes": {}, "every_s": None, "gone": False, "understood": []}
-            return unread | _asked(error, words)
+            empty_result: Json = {"changes": {}, "every_s": None, "gone": False, "understood": []}
+            return empty_result | _ambiguity_json(error, words)
         return {
-            "changes": changed_fields(said, self._cell),
-            "every_s": said.every_s,
+            "changes": changed_fields(change, self._find_cell),
+            "every_s": change.every_s,
             "gone": False,
-            "understood": list(said.understood),
+            "understood": list(change.understood),
         }
 
-    def _cell(self, text: str) -> str:
+    def _find_cell(self, text: str) -> str:
         return self._places.find(text).cell
 
 
-class _HomeReader:
+class _InputParser:
     """Parses user input with the node's currency, language conventions, time zone and current time."""
 
     def __init__(self, config: Config, now_ms: int, measure: Measure | None) -> None:
@@ -220,7 +224,7 @@ class _HomeReader:
         self.now_ms = now_ms
         self.zone = local_zone()
         self.habits: Habits = habits_of(config.language, config.currency)
-        self.measure: Measure | None = measure or _measure(config)
+        self.measure: Measure | None = measure or _configured_measure(config)
 
     def clear(self, words: str, side: str) -> str:
         """Rewrite a free-form sentence as an unambiguous listing description.
@@ -230,16 +234,16 @@ class _HomeReader:
         """
         if '"' in words:
             return words  # keep quoted names as typed
-        known = KnownHere(self.currency, self.habits)
-        found = read(words, Now(self.now_ms, self.zone, self.habits.month_first), known)
+        context = KnownHere(self.currency, self.habits)
+        parsed = read(words, Now(self.now_ms, self.zone, self.habits.month_first), context)
         if (
-            isinstance(found, Question)
-            or found.because
-            or found.is_ad
-            or found.values.keys() - CARRIED
+            isinstance(parsed, Question)
+            or parsed.because
+            or parsed.is_ad
+            or parsed.values.keys() - CARRIED
         ):
             return words
-        return offer_text(found) if found.do in _SAID_OF[side] else words
+        return offer_text(parsed) if parsed.do in _INTENTS_BY_SIDE[side] else words
 
     def sentence(self, words: str, *, lend: bool | None) -> Sentence:
         return read_sentence(
@@ -257,22 +261,22 @@ class _HomeReader:
         return parse_until(text, self.now_ms, self.zone, month_first=self.habits.month_first)
 
     def window(self, text: str) -> Json:
-        found = parse_window(text, self.now_ms, self.zone, month_first=self.habits.month_first)
-        return {"from_ms": found.from_ms, "until_ms": found.until_ms}
+        window = parse_window(text, self.now_ms, self.zone, month_first=self.habits.month_first)
+        return {"from_ms": window.from_ms, "until_ms": window.until_ms}
 
 
-_SAID_OF: Final = {
+_INTENTS_BY_SIDE: Final = {
     "offer": frozenset({"sell", "give", "lend"}),
     "request": frozenset({"request", "borrow", "ride"}),
 }
 """The parser's intents that describe an offer, and those that describe a request."""
 
 
-def _measure(config: Config) -> Measure | None:
+def _configured_measure(config: Config) -> Measure | None:
     return "us" if config.measure == "us" else "imperial" if config.measure else None
 
 
-def _asked(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
+def _ambiguity_json(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
     """Return a clarifying question for ambiguous input, with the values that select each meaning."""
     readings: list[Json]
     if isinstance(error, AmbiguousMeasure):
@@ -288,7 +292,7 @@ def _asked(error: TwoReadings | AmbiguousMeasure, words: str) -> Json:
     return {"question": error.message, "readings": readings}
 
 
-_PUBLISHING: Final = frozenset({"offer", "give", "lend", "request"})
+_PUBLISHING_COMMANDS: Final = frozenset({"offer", "give", "lend", "request"})
 """CLI commands that publish a listing described by a sentence."""
 
 
@@ -316,7 +320,7 @@ class ReadingApi(RunningApiComponent):
     ) -> None:
         super().__init__(running)
         self._names = names
-        self._understood = understood
+        self._preview_api = understood
         self._has_borrowed = has_borrowed
         self._subjects = subjects
 
@@ -337,26 +341,28 @@ class ReadingApi(RunningApiComponent):
             steps: also interpret the sentence against open listings and trades, and return the
                 resulting actions.
         """
-        config, (people, things) = self._running.config(), self._names()
+        config, (people, lot_names) = self._running.config(), self._names()
         habits = habits_of(config.language, config.currency)
-        known = KnownHere(config.currency, habits, frozenset(people), frozenset(things))
+        context = KnownHere(config.currency, habits, frozenset(people), frozenset(lot_names))
         now = Now(self._node.clock(), local_zone(), habits.month_first)
-        found = await trio.to_thread.run_sync(meant, words.split(), frozenset(commands), now, known)
-        answer = as_json(found)
+        parsed = await trio.to_thread.run_sync(
+            meant, words.split(), frozenset(commands), now, context
+        )
+        response = as_json(parsed)
         if steps:
-            around = Situation(self._subjects(), self._node.market.meanings.same, now, known)
-            parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), around)
-            answer["steps"] = [part.as_json() for part in beside(found, parts, commands)]
-            answer["besides"] = [one for part in parts for one in part.said.besides]
-        if found.reading is None or not found.line or found.line[0] not in _PUBLISHING:
-            return answer
-        command = found.line[0]
-        if "--text" in found.line:
-            return answer  # a preview from the sentence alone would omit this text
-        text = offer_text(found.reading)
+            situation = Situation(self._subjects(), self._node.market.meanings.same, now, context)
+            parts = await trio.to_thread.run_sync(steps_in, " ".join(words.split()), situation)
+            response["steps"] = [part.as_json() for part in beside(parsed, parts, commands)]
+            response["besides"] = [phrase for part in parts for phrase in part.said.besides]
+        if parsed.reading is None or not parsed.line or parsed.line[0] not in _PUBLISHING_COMMANDS:
+            return response
+        command = parsed.line[0]
+        if "--text" in parsed.line:
+            return response  # a preview from the sentence alone would omit this text
+        text = offer_text(parsed.reading)
         side: Literal["offer", "request"] = "request" if command == "request" else "offer"
-        lot = await self._understood.lot(
+        result = await self._preview_api.lot(
             UnderstandBody(text, side, lend=True if command == "lend" else None)
         )
-        made = {key: lot[key] for key in ("lot", "every_s", "notes", "understood")}
-        return answer | made | {"has_borrowed": self._has_borrowed()}
+        preview = {key: result[key] for key in ("lot", "every_s", "notes", "understood")}
+        return response | preview | {"has_borrowed": self._has_borrowed()}
