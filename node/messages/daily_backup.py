@@ -1,8 +1,12 @@
-"""A backup every day, kept by the person's other devices and by a neighbour who has agreed.
+"""Uploads a daily encrypted backup to the user's other devices and to one neighbour.
 
-Each other device that comes gets one a day. Of the neighbours one is enough: the own mailbox if it
-is here, else who had it before, else any trusted one who keeps things for others. Who has not
-agreed says so, and is asked again later.
+A node that stores a backup is called a keeper. Each of the user's other devices receives one backup
+a day when it is connected. Among neighbours, one copy is enough. The order of preference is this
+device's mailbox, then a previous keeper, then any other trusted peer. A peer whose user has not
+agreed to store backups refuses, and is tried again later.
+
+The module also has the client side of the backup protocol, including fetching a backup for a
+restore.
 """
 
 from __future__ import annotations
@@ -46,33 +50,41 @@ from passby.protocol.keys import Certificate, SigningKey
 from passby.protocol.limits import KEPT_BACKUP_MAX
 
 BACKUP_EVERY_S: Final = 24 * 3600
-"""How old the newest backup elsewhere may grow: a day's changes can be typed again."""
+"""Age in seconds at which an uploaded backup is renewed.
+
+A day's changes can be entered again by hand.
+"""
 BACKUP_LOOK_S: Final = 5
-"""How often it is seen whether somebody has come who could keep one."""
+"""Seconds between checks for a connected peer that is due to receive a backup."""
 BACKUP_ASK_AGAIN_S: Final = 300
-"""Until who would not keep one is asked again: its person may agree any time, and then wants to see
-that it works."""
+"""Seconds to wait before offering a backup again to a peer that did not store it.
+
+The peer's user may agree at any time, and will then want to see that it works.
+"""
 BACKUP_PLACES_MAX: Final = 16
-"""Places remembered that keep the own backup: own devices, and a few neighbours."""
+"""Maximum number of keepers to remember: the user's other devices and a few neighbours."""
 
 MakeBackup = Callable[[Sequence[str], int], bytes]
-"""Returns a sealed backup, from the addresses of neighbours and the time in Unix milliseconds. It
-reads the disk, and runs in a thread."""
+"""A function that builds an encrypted backup.
+
+Its arguments are the peers' addresses and the time in Unix milliseconds. It reads the disk, so it
+is run in a worker thread.
+"""
 log = logging.getLogger(__name__)
 
 
 class BackupPlace(msgspec.Struct, frozen=True):
-    """Who keeps a backup of this device, and of when."""
+    """A device that stores a backup of this device, with the creation time of that backup."""
 
     author: HexText
     made_at_ms: int
     own: bool
-    """Whether it is another device of the person."""
+    """Whether the backup is stored on another of the user's own devices."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Keeper:
-    """Somebody connected who may keep a backup."""
+    """A connected peer that is a candidate for storing this device's backup."""
 
     peer: PeerId
     author: bytes
@@ -81,19 +93,21 @@ class _Keeper:
 
 
 class DailyBackup:
-    """Makes the backup, and finds who keeps it.
+    """Creates this device's backup once a day and uploads it to suitable peers.
 
     Args:
-        chains: the own one; tells which devices are sealed.
-        who: whose node a peer is.
-        circle: the own devices, and the trusted people.
-        mailbox: names the own mailbox.
-        certificate: this device's; None on a trip, which leaves no backup with others, since it
-            would show them whose device this is.
-        key: signs for the backup.
-        make: makes it.
-        path: the file of who has it; None keeps that in memory.
-        make_small: makes one without own things, where those are too many for others to keep.
+        network: the network over which backups are uploaded.
+        chains: supplies this device's key and the time, and reports revoked or frozen devices.
+        who: maps peer ids to device keys.
+        circle: the web of trust, which also lists the user's own devices.
+        mailbox: looks up this device's mailbox.
+        certificate: this device's certificate. None on a trip device, which uploads no backups
+            because they would reveal its owner.
+        key: the device key, which signs each backup's header.
+        make: builds the full backup.
+        path: the file that records where backups are stored, or None to record that in memory only.
+        make_small: builds a backup without the user's items, for when the full backup exceeds
+            `KEPT_BACKUP_MAX`. Defaults to `make`.
     """
 
     def __init__(
@@ -120,27 +134,30 @@ class DailyBackup:
         self._make_small = make if make_small is None else make_small
         self._file = PrivateFile[tuple[BackupPlace, ...]](path, tuple[BackupPlace, ...], ())
         self._asked_s: dict[tuple[bytes, bool], float] = {}
-        """Who has not kept one, and whether it was the mailbox -> when it was asked."""
+        """The trio time of the last failed attempt, by (keeper's key, is it the mailbox)."""
         self.fault = ""
-        """Why the last backup could not be made or left; empty if it could."""
+        """Why the last backup could not be created or was too large to upload.
+
+        Empty if there was no such error.
+        """
         self.lacks_things = False
-        """Whether own things were too many for the last one that was left with others."""
+        """Whether the last backup left out the user's items, to be small enough to upload."""
 
     @property
     def is_on(self) -> bool:
-        """Whether this device leaves backups with others at all."""
+        """Whether this device uploads backups. False on a trip device."""
         return self._certificate is not None
 
     def places(self) -> tuple[BackupPlace, ...]:
-        """Return who keeps a backup of this device, the newest first."""
+        """Return the devices that store a backup of this device, most recent upload first."""
         return self._file.read()
 
     async def copy(self) -> bytes:
-        """Return a backup of now, for the person to keep."""
+        """Build and return a full encrypted backup for the user to save."""
         return await trio.to_thread.run_sync(self._make, self._called(), self._chains.now_ms())
 
     async def run(self) -> None:
-        """Leave backups as they fall due, until cancelled."""
+        """Upload backups whenever they are due, until cancelled. Returns at once on a trip device."""
         if self._certificate is None:
             return
         while True:
@@ -202,7 +219,7 @@ class DailyBackup:
         return True
 
     def _due(self) -> Iterator[_Keeper]:
-        """Yield who may be given a backup now, the best first."""
+        """Yield the connected keepers that are due to receive a backup, in order of preference."""
         now_s = trio.current_time()
         for asked, at_s in list(self._asked_s.items()):
             if now_s >= at_s + BACKUP_ASK_AGAIN_S:
@@ -219,11 +236,11 @@ class DailyBackup:
                 yield keeper
 
     def _is_fresh(self, place: BackupPlace) -> bool:
-        # One that is dated ahead was made by a wrong clock.
+        # A backup dated in the future came from a wrong clock and does not count as fresh.
         return 0 <= self._chains.now_ms() - place.made_at_ms < BACKUP_EVERY_S * 1000
 
     def _here(self) -> Iterator[_Keeper]:
-        """Yield the own devices and the trusted people that are connected."""
+        """Yield the connected peers that are own devices, this device's mailbox, or trusted."""
         me = self._chains.author
         box = self._mailbox.named_by(me)
         for peer in self._network.connected_since():
@@ -235,7 +252,7 @@ class DailyBackup:
                 yield _Keeper(peer, author, own, is_mailbox)
 
     def _called(self) -> list[str]:
-        """Return the addresses of neighbours that this node has called."""
+        """Return one multiaddr, including the peer id, for each peer that this node dialled."""
         return [
             address if "/p2p/" in address else f"{address}/p2p/{peer}"
             for peer, found in self._network.peers().items()
@@ -244,7 +261,7 @@ class DailyBackup:
         ]
 
 
-# Leaving a backup with a keeper, and fetching it again with the person's root key.
+# The client side of the protocol: uploading a backup, and fetching it with the owner's root key.
 
 _FETCHED_MAX = KEPT_BACKUP_MAX + KEEP_MAX + 2
 
@@ -252,7 +269,14 @@ _FETCHED_MAX = KEPT_BACKUP_MAX + KEEP_MAX + 2
 async def leave_backup(
     network: Network, peer: PeerId, label: KeepBackup, data: bytes
 ) -> KeepStatus:
-    """Have a connected peer keep a sealed backup; return KEPT, or why it does not."""
+    """Upload an encrypted backup with its signed header `label` to a connected peer.
+
+    Returns:
+        KEPT if the peer stored the backup, otherwise the status with which it refused.
+
+    Raises:
+        RemoteError: the peer timed out or sent a malformed response.
+    """
     with trio.move_on_after(ASK_WITHIN_S) as scope:
         stream = await network.open_stream(peer, BACKUP_PROTOCOL)
         try:
@@ -272,16 +296,19 @@ async def leave_backup(
 async def fetch_backup(
     network: Network, peer: PeerId, root: SigningKey, device: str = ""
 ) -> tuple[KeepBackup, bytes] | None:
-    """Return the newest backup that a connected peer keeps for a person; None for none.
+    """Download the newest backup that a connected peer stores for the owner of `root`.
 
     Args:
-        network: runs.
-        peer: the keeper.
-        root: the key of the person's 24 words.
-        device: the first hex digits of the key of the device whose backup it is; "" for any.
+        network: a running network.
+        peer: the peer that stores the backup.
+        root: the root key, derived from the owner's recovery phrase.
+        device: a hex prefix of the key of the device whose backup to fetch, or "" for any device.
 
     Returns:
-        The word of the device that made it, and the sealed backup.
+        The backup's signed header and encrypted data, or None if the peer has no matching backup.
+
+    Raises:
+        RemoteError: the peer is busy, timed out, or sent an invalid backup.
     """
     with trio.move_on_after(ASK_WITHIN_S) as scope:
         stream = await network.open_stream(peer, BACKUP_PROTOCOL)
@@ -319,36 +346,38 @@ def _status(answer: bytes) -> KeepStatus:
     return KeepStatus(answer[0])
 
 
-# Getting a backup back from whoever keeps it, on a machine that has no home yet.
+# Fetching a backup for a restore, on a machine that has no data directory yet.
 
 
 class FetchedBackup(NamedTuple):
-    """A sealed backup, and the address where it was found."""
+    """A downloaded encrypted backup and the address of the node that it came from."""
 
     data: bytes
     address: str
 
 
 def fetch_backup_from(text: str, root: SigningKey, device: str = "") -> FetchedBackup:
-    """Fetch the newest backup that a node keeps for a person.
+    """Connect to a node and download the newest backup that it stores for the owner of `root`.
+
+    This function blocks and runs its own trio event loop.
 
     Args:
-        text: the node's address, or an invite from it, which is not used up.
-        root: the key of the person's 24 words.
-        device: the first hex digits of the key of the device whose backup it is; "" for any.
+        text: the node's multiaddr, or an invite link from that node. The invite is not redeemed.
+        root: the root key, derived from the owner's recovery phrase.
+        device: a hex prefix of the key of the device whose backup to fetch, or "" for any device.
 
     Raises:
-        RefusedError: no backup is kept there for this person.
+        RefusedError: the node has no matching backup.
     """
     addresses = Invite.parse(text).addresses if Invite.is_link(text) else (text.strip(),)
     return trio.run(_fetch, addresses, root, device)
 
 
 async def _fetch(addresses: tuple[str, ...], root: SigningKey, device: str) -> FetchedBackup:
-    # It takes half a second to import, and only this needs it.
+    # Imported here because the import takes half a second and only this function needs it.
     from passby.node.net_libp2p import Libp2pNetwork
 
-    # A name on the network that nobody has seen before, nor will again.
+    # Use a throwaway peer id that cannot be linked to the user.
     network = Libp2pNetwork(secrets.token_bytes(SEED_BYTES), [])
     if not addresses:
         raise UsageError("This invite names no address.")

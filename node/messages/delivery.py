@@ -1,21 +1,21 @@
-"""Bringing own messages to their readers.
+"""Delivers outgoing messages to their recipients, directly or through a mailbox.
 
-Nobody knows which neighbour's node is the reader's, and nobody needs to: a waiting message is
-offered to the neighbours in turn, sealed, and only its reader can answer that it has it. If nobody
-answers so, it is left with the mailbox that the reader names, if there is one. From then on it is
-offered only to neighbours that are known, or say, to be the reader.
+The sender does not need to know which peer is the recipient. It offers the encrypted message to
+each connected peer in turn, and only the recipient can respond with the matching receipt. If no
+peer does, the message is deposited in the recipient's mailbox, if the recipient has one. From then
+on it is offered only to peers that are known to be the recipient, or claim to be.
 
-What becomes of a message (`MessageState`):
+The states of an outgoing message (`MessageState`):
 
-    waiting --its reader took it-----------> sent, or refused
-    waiting --a mailbox holds it-----------> held
-    held    --its reader fetched it--------> sent, or refused
-    held    --the mailbox has lost it------> waiting
-    held    --the person took it back------> unsaid
-    unsaid  --the mailbox has erased it----> dropped
+    waiting --the recipient responded--------> sent, or refused
+    waiting --a mailbox stored it------------> held
+    held    --the recipient fetched it-------> sent, or refused
+    held    --the mailbox lost it------------> waiting
+    held    --the user withdrew it-----------> unsaid
+    unsaid  --the mailbox erased it----------> (deleted)
 
-Each change is on disk before the next message is sent. A crash before that sends a message twice,
-and its reader recognises it.
+Each state change is saved before the next message is sent. A crash before the save causes a message
+to be sent twice, and the recipient recognises the duplicate.
 """
 
 from __future__ import annotations
@@ -53,9 +53,12 @@ from passby.protocol.payloads import Posted
 from passby.protocol.sealed_box import KEY_ID_BYTES
 
 TALK_RECIPIENTS_AT_ONCE: Final = 8
-"""Readers that are looked for at the same time among the neighbours."""
+"""Maximum number of recipients to which delivery is attempted concurrently."""
 TALK_RETRY_FIRST_S: Final = 1
-"""Until what could not be delivered is tried again: what is lacking may be on its way."""
+"""Seconds before the first retry of a failed delivery.
+
+The delay is short because the missing data may be about to arrive by sync.
+"""
 
 TALK_PROTOCOL: Final = "/passby/talk/1"
 _ERASED: Final = frozenset({MailStatus.TAKEN_BACK, MailStatus.UNKNOWN, MailStatus.NOT_SERVED})
@@ -64,7 +67,7 @@ log = logging.getLogger(__name__)
 
 
 class MailboxErrand(Enum):
-    """Why this node goes to a reader's mailbox."""
+    """An operation on a recipient's mailbox: deposit a message, query its status, or withdraw it."""
 
     LEAVE = auto()
     ASK = auto()
@@ -72,34 +75,40 @@ class MailboxErrand(Enum):
 
 
 class MailboxRoute(Protocol):
-    """The way to the mailboxes that others name."""
+    """A callable that performs an operation on the mailbox of a message's recipient."""
 
     async def __call__(self, message: Message, errand: MailboxErrand) -> MailStatus:
-        """Go to the mailbox of a message's reader, and return what became of the message there."""
+        """Perform `errand` at the recipient's mailbox and return the message's status there."""
 
 
 class NamedMailboxes:
-    """Knows which mailbox a device names: none, unless a feature uses mailboxes."""
+    """Looks up the mailbox that a device has announced.
+
+    This base class knows no mailboxes. The mailbox feature provides the real implementation.
+    """
 
     def __init__(self) -> None:
         self.may_hold: Callable[[PeerId], bool] = lambda _peer: False
-        """Whether a connected peer may take the place of a mailbox that holds nothing any more."""
+        """Returns whether a peer may replace our mailbox if that has stopped serving us."""
 
     def named_by(self, author: bytes) -> Posted | None:
         del author
         return None
 
     def look(self) -> None:
-        """Note that other peers are connected now."""
+        """Signal that the set of connected peers has changed. Does nothing in this base class."""
 
 
 class Delivery:
-    """Delivers what waits in the store, and notes what became of it.
+    """Delivers the pending messages in a `MessageStore` and records each result.
 
     Args:
-        sealing: gives the readers' keys.
-        draw: gives so many random bytes.
-        retry_s: the longest pause before what waits is tried again.
+        kept: the store that contains the outgoing messages.
+        network: the network over which messages are sent.
+        sealing: looks up the recipients' public box keys.
+        draw: returns the given number of random bytes.
+        clock: returns the time in Unix milliseconds.
+        retry_s: the maximum delay between retries, in seconds.
     """
 
     def __init__(
@@ -119,36 +128,44 @@ class Delivery:
         self._retry_s = retry_s
         self.mailbox: MailboxRoute | None = None
         self.on_refused = Callbacks[Callable[[Message], None]]()
-        """Called with each own message that its reader does not want, or that is too old."""
+        """Callbacks for each outgoing message that was refused or expired undelivered."""
         self._found_at: dict[bytes, PeerId] = {}
-        """Reader -> the neighbour that last took a message for it."""
+        """Maps each recipient's device key to the peer that last returned a valid receipt for it.
+        """
         self._neighbours: dict[PeerId, bytes] = {}
-        """Whose node each neighbour says it is. A liar learns that something waits, not what."""
+        """The unverified device key that each peer claims.
+
+        A peer that lies learns that a message is pending, but cannot read it.
+        """
         self._keyless: set[bytes] = set()
-        """Readers whose box key has not come yet; it stands in the first entry of their chain."""
+        """Recipients whose box key is not known yet. The key is in the first entry of their chain.
+        """
         self._wakeup = trio.Event()
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
-        """Note whose node a neighbour says it is; None once it has gone."""
+        """Record the device key that a peer claims, and retry delivery.
+
+        Pass None as `author` when the peer has disconnected.
+        """
         self._neighbours.pop(peer, None)
         if author is not None:
             self._neighbours[peer] = author
             self.look()
 
     def is_here(self, reader: bytes) -> bool:
-        """Tell whether a connected neighbour says that it is this device."""
+        """Return whether a connected peer claims to be the device with key `reader`."""
         return reader in self._neighbours.values()
 
     def look(self) -> None:
         self._wakeup.set()
 
     def heads_moved(self, authors: Iterable[bytes]) -> None:
-        """Try again at once if a reader's chain has come, and with it the key to seal to."""
+        """Retry delivery now if one of `authors` is a recipient whose box key was missing."""
         if self._keyless and not self._keyless.isdisjoint(authors):
             self.look()
 
     async def run(self) -> None:
-        """Deliver what waits, until cancelled."""
+        """Deliver pending messages, retrying with exponential backoff, until cancelled."""
         first_s = again_s = min(TALK_RETRY_FIRST_S, self._retry_s)
         while True:
             self._wakeup = trio.Event()
@@ -164,10 +181,11 @@ class Delivery:
             again_s = min(2 * again_s, self._retry_s) if waited.cancelled_caught else first_s
 
     async def pass_on(self, framed: bytes) -> bytes | None:
-        """Bring a guest's sealed message to its reader; return what that answers, framed alike.
+        """Forward a guest's encrypted message to its recipient and return the framed response.
 
-        None if no neighbour says that it has the key to which the message is sealed. The guest sees
-        by the receipt whether it was the reader.
+        The recipient is a peer whose claimed device has the box key that the message is encrypted
+        to. The guest verifies the receipt in the response itself. Returns None if no such peer
+        responds.
         """
         for peer, author in list(self._neighbours.items()):
             key = self._sealing.key_of(author)
@@ -183,16 +201,16 @@ class Delivery:
         return None
 
     def _pause_s(self, again_s: float) -> float:
-        """Return after how long to try again, if nothing happens before."""
+        """Return the seconds until the next delivery round, or infinity if nothing is pending."""
         states = {held.state for held in self._kept}
         here = set(self._neighbours.values())
-        # A reader that is here and has not taken a message may first need an entry by sync.
+        # A connected recipient that has not accepted a message may first need an entry from sync.
         if states & {"waiting", "unsaid"} or any(one.to in here for one in self._undelivered()):
             return again_s
         return MAIL_ASK_AGAIN_S if "held" in states else float("inf")
 
     def _undelivered(self) -> Iterator[Message]:
-        """Yield the messages that have not reached their reader, the oldest first."""
+        """Yield the messages that have not reached their recipient, oldest first."""
         for held in sorted(self._kept, key=lambda held: held.message.at_ms):
             if held.state in _UNDELIVERED:
                 yield held.message
@@ -203,7 +221,7 @@ class Delivery:
             self._settle(message, "refused")
 
     def _settle(self, message: Message, state: MessageState) -> None:
-        if self._kept.get(message.id) is None:  # replaced by a newer one in the meantime
+        if self._kept.get(message.id) is None:  # a newer message has replaced it
             return
         self._kept.keep(message, state)
         for tell in self.on_refused if state == "refused" else ():
@@ -233,16 +251,16 @@ class Delivery:
                     peers.remove(peer)
                     peers.insert(0, peer)
                 elif message.kind not in PASSING:
-                    # A bid is for now: who sleeps has no use for it in the morning.
+                    # Queue bids are only useful right now, so they are not left in a mailbox.
                     errand = MailboxErrand.ASK if is_held else MailboxErrand.LEAVE
                     await self._visit_mailbox(message, errand)
 
     def _is_reader(self, peer: PeerId, reader: bytes) -> bool:
-        """Tell whether a neighbour has taken messages for a reader, or says it is the reader's."""
+        """Return whether `peer` has proved or claims to be the device `recipient`."""
         return peer == self._found_at.get(reader) or self._neighbours.get(peer) == reader
 
     async def _offer_to_any(self, message: Message, peers: list[PeerId]) -> PeerId | None:
-        """Offer a message to neighbours until one is its reader; return that one."""
+        """Offer a message to each peer until one accepts or refuses it. Return that peer or None."""
         for peer in peers:
             status = await self._offer(peer, message)
             if status in (Status.TAKEN, Status.REFUSED):
@@ -263,7 +281,7 @@ class Delivery:
             return Status.NOT_NOW
 
     async def _visit_mailbox(self, message: Message, errand: MailboxErrand) -> None:
-        """Go to the reader's mailbox, and note what became of the message there."""
+        """Perform an operation at the recipient's mailbox and update the message's state."""
         status = MailStatus.NOT_SERVED
         if self.mailbox is not None:
             status = await self.mailbox(message, errand)
@@ -279,7 +297,7 @@ class Delivery:
             case MailboxErrand.LEAVE, MailStatus.HELD:
                 self._settle(message, "held")
             case MailboxErrand.ASK, _ if status is not MailStatus.HELD:
-                # The mailbox has lost it, or is away.
+                # The mailbox has lost the message or is unreachable.
                 self._settle(message, "waiting")
             case _:
-                pass  # as it was
+                pass  # the state is unchanged

@@ -1,9 +1,12 @@
-"""Orders: one device has another of its person do what only that one can sign.
+"""Remote procedure calls between the devices of one user.
 
-A party to a trade is the device that signed, and so is who offers something. The person's other
-devices send it what it is to do, as a message like any other: sealed, kept until delivered, held by
-the mailbox while its reader sleeps, and taken once. The reader does it by its own local API, as if
-its person had typed it there, and answers with what came of that.
+Only the device that signed a listing or joined a trade can sign further entries for it. The user's
+other devices therefore send that device an "order": a request for its local API. An order is an
+ordinary direct message, so it is encrypted, stored until delivered, left in a mailbox while the
+recipient is offline, and accepted only once. The recipient runs the request as if the user had
+entered it there, and replies with the result.
+
+The devices also exchange the secrets from which their handover codes are derived.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from passby.protocol.errors import Exit, LocalError, RefusedError, UsageError
 from passby.protocol.limits import ORDER_MAX
 
 Act = Callable[[str, bytes], Awaitable[tuple[int, bytes]]]
-"""Does what a path and a JSON body ask of the local API; returns the status and the answer."""
+"""A function that runs a local API request: (path, JSON body) -> (HTTP status, response body)."""
 _MAY_BE_DONE: Final = (
     500,
     msgspec.json.encode(
@@ -42,13 +45,16 @@ log = logging.getLogger(__name__)
 
 
 class DeviceRpc:
-    """Sends orders to the person's other devices, and carries out theirs.
+    """Sends API requests ("orders") to the user's other devices, and executes theirs.
 
     Args:
-        others: the other devices of this person that are not sealed.
-        codes: the secret from which this device's hand-over codes are made.
-        codes_path: the private file that keeps the same of each device of this person, so that
-            what a lost one has lent can come back; None keeps them in memory.
+        talk: sends and receives the messages.
+        chains: gives access to this device's chain.
+        others: returns the keys of the user's other devices that are not revoked.
+        codes: the secret from which this device derives its handover codes.
+        codes_path: the private file that stores the handover secrets of all the user's devices, so
+            that goods lent out by a lost device can still be returned. None stores them in memory
+            only.
     """
 
     def __init__(
@@ -71,21 +77,23 @@ class DeviceRpc:
         talk.on_heard(self._hear)
 
     def is_own(self, author: bytes) -> bool:
-        """Tell whether an author is another device of this person, and not sealed."""
+        """Return whether `author` is another of the user's devices and is not revoked."""
         return author in self._others()
 
     def send(self, device: bytes, about: bytes, path: str, body: bytes, text: str) -> Message:
-        """Have another device of this person do something, as soon as it is awake.
+        """Queue an API request for another of the user's devices to run once it is online.
 
         Args:
-            device: its key.
-            about: the lot or trade; the device must hold it.
-            path: of the local API.
-            body: JSON.
-            text: what it is, in words.
+            device: the key of the device that is to run the request.
+            about: the id of the listing or trade concerned. The recipient must have that entry.
+            path: the local API path.
+            body: the request body, as JSON.
+            text: a human-readable description of the request.
 
         Raises:
-            RefusedError: not a device of this person, or it cannot be told.
+            RefusedError: `device` is not one of the user's devices, or no message can be queued for
+                it.
+            UsageError: the request is too large.
         """
         if not self.is_own(device):
             raise RefusedError("That is no device of yours.", "`passby device list` shows them.")
@@ -97,7 +105,10 @@ class DeviceRpc:
     async def ask(
         self, device: bytes, about: bytes, path: str, body: bytes, text: str, within_s: float
     ) -> OrderResult | None:
-        """Return what came of an order; None where the device has not answered within the time."""
+        """Send a request like `send`, and wait up to `within_s` seconds for its result.
+
+        Returns None on timeout. The request then stays queued and may still be executed.
+        """
         order = self.send(device, about, path, body, text)
         answered = self._answered[order.id] = trio.Event()
         try:
@@ -108,14 +119,17 @@ class DeviceRpc:
             del self._answered[order.id]
 
     def outcome(self, order: bytes) -> OrderResult | None:
-        """Return what came of an order; None while that is not known."""
+        """Return the result of the request with message id `order`, or None if none has arrived."""
         for _, body in self._said_by_own():
             if body.outcome is not None and body.outcome.order == order:
                 return body.outcome
         return None
 
     async def run(self) -> None:
-        """Carry out what comes, and what came just before the last stop, until cancelled."""
+        """Execute incoming requests and exchange handover secrets, until cancelled.
+
+        Requests that were received but not executed before the last shutdown are executed too.
+        """
         while True:
             self._news = trio.Event()
             self._keep_codes()
@@ -139,14 +153,16 @@ class DeviceRpc:
             log.warning("what another device of yours asks for has to wait: %s", error)
             return
         if before is not None and self._chains.head_seq(me) != before:
-            # Stopped in the middle, and something was written since: it may have been this.
+            # The request was interrupted and the chain has grown since, so it may already have
+            # taken effect.
             status, answer = _MAY_BE_DONE
         else:
             status, answer = await self._act(order.path, order.body)
         log.info("another device of yours asked for %s: %s", order.path, status)
         said = OrderResult(message.id, status, answer if len(answer) <= ORDER_MAX else b"{}")
         text = MessageText("done" if status < 400 else "refused", outcome=said)
-        # The answer may be dropped long before the order would be: that alone must not repeat it.
+        # The reply may be evicted from the store long before the request. Mark the request as done
+        # so that it is not executed again then.
         self._talk.carried_out(message)
         try:
             self._talk.say(message.author, MessageKind.SAY, message.about, text)
@@ -155,11 +171,11 @@ class DeviceRpc:
         await self._talk.try_save()
 
     def look(self) -> None:
-        """Look for what is to be done: another device has come to be known."""
+        """Wake `run`. Call this when another of the user's devices has become known."""
         self._news.set()
 
     def codes(self) -> dict[bytes, bytes]:
-        """Return the secrets of the other devices' hand-over codes, by device."""
+        """Return the known handover secrets of the user's devices, by device key."""
         return {**self._kept_codes(), **self._told_codes()}
 
     def _kept_codes(self) -> dict[bytes, bytes]:
@@ -173,7 +189,10 @@ class DeviceRpc:
         }
 
     def _keep_codes(self) -> None:
-        """Keep the codes of all devices where a backup finds them, and a lost one leaves them."""
+        """Save all devices' handover secrets to a file, so that backups include them.
+
+        The secrets then outlive the loss of a device.
+        """
         kept = self._kept_codes()
         known = {**kept, **self._told_codes(), self._chains.author: self._own_codes}
         if known != kept:
@@ -183,7 +202,10 @@ class DeviceRpc:
                 log.warning("a backup would lack the hand-over codes: %s", error)
 
     def _share_codes(self) -> None:
-        """Let the other devices tell this one's codes at the door, while this one sleeps."""
+        """Send this device's handover secret to each of the user's devices that lacks it.
+
+        Those devices can then show this device's handover codes while it is offline.
+        """
         own = self._chains.reader.record_at(self._chains.author, 1)
         if own is None:
             return
@@ -201,7 +223,7 @@ class DeviceRpc:
                     log.info("%s is not told the codes: %s", device.hex()[:8], error)
 
     def serve(self, act: Act) -> None:
-        """Carry orders out by `act` from now on; until then they wait."""
+        """Set the function that executes incoming requests. Until it is set, requests are queued."""
         self._act = act
         self._news.set()
 

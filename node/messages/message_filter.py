@@ -1,19 +1,21 @@
-"""Which messages from others are taken.
+"""Decides which incoming direct messages to accept.
 
-Anybody can write to a device whose key is known, so what a message is about decides who may:
+Anyone who knows a device's key can write to it, so the kind and subject of a message determine who
+may send it:
 
-    QUOTE     about an own request: whoever names an own lot for it
-              about a lot: its lister, once this device has bid for that lot
-              about an own proposal: another device of its lister's person, which goes on
-    BID       about an own offer: anybody
-    SEEK      about an own offer that has a queue: those whom its rule lets in
-    FLOORS    about a lot: whoever was bid to for it
-    PLACE, SAY, PAYMENT    about a trade: its parties, from whichever device of theirs
-    SAY       about an own offer or request: anybody
-              about another's: its lister, once this device has written to them
+    Kind      Subject                   Allowed sender
+    QUOTE     our request               anyone who quotes one of their own offers
+              an offer                  its seller, after this device has bid for it
+              our proposal              a party's device, such as the seller's new device
+    BID       our offer                 anyone
+    SEEK      our offer with a queue    anyone whom the queue's rule admits
+    FLOORS    an offer                  the device to which we sent a bid for it
+    PLACE, SAY, PAYMENT    a trade      its parties, from any of their devices
+    SAY       our listing               anyone
+              someone else's listing    its author, after this device has written to them
 
-An entry that a message is about may still be on its way by sync. Then the answer is NOT_NOW, and
-the sender tries again; REFUSED ends its trying.
+The entry that a message refers to may not have arrived by sync yet. The response is then NOT_NOW,
+and the sender retries. After REFUSED, the sender gives up.
 """
 
 from __future__ import annotations
@@ -32,23 +34,34 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.limits import FUTURE_MAX_S
 
 TALK_STRANGERS_MAX: Final = 200
-"""Of them by authors nobody vouches for and with whom nothing is agreed: an evening's quotes. Who
-has said most of them makes room for one who said less."""
+"""Maximum number of stored messages from all strangers together.
+
+A stranger is an author who is neither vouched for nor trading with this device. The limit is enough
+for an evening's quotes. When it is reached, the stranger with the most messages loses one to make
+room for a stranger with fewer.
+"""
 TALK_ABOUT_MAX: Final = 100
-"""Of them by one author about one trade, request or lot; who has more to say, calls."""
+"""Maximum number of stored messages from one author about one trade or listing.
+
+People who have more to discuss can phone.
+"""
 QUESTIONS_WAITING_MAX: Final = 8
-"""Of them by one stranger who has no answer yet: enough to ask, too few to pester."""
+"""Maximum number of unanswered chat messages from one stranger.
+
+Enough to ask a question, but too few to pester the user.
+"""
 
 _VERDICT: Final = {True: Status.TAKEN, False: Status.REFUSED}
 
 
 class MessageFilter:
-    """Judges messages to this device.
+    """Applies the permission rules and storage limits to incoming messages.
 
     Args:
-        kept: the messages there are already.
-        is_known: whether an author is vouched for, or has a trade with this device.
-        is_blocked: whether the person no longer wants to see an author.
+        chains: the ledger, used to look up the entry that a message is about.
+        kept: the messages that are already stored.
+        is_known: returns whether an author is vouched for or has a trade with this device.
+        is_blocked: returns whether the user has blocked an author.
     """
 
     def __init__(
@@ -63,14 +76,18 @@ class MessageFilter:
         self._is_known = is_known
         self._is_blocked = is_blocked
         self.has_queue: Callable[[bytes, bytes], bool] = lambda _lot, _author: False
-        """Whether an own lot has a queue in which an author may bid."""
+        """Given an offer id and an author, returns whether the author may bid in its queue."""
         self.is_own_device: Callable[[bytes], bool] = lambda _author: False
-        """Whether an author is another device of this person; it may speak of anything."""
+        """Returns whether an author is another of the user's devices.
+
+        Such a device may send SAY messages about any entry.
+        """
 
     def judge(self, message: Message, now_ms: int) -> Status:
-        """Return TAKEN for a message that is wanted, else NOT_NOW or REFUSED.
+        """Return TAKEN to accept a message, NOT_NOW to have it resent later, or REFUSED.
 
-        Where strangers have said too much, who has said most makes room for one who said less.
+        If the storage for strangers' messages is full, accepting a message evicts one from the
+        stranger who has the most stored messages.
         """
         me, author = self._chains.author, message.author
         if message.to != me or author == me or self._is_blocked(author):
@@ -83,10 +100,10 @@ class MessageFilter:
         return self._has_room(message) if status is Status.TAKEN else status
 
     def _has_room(self, message: Message) -> Status:
-        """Judge by how much the author, and all strangers together, have said already."""
+        """Apply the per-author limit and the limit for all strangers, evicting a message if needed."""
         author = message.author
         if self.is_own_device(author):
-            return Status.TAKEN  # orders and answers about one lot add up over the years
+            return Status.TAKEN  # RPC messages about one listing add up over the years
         heard = [held for held in self._kept if held.state == "in"]
         same = sum(
             (each.message.author, each.message.about) == (author, message.about) for each in heard
@@ -100,16 +117,16 @@ class MessageFilter:
                 most = max(strangers.values())
                 if said[author] >= most:
                     return Status.NOT_NOW
-                # The first that came: its date is its author's to choose.
+                # Evict by order of arrival, because authors choose the dates of their messages.
                 self._kept.drop(
                     [next(each for each in heard if strangers.get(each.message.author) == most)]
                 )
         return Status.TAKEN
 
     def _waiting(self, author: bytes) -> int:
-        """Return how much an author has said since this device last wrote to it."""
+        """Return the number of chat messages from `author` since this device last wrote to them."""
         found = 0
-        for held in self._kept:  # in the order in which it came: dates are their author's to choose
+        for held in self._kept:  # in order of arrival: authors choose the dates
             if held.message.to == author:
                 found = 0
             elif held.message.author == author and held.message.kind is MessageKind.SAY:
@@ -117,7 +134,7 @@ class MessageFilter:
         return found
 
     def _may_speak(self, message: Message) -> Status:
-        """Judge by what the message is about; the table above says who may."""
+        """Check that the author may send this message, by the table in the module docstring."""
         record = self._chains.reader.record(message.about)
         if record is None:
             return Status.NOT_NOW
@@ -140,7 +157,8 @@ class MessageFilter:
 
     def _may_quote(self, message: Message, quote: Quote, subject: Entry) -> Status:
         if message.about == quote.lot:
-            # An answer to a bid. Unasked, it would be advertising.
+            # A quote for the offer itself must answer a bid. An unsolicited one would be
+            # advertising.
             return _VERDICT[subject.author == message.author and self._has_bid(message)]
         if self._is_asked(message, subject, EntryType.PROPOSE):
             if (status := self._is_party(message)) is not Status.TAKEN:
@@ -154,21 +172,21 @@ class MessageFilter:
         return _VERDICT[is_own_lot]
 
     def _may_talk_of(self, message: Message, lot: Entry) -> Status:
-        """Judge words about an offer or request: a question, or the answer to one."""
+        """Check a chat message about a listing: a question to us, or the answer to our question."""
         chains, author = self._chains, message.author
         if chains.is_frozen(author):
             return Status.REFUSED
         if speaks_for(chains, chains.author, {lot.author}):
             is_patient = self._is_known(author) or self._waiting(author) < QUESTIONS_WAITING_MAX
             return Status.TAKEN if is_patient else Status.NOT_NOW
-        # Unasked, it would be advertising.
+        # An unsolicited message from the listing's author would be advertising.
         written_to = {held.message.to for held in self._kept if held.state != "in"}
         return _VERDICT[
             speaks_for(chains, author, {lot.author}) and speaks_for(chains, author, written_to)
         ]
 
     def _is_asked(self, message: Message, subject: Entry, kind: EntryType) -> bool:
-        """Tell whether a message answers an entry of this device, and its author is not frozen."""
+        """Return whether `subject` is our entry of type `kind` and the sender is not frozen."""
         return (
             subject.author == self._chains.author
             and subject.body.type == kind
@@ -176,7 +194,7 @@ class MessageFilter:
         )
 
     def _has_bid(self, message: Message) -> bool:
-        """Tell whether this device has bid to the author for what the message is about."""
+        """Return whether this device has sent the author a BID or SEEK about the same offer."""
         return any(
             said.to == message.author and said.about == message.about
             for kind in (MessageKind.BID, MessageKind.SEEK)
@@ -190,5 +208,6 @@ class MessageFilter:
             return Status.REFUSED
         if not speaks_for(self._chains, self._chains.author, parties):
             return Status.REFUSED
-        # What makes the author a party, or its person, may still be on its way.
+        # The entry that makes the author a party, or links its device to a party, may not have
+        # arrived yet.
         return Status.TAKEN if speaks_for(self._chains, message.author, parties) else Status.NOT_NOW

@@ -1,8 +1,9 @@
-"""Messages as they are kept: which replace others, and which are dropped when there are too many.
+"""Stores sent and received messages, with rules for replacement and eviction.
 
-A message from a peer must be cheap to keep: no search through all messages, and no wait for the
-disk, or a peer that writes every second would hold the node up. So a change is in memory at once,
-and on disk when `save` returns. Whoever sends or acknowledges a message waits for that first.
+Storing a message must be cheap, or a peer that writes every second could stall the node. It
+involves neither a scan of all messages nor a wait for the disk. A change takes effect in memory
+immediately, and is durable once `save` returns. Callers must await `save` before they send or
+acknowledge a message.
 """
 
 from __future__ import annotations
@@ -22,36 +23,52 @@ from passby.protocol.direct_messages import Message, MessageKind, MessageText, Q
 from passby.protocol.errors import LocalError, RemoteError
 
 TALK_HELD_MAX: Final = 2000
-"""Messages kept, both ways; beyond, the oldest go. A year of a busy household."""
+"""Maximum number of stored messages, sent and received together.
+
+Beyond this, old messages are evicted. Enough for a busy household's year.
+"""
 TALK_BYTES_MAX: Final = 2 * 2**20
-"""Bytes of them: as base64 in JSON they fit into PRIVATE_FILE_MAX."""
+"""Maximum total size in bytes of the stored messages.
+
+Encoded as base64 in JSON, they still fit into `PRIVATE_FILE_MAX`.
+"""
 
 PASSING: Final = frozenset({MessageKind.SEEK, MessageKind.FLOORS})
-"""Bids and answers that nodes exchange many times an hour: they are not kept between starts."""
+"""The transient message kinds: queue bids and their responses.
+
+Nodes exchange these many times an hour, so they are not written to disk.
+"""
 _REPLACED: Final = (
     frozenset({MessageKind.QUOTE, MessageKind.PLACE, MessageKind.BID, MessageKind.PAYMENT})
     | PASSING
 )
-"""Of these only the newest is kept: it replaces the one before."""
+"""The message kinds for which a newer message replaces the previous one on the same subject."""
 MessageState = Literal["in", "done", "waiting", "held", "unsaid", "sent", "refused"]
-"""in: heard from others. done: heard, and carried out. waiting: said, and not delivered. held: its
-reader's mailbox has it. unsaid: to be taken back from there. sent, refused: what its reader
-answered."""
+"""The state of a stored message.
+
+    in         received
+    done       received RPC request that has been executed
+    waiting    outgoing and not delivered yet
+    held       stored in the recipient's mailbox
+    unsaid     withdrawn by the user, but not yet erased from the mailbox
+    sent       accepted by the recipient
+    refused    refused by the recipient, or expired undelivered
+"""
 _AT_ONCE: Final = 16
-"""When there are too many messages, a sixteenth of them is dropped at once."""
+"""When a storage limit is exceeded, messages are evicted until 1/16 of the limit is free."""
 _MessageSlot = tuple[bytes, bytes, MessageKind, bytes, bytes]
 
 log = logging.getLogger(__name__)
 
 
 class MessageLine(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A line of the file; the last line about a message counts.
+    """One line of the append-only message file. The last line about a message wins.
 
     Attributes:
-        raw: the message, or its id if the message was dropped.
-        state: what became of it.
-        unread: whether the person has still to see it. Lines of earlier versions do not say.
-        begun_at: as for `StoredMessage`.
+        raw: the encoded message, or only its id if the message was deleted.
+        state: the message's state, or "gone" if it was deleted.
+        unread: whether the user has yet to see the message. Absent in files from earlier versions.
+        begun_at: see `StoredMessage.begun_at`.
     """
 
     raw: bytes
@@ -62,18 +79,24 @@ class MessageLine(msgspec.Struct, frozen=True, omit_defaults=True):
 
 @dataclass(frozen=True, slots=True)
 class StoredMessage:
-    """A message that was said or heard, and what became of it."""
+    """A sent or received message together with its delivery state."""
 
     message: Message
     state: MessageState
     unread: bool = False
-    """Whether it was heard, and the person has not seen it."""
+    """Whether this is a received message that the user has not seen yet."""
     begun_at: int | None = None
-    """The last own entry when what it orders was begun; None if it was not."""
+    """For an RPC request, the seq of this device's head when execution began.
+
+    None if it has not begun.
+    """
 
 
 def is_between_devices(message: Message) -> bool:
-    """Tell whether a message is one device's word to another of its person, for no one to read."""
+    """Return whether a message is device-to-device control data rather than text for the user.
+
+    Such a message carries an RPC request, an RPC result or a handover secret.
+    """
     body = message.body
     if not isinstance(body, MessageText):
         return False
@@ -81,10 +104,10 @@ def is_between_devices(message: Message) -> bool:
 
 
 class MessageStore:
-    """What was said and heard.
+    """The sent and received messages of this device, indexed in memory and logged to a file.
 
     Args:
-        path: the private file that keeps it; None keeps it in memory.
+        path: the private file for the messages, or None to store them in memory only.
     """
 
     def __init__(self, path: Path | None) -> None:
@@ -94,11 +117,14 @@ class MessageStore:
         self._held: dict[bytes, StoredMessage] = {}
         self._slots: dict[_MessageSlot, bytes] = {}
         self._bytes: Counter[bytes] = Counter()
-        """By author."""
+        """Total size in bytes of the stored messages, by author."""
         self._unsaved: dict[bytes, MessageLine] = {}
-        """By id: the lines that the file still lacks."""
+        """The lines that have yet to be appended to the file, by message id."""
         self._is_behind = False
-        """Whether so much is unsaved that the file has to be written anew."""
+        """Whether the next save must rewrite the whole file.
+
+        Set after a failed write, or when too many changes are pending.
+        """
         for line in [] if self._log is None else self._log.read():
             if line.state == "gone":
                 self._remove(line.raw)
@@ -117,19 +143,22 @@ class MessageStore:
         return self._held.get(message_id)
 
     def heard(self, kind: MessageKind) -> Iterator[Message]:
-        """Yield what others have said of this kind."""
+        """Yield the received messages of the given kind, except RPC requests already executed."""
         for held in self:
             if held.state == "in" and held.message.kind is kind:
                 yield held.message
 
     def said(self, kind: MessageKind) -> Iterator[Message]:
-        """Yield what this device has said of this kind, delivered or not."""
+        """Yield this device's outgoing messages of the given kind, delivered or not.
+
+        Withdrawn messages are left out.
+        """
         for held in self:
             if held.state not in ("in", "done", "unsaid") and held.message.kind is kind:
                 yield held.message
 
     def instead_of(self, message: Message) -> StoredMessage | None:
-        """Return the kept message that `message` would replace, or would be replaced by."""
+        """Return the stored message that `message` would replace or be replaced by, or None."""
         slot = _slot(message)
         return None if slot is None or slot not in self._slots else self._held[self._slots[slot]]
 
@@ -141,10 +170,11 @@ class MessageStore:
         unread: bool = False,
         begun_at: int | None = None,
     ) -> None:
-        """Keep a message; if there are too many then, drop some.
+        """Add a message or update its state, deleting any message that it replaces.
 
-        The oldest of the author who has said the most go first, so that nobody can push out what
-        others said.
+        If a storage limit is exceeded, the oldest messages of the author who uses the most bytes
+        are evicted first, so that one author cannot push out the messages of others. The change is
+        not durable until `save` returns.
         """
         old = self.instead_of(message)
         if old is not None and old.message.id != message.id:
@@ -160,10 +190,11 @@ class MessageStore:
             self._note(each.message)
 
     async def save(self) -> None:
-        """Return when all that was kept or dropped before is on disk.
+        """Write all pending changes to disk. They are durable when this returns.
 
         Raises:
-            LocalError: the disk. It stays held, and is written with what is saved next.
+            LocalError: the write failed. The changes stay in memory and are written by the next
+                save.
         """
         if self._log is None:
             return
@@ -180,12 +211,12 @@ class MessageStore:
                     await in_thread(self._log.add, data)
             except OSError as error:
                 self._unsaved, self._is_behind = {}, True
-                assert self._path is not None  # or there were no log
+                assert self._path is not None  # `_log` is only set if there is a path
                 hint = "Make room on the disk: until then no message is sent or received."
                 raise unwritable(self._path, error, hint) from error
 
     async def try_save(self) -> bool:
-        """Save, and return whether that worked; a failure is logged."""
+        """Call `save` and return whether it succeeded. A failure is logged instead of raised."""
         try:
             await self.save()
         except LocalError as error:
@@ -201,7 +232,7 @@ class MessageStore:
         ]
 
     def _note(self, message: Message) -> None:
-        """Note the line that the file needs about a message."""
+        """Queue a line with the message's current state for the next save."""
         if message.kind in PASSING or self._log is None or self._is_behind:
             return
         held = self._held.get(message.id)
@@ -214,7 +245,10 @@ class MessageStore:
             self._unsaved, self._is_behind = {}, True
 
     def _make_room(self) -> list[StoredMessage]:
-        """Drop more than necessary, so that this is seldom needed."""
+        """Evict messages if a limit is exceeded, and return them.
+
+        More are evicted than strictly necessary, so that eviction is rare.
+        """
         gone: list[StoredMessage] = []
         many, much = TALK_HELD_MAX, TALK_BYTES_MAX
         if len(self._held) > many or self._bytes.total() > much:
@@ -248,38 +282,50 @@ class MessageStore:
 
 
 def _slot(message: Message) -> _MessageSlot | None:
-    """Return what two messages have in common if the newer one replaces the older one."""
+    """Return the key shared by messages that replace each other, or None for other kinds."""
     if message.kind not in _REPLACED:
         return None
     lot = message.body.lot if isinstance(message.body, Quote) else b""
     return message.author, message.to, message.kind, message.about, lot
 
 
-# How many messages are kept, for whom and how long, each bound with its reason.
+# Limits on how many messages are stored, for whom and for how long.
 #
-# Sizes are bytes, times carry their unit in the name.
+# Sizes are in bytes. Durations have their unit in the name.
 
-# --- delivering them ---------------------------------------------------------------------
+# --- delivery ----------------------------------------------------------------------------
 TALK_WAITING_MAX: Final = 256
-"""Messages not delivered yet: neighbours away for a weekend."""
-TALK_FOR_S: Final = 30 * 24 * 3600
-"""How long a message waits for its reader. Readers refuse older ones, so that none can be repeated
-once it is forgotten."""
+"""Maximum number of outgoing messages waiting for delivery.
 
-# --- a mailbox: what is held for devices that are away -----------------------------------
+Enough for recipients who are offline for a weekend.
+"""
+TALK_FOR_S: Final = 30 * 24 * 3600
+"""Seconds after which an undelivered message expires.
+
+Recipients refuse older messages, so that a message cannot be replayed after the recipient has
+deleted it.
+"""
+
+# --- running a mailbox for offline devices -----------------------------------------------
 MAIL_FOR_S: Final = TALK_FOR_S
-"""How long a message is held: its reader would refuse an older one."""
+"""Seconds for which a mailbox stores a message. The recipient would refuse an older one."""
 MAIL_OWNERS_MAX: Final = 64
-"""Devices for which mail is held: a street's. Each has a 64th of MAIL_BYTES_MAX for sure."""
+"""Maximum number of devices that one mailbox serves, enough for a street.
+
+Each device is guaranteed 1/64 of `MAIL_BYTES_MAX`.
+"""
 MAIL_BOX_MAX: Final = 256
-"""Messages held for one device: a month's, of a household that is away."""
+"""Maximum number of messages that a mailbox stores for one device.
+
+Enough for a household that is away for a month.
+"""
 MAIL_AUTHOR_MAX: Final = 32
-"""Of those by one author that is vouched for and has proven who it is."""
+"""Maximum number of messages in one device's mailbox from one identified, vouched-for author."""
 
 # --- using mailboxes ---------------------------------------------------------------------
 MAIL_ASK_AGAIN_S: Final = 600
-"""How often a mailbox is asked whether a message was fetched."""
+"""Seconds between queries to a mailbox about whether a message has been fetched."""
 
-# --- backups: left with others every day, and kept for them ------------------------------
+# --- backups -----------------------------------------------------------------------------
 BACKUP_CARRY_S: Final = 600
-"""One backup on its way: KEPT_BACKUP_MAX over a slow line, 28 kB/s."""
+"""Timeout in seconds for transferring one backup. Enough for `KEPT_BACKUP_MAX` bytes at 28 kB/s."""
