@@ -125,15 +125,15 @@ class DailyBackup:
     ) -> None:
         self._network = network
         self._chains = chains
-        self._who = who
-        self._circle = circle
+        self._identities = who
+        self._web_of_trust = circle
         self._mailbox = mailbox
         self._certificate = certificate
         self._key = key
         self._make = make
-        self._make_small = make if make_small is None else make_small
+        self._build_small = make if make_small is None else make_small
         self._file = PrivateFile[tuple[BackupPlace, ...]](path, tuple[BackupPlace, ...], ())
-        self._asked_s: dict[tuple[bytes, bool], float] = {}
+        self._attempted_at_s: dict[tuple[bytes, bool], float] = {}
         """The trio time of the last failed attempt, by (keeper's key, is it the mailbox)."""
         self.fault = ""
         """Why the last backup could not be created or was too large to upload.
@@ -154,52 +154,56 @@ class DailyBackup:
 
     async def copy(self) -> bytes:
         """Build and return a full encrypted backup for the user to save."""
-        return await trio.to_thread.run_sync(self._make, self._called(), self._chains.now_ms())
+        return await trio.to_thread.run_sync(
+            self._make, self._outbound_addresses(), self._chains.now_ms()
+        )
 
     async def run(self) -> None:
         """Upload backups whenever they are due, until cancelled. Returns at once on a trip device."""
         if self._certificate is None:
             return
         while True:
-            await self._leave_what_is_due(self._certificate)
+            await self._upload_if_due(self._certificate)
             await trio.sleep(BACKUP_LOOK_S)
 
-    async def _leave_what_is_due(self, certificate: Certificate) -> None:
-        keepers = list(self._due())
+    async def _upload_if_due(self, certificate: Certificate) -> None:
+        keepers = list(self._due_keepers())
         if not keepers or self._chains.is_closed(self._chains.author):
             return
         now_ms = self._chains.now_ms()
         try:
-            data = await trio.to_thread.run_sync(self._make, self._called(), now_ms)
+            data = await trio.to_thread.run_sync(self._make, self._outbound_addresses(), now_ms)
             self.lacks_things = len(data) > KEPT_BACKUP_MAX
             if self.lacks_things:
-                data = await trio.to_thread.run_sync(self._make_small, self._called(), now_ms)
+                data = await trio.to_thread.run_sync(
+                    self._build_small, self._outbound_addresses(), now_ms
+                )
         except LocalError as error:
-            self._put_off(keepers, str(error))
+            self._postpone(keepers, str(error))
             return
         if len(data) > KEPT_BACKUP_MAX:
-            self._put_off(
+            self._postpone(
                 keepers, f"It is too large for others to keep, {len(data) / 2**20:.0f} MiB."
             )
             return
         self.fault = ""
-        label = KeepBackup.sign(certificate, self._key, now_ms, data)
+        header = KeepBackup.sign(certificate, self._key, now_ms, data)
         has_neighbour = False
         for keeper in keepers:
             if keeper.own or not has_neighbour:
-                is_kept = await self._leave(keeper, label, data)
-                has_neighbour |= is_kept and not keeper.own
+                is_stored = await self._upload(keeper, header, data)
+                has_neighbour |= is_stored and not keeper.own
 
-    def _put_off(self, keepers: Sequence[_Keeper], fault: str) -> None:
-        log.warning("no backup is left with others: %s", fault)
-        self.fault = fault
+    def _postpone(self, keepers: Sequence[_Keeper], reason: str) -> None:
+        log.warning("no backup is left with others: %s", reason)
+        self.fault = reason
         for keeper in keepers:
-            self._asked_s[keeper.author, keeper.is_mailbox] = trio.current_time()
+            self._attempted_at_s[keeper.author, keeper.is_mailbox] = trio.current_time()
 
-    async def _leave(self, keeper: _Keeper, label: KeepBackup, data: bytes) -> bool:
-        self._asked_s[keeper.author, keeper.is_mailbox] = trio.current_time()
+    async def _upload(self, keeper: _Keeper, header: KeepBackup, data: bytes) -> bool:
+        self._attempted_at_s[keeper.author, keeper.is_mailbox] = trio.current_time()
         try:
-            status = await leave_backup(self._network, keeper.peer, label, data)
+            status = await leave_backup(self._network, keeper.peer, header, data)
         except RemoteError as error:
             log.debug("%s keeps no backup: %s", keeper.peer, error)
             if error.penalty:
@@ -208,56 +212,63 @@ class DailyBackup:
         if status is not KeepStatus.KEPT:
             log.debug("%s keeps no backup: %s", keeper.peer, status.name)
             return False
-        place = BackupPlace(keeper.author.hex(), label.made_at_ms, keeper.own)
-        others = [one for one in self.places() if one.author != place.author]
+        place = BackupPlace(keeper.author.hex(), header.made_at_ms, keeper.own)
+        others = [other for other in self.places() if other.author != place.author]
         try:
             self._file.write((place, *others)[:BACKUP_PLACES_MAX])
         except LocalError as error:
             log.warning("a backup is kept, but that cannot be noted: %s", error)
         else:
-            del self._asked_s[keeper.author, keeper.is_mailbox]
+            del self._attempted_at_s[keeper.author, keeper.is_mailbox]
         return True
 
-    def _due(self) -> Iterator[_Keeper]:
+    def _due_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected keepers that are due to receive a backup, in order of preference."""
         now_s = trio.current_time()
-        for asked, at_s in list(self._asked_s.items()):
+        for key, at_s in list(self._attempted_at_s.items()):
             if now_s >= at_s + BACKUP_ASK_AGAIN_S:
-                del self._asked_s[asked]
+                del self._attempted_at_s[key]
         fresh = {place.author for place in self.places() if self._is_fresh(place)}
         has_neighbour = any(self._is_fresh(place) for place in self.places() if not place.own)
-        known = [place.author for place in self.places()]
+        previous_keepers = [place.author for place in self.places()]
         for keeper in sorted(
-            self._here(),
-            key=lambda one: (not one.own, not one.is_mailbox, one.author.hex() not in known),
+            self._connected_keepers(),
+            key=lambda candidate: (
+                not candidate.own,
+                not candidate.is_mailbox,
+                candidate.author.hex() not in previous_keepers,
+            ),
         ):
             is_wanted = keeper.author.hex() not in fresh if keeper.own else not has_neighbour
-            if is_wanted and (keeper.author, keeper.is_mailbox) not in self._asked_s:
+            if is_wanted and (keeper.author, keeper.is_mailbox) not in self._attempted_at_s:
                 yield keeper
 
     def _is_fresh(self, place: BackupPlace) -> bool:
         # A backup dated in the future came from a wrong clock and does not count as fresh.
         return 0 <= self._chains.now_ms() - place.made_at_ms < BACKUP_EVERY_S * 1000
 
-    def _here(self) -> Iterator[_Keeper]:
+    def _connected_keepers(self) -> Iterator[_Keeper]:
         """Yield the connected peers that are own devices, this device's mailbox, or trusted."""
-        me = self._chains.author
-        box = self._mailbox.named_by(me)
+        own_author = self._chains.author
+        mailbox = self._mailbox.named_by(own_author)
         for peer in self._network.connected_since():
-            author = self._who.of(peer)
-            if author is None or author == me or self._chains.is_closed(author):
+            author = self._identities.of(peer)
+            if author is None or author == own_author or self._chains.is_closed(author):
                 continue
-            own, is_mailbox = author in self._circle.own, box is not None and box.peer == peer
-            if own or is_mailbox or self._circle.has(author):
-                yield _Keeper(peer, author, own, is_mailbox)
+            is_own, is_mailbox = (
+                author in self._web_of_trust.own,
+                mailbox is not None and mailbox.peer == peer,
+            )
+            if is_own or is_mailbox or self._web_of_trust.has(author):
+                yield _Keeper(peer, author, is_own, is_mailbox)
 
-    def _called(self) -> list[str]:
+    def _outbound_addresses(self) -> list[str]:
         """Return one multiaddr, including the peer id, for each peer that this node dialled."""
         return [
             address if "/p2p/" in address else f"{address}/p2p/{peer}"
-            for peer, found in self._network.peers().items()
-            if found.outbound
-            for address in found.addresses[:1]
+            for peer, info in self._network.peers().items()
+            if info.outbound
+            for address in info.addresses[:1]
         ]
 
 
@@ -280,13 +291,13 @@ async def leave_backup(
     with trio.move_on_after(ASK_WITHIN_S) as scope:
         stream = await network.open_stream(peer, BACKUP_PROTOCOL)
         try:
-            await _send(stream, label.encode())
-            status = _status(await read_framed(stream, 1))
+            await _send_framed(stream, label.encode())
+            status = _parse_status(await read_framed(stream, 1))
             if status is not KeepStatus.SEND:
                 return status
             scope.deadline = trio.current_time() + BACKUP_CARRY_S
-            await _send(stream, data)
-            return _status(await read_framed(stream, 1))
+            await _send_framed(stream, data)
+            return _parse_status(await read_framed(stream, 1))
         finally:
             with trio.CancelScope(shield=True):
                 await stream.reset()
@@ -313,37 +324,37 @@ async def fetch_backup(
     with trio.move_on_after(ASK_WITHIN_S) as scope:
         stream = await network.open_stream(peer, BACKUP_PROTOCOL)
         try:
-            await _send(stream, FetchBackup(root.public, device).encode())
+            await _send_framed(stream, FetchBackup(root.public, device).encode())
             nonce = await read_framed(stream, NONCE_BYTES)
-            _refuse_busy(nonce)
-            await _send(stream, root.sign(fetching_backup(nonce, peer, network.peer_id)))
+            _raise_if_busy(nonce)
+            await _send_framed(stream, root.sign(fetching_backup(nonce, peer, network.peer_id)))
             scope.deadline = trio.current_time() + BACKUP_CARRY_S
-            found = await read_framed(stream, _FETCHED_MAX)
-            _refuse_busy(found)
+            response = await read_framed(stream, _FETCHED_MAX)
+            _raise_if_busy(response)
         finally:
             with trio.CancelScope(shield=True):
                 await stream.reset()
-        if not found:
+        if not response:
             return None
-        length, at = read_uvarint(found, 0, KEEP_MAX)
-        data = found[at + length :]
-        return parse_fetched(found[at : at + length], data, root.public), data
+        length, offset = read_uvarint(response, 0, KEEP_MAX)
+        data = response[offset + length :]
+        return parse_fetched(response[offset : offset + length], data, root.public), data
     raise RemoteError(Code.GONE, "no answer about a backup", penalty=0)
 
 
-async def _send(stream: Stream, data: bytes) -> None:
+async def _send_framed(stream: Stream, data: bytes) -> None:
     await stream.send_all(encode_uvarint(len(data)) + data)
 
 
-def _refuse_busy(answer: bytes) -> None:
-    if answer == bytes([KeepStatus.NOT_NOW]):
+def _raise_if_busy(response: bytes) -> None:
+    if response == bytes([KeepStatus.NOT_NOW]):
         raise RemoteError(Code.GONE, "it is busy", penalty=0)
 
 
-def _status(answer: bytes) -> KeepStatus:
-    if len(answer) != 1 or answer[0] not in set(KeepStatus):
+def _parse_status(response: bytes) -> KeepStatus:
+    if len(response) != 1 or response[0] not in set(KeepStatus):
         raise RemoteError(Code.MALFORMED, "an answer about a backup that is none")
-    return KeepStatus(answer[0])
+    return KeepStatus(response[0])
 
 
 # Fetching a backup for a restore, on a machine that has no data directory yet.
@@ -384,13 +395,13 @@ async def _fetch(addresses: tuple[str, ...], root: SigningKey, device: str) -> F
     async with network.run():
         peer, address = await connect_first(network, addresses, keep=False)
         try:
-            found = await fetch_backup(network, peer, root, device)
+            backup = await fetch_backup(network, peer, root, device)
         except RemoteError as error:
             raise LocalError(
                 _("That node gives no backup: {detail}.", detail=error.detail),
                 "Try again in a moment; its passby may also be too old to keep any.",
             ) from None
-    if found is None:
+    if backup is None:
         raise RefusedError(
             _(
                 "No backup is kept there for that device."
@@ -399,4 +410,4 @@ async def _fetch(addresses: tuple[str, ...], root: SigningKey, device: str) -> F
             ),
             "Ask another neighbour, or one who held your mail.",
         )
-    return FetchedBackup(found[1], address)
+    return FetchedBackup(backup[1], address)

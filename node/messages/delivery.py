@@ -123,21 +123,21 @@ class Delivery:
         self._kept = kept
         self._network = network
         self._sealing = sealing
-        self._draw = draw
+        self._random_bytes = draw
         self._clock = clock
         self._retry_s = retry_s
         self.mailbox: MailboxRoute | None = None
         self.on_refused = Callbacks[Callable[[Message], None]]()
         """Callbacks for each outgoing message that was refused or expired undelivered."""
-        self._found_at: dict[bytes, PeerId] = {}
+        self._last_peer_of: dict[bytes, PeerId] = {}
         """Maps each recipient's device key to the peer that last returned a valid receipt for it.
         """
-        self._neighbours: dict[PeerId, bytes] = {}
+        self._claimed_authors: dict[PeerId, bytes] = {}
         """The unverified device key that each peer claims.
 
         A peer that lies learns that a message is pending, but cannot read it.
         """
-        self._keyless: set[bytes] = set()
+        self._missing_keys: set[bytes] = set()
         """Recipients whose box key is not known yet. The key is in the first entry of their chain.
         """
         self._wakeup = trio.Event()
@@ -147,38 +147,40 @@ class Delivery:
 
         Pass None as `author` when the peer has disconnected.
         """
-        self._neighbours.pop(peer, None)
+        self._claimed_authors.pop(peer, None)
         if author is not None:
-            self._neighbours[peer] = author
+            self._claimed_authors[peer] = author
             self.look()
 
     def is_here(self, reader: bytes) -> bool:
         """Return whether a connected peer claims to be the device with key `reader`."""
-        return reader in self._neighbours.values()
+        return reader in self._claimed_authors.values()
 
     def look(self) -> None:
         self._wakeup.set()
 
     def heads_moved(self, authors: Iterable[bytes]) -> None:
         """Retry delivery now if one of `authors` is a recipient whose box key was missing."""
-        if self._keyless and not self._keyless.isdisjoint(authors):
+        if self._missing_keys and not self._missing_keys.isdisjoint(authors):
             self.look()
 
     async def run(self) -> None:
         """Deliver pending messages, retrying with exponential backoff, until cancelled."""
-        first_s = again_s = min(TALK_RETRY_FIRST_S, self._retry_s)
+        first_delay_s = retry_delay_s = min(TALK_RETRY_FIRST_S, self._retry_s)
         while True:
             self._wakeup = trio.Event()
-            self._keyless.clear()
-            self._give_up_old()
-            limit = trio.CapacityLimiter(TALK_RECIPIENTS_AT_ONCE)
+            self._missing_keys.clear()
+            self._expire_old()
+            limiter = trio.CapacityLimiter(TALK_RECIPIENTS_AT_ONCE)
             async with trio.open_nursery() as nursery:
-                for reader in {message.to for message in self._undelivered()}:
-                    nursery.start_soon(self._deliver_to, reader, limit)
+                for recipient in {message.to for message in self._undelivered()}:
+                    nursery.start_soon(self._deliver_to, recipient, limiter)
             await self._kept.try_save()
-            with trio.move_on_after(self._pause_s(again_s)) as waited:
+            with trio.move_on_after(self._next_delay_s(retry_delay_s)) as timeout:
                 await self._wakeup.wait()
-            again_s = min(2 * again_s, self._retry_s) if waited.cancelled_caught else first_s
+            retry_delay_s = (
+                min(2 * retry_delay_s, self._retry_s) if timeout.cancelled_caught else first_delay_s
+            )
 
     async def pass_on(self, framed: bytes) -> bytes | None:
         """Forward a guest's encrypted message to its recipient and return the framed response.
@@ -187,84 +189,91 @@ class Delivery:
         to. The guest verifies the receipt in the response itself. Returns None if no such peer
         responds.
         """
-        for peer, author in list(self._neighbours.items()):
+        for peer, author in list(self._claimed_authors.items()):
             key = self._sealing.key_of(author)
             if key is None or not framed.startswith(key[:KEY_ID_BYTES]):
                 continue
             request = encode_uvarint(len(framed)) + framed
             try:
-                answer = await ask(self._network, peer, TALK_PROTOCOL, request, 1 + RECEIPT_BYTES)
+                response = await ask(self._network, peer, TALK_PROTOCOL, request, 1 + RECEIPT_BYTES)
             except RemoteError as error:
                 log.debug("%s does not take a guest's message: %s", peer, error)
             else:
-                return encode_uvarint(len(answer)) + answer
+                return encode_uvarint(len(response)) + response
         return None
 
-    def _pause_s(self, again_s: float) -> float:
+    def _next_delay_s(self, retry_delay_s: float) -> float:
         """Return the seconds until the next delivery round, or infinity if nothing is pending."""
-        states = {held.state for held in self._kept}
-        here = set(self._neighbours.values())
+        states = {stored.state for stored in self._kept}
+        connected = set(self._claimed_authors.values())
         # A connected recipient that has not accepted a message may first need an entry from sync.
-        if states & {"waiting", "unsaid"} or any(one.to in here for one in self._undelivered()):
-            return again_s
+        if states & {"waiting", "unsaid"} or any(
+            message.to in connected for message in self._undelivered()
+        ):
+            return retry_delay_s
         return MAIL_ASK_AGAIN_S if "held" in states else float("inf")
 
     def _undelivered(self) -> Iterator[Message]:
         """Yield the messages that have not reached their recipient, oldest first."""
-        for held in sorted(self._kept, key=lambda held: held.message.at_ms):
-            if held.state in _UNDELIVERED:
-                yield held.message
+        for stored in sorted(self._kept, key=lambda stored: stored.message.at_ms):
+            if stored.state in _UNDELIVERED:
+                yield stored.message
 
-    def _give_up_old(self) -> None:
+    def _expire_old(self) -> None:
         oldest_ms = self._clock() - TALK_FOR_S * 1000
-        for message in [found for found in self._undelivered() if found.at_ms < oldest_ms]:
-            self._settle(message, "refused")
+        for message in [pending for pending in self._undelivered() if pending.at_ms < oldest_ms]:
+            self._set_state(message, "refused")
 
-    def _settle(self, message: Message, state: MessageState) -> None:
+    def _set_state(self, message: Message, state: MessageState) -> None:
         if self._kept.get(message.id) is None:  # a newer message has replaced it
             return
         self._kept.keep(message, state)
-        for tell in self.on_refused if state == "refused" else ():
-            tell(message)
+        for callback in self.on_refused if state == "refused" else ():
+            callback(message)
 
-    async def _deliver_to(self, reader: bytes, limit: trio.CapacityLimiter) -> None:
-        if self._sealing.key_of(reader) is None:
-            self._keyless.add(reader)
+    async def _deliver_to(self, recipient: bytes, limiter: trio.CapacityLimiter) -> None:
+        if self._sealing.key_of(recipient) is None:
+            self._missing_keys.add(recipient)
             return
-        async with limit:
+        async with limiter:
             peers = list(self._network.peers())
-            peers.sort(key=lambda peer: peer != self._found_at.get(reader))
-            for message in [found for found in self._undelivered() if found.to == reader]:
+            peers.sort(key=lambda peer: peer != self._last_peer_of.get(recipient))
+            for message in [pending for pending in self._undelivered() if pending.to == recipient]:
                 if not await self._kept.try_save():
                     return
-                held = self._kept.get(message.id)
-                if held is None:
+                stored = self._kept.get(message.id)
+                if stored is None:
                     continue
-                if held.state == "unsaid":
-                    await self._visit_mailbox(message, MailboxErrand.TAKE_BACK)
+                if stored.state == "unsaid":
+                    await self._contact_mailbox(message, MailboxErrand.TAKE_BACK)
                     continue
-                is_held = held.state == "held"
-                asked = [peer for peer in peers if not is_held or self._is_reader(peer, reader)]
-                peer = await self._offer_to_any(message, asked)
+                in_mailbox = stored.state == "held"
+                candidates = [
+                    peer for peer in peers if not in_mailbox or self._is_recipient(peer, recipient)
+                ]
+                peer = await self._offer_to_any(message, candidates)
                 if peer is not None:
-                    self._found_at[reader] = peer
+                    self._last_peer_of[recipient] = peer
                     peers.remove(peer)
                     peers.insert(0, peer)
                 elif message.kind not in PASSING:
                     # Queue bids are only useful right now, so they are not left in a mailbox.
-                    errand = MailboxErrand.ASK if is_held else MailboxErrand.LEAVE
-                    await self._visit_mailbox(message, errand)
+                    errand = MailboxErrand.ASK if in_mailbox else MailboxErrand.LEAVE
+                    await self._contact_mailbox(message, errand)
 
-    def _is_reader(self, peer: PeerId, reader: bytes) -> bool:
+    def _is_recipient(self, peer: PeerId, recipient: bytes) -> bool:
         """Return whether `peer` has proved or claims to be the device `recipient`."""
-        return peer == self._found_at.get(reader) or self._neighbours.get(peer) == reader
+        return (
+            peer == self._last_peer_of.get(recipient)
+            or self._claimed_authors.get(peer) == recipient
+        )
 
     async def _offer_to_any(self, message: Message, peers: list[PeerId]) -> PeerId | None:
         """Offer a message to each peer until one accepts or refuses it. Return that peer or None."""
         for peer in peers:
             status = await self._offer(peer, message)
             if status in (Status.TAKEN, Status.REFUSED):
-                self._settle(message, "sent" if status is Status.TAKEN else "refused")
+                self._set_state(message, "sent" if status is Status.TAKEN else "refused")
                 return peer
         return None
 
@@ -273,31 +282,31 @@ class Delivery:
         if key is None:
             return Status.NOT_NOW
         try:
-            framed = seal_message(message, key, self._draw)
-            answer = await ask(self._network, peer, TALK_PROTOCOL, framed, 1 + RECEIPT_BYTES)
-            return parse_status(answer, message)
+            framed = seal_message(message, key, self._random_bytes)
+            response = await ask(self._network, peer, TALK_PROTOCOL, framed, 1 + RECEIPT_BYTES)
+            return parse_status(response, message)
         except RemoteError as error:
             log.debug("%s does not take a message: %s", peer, error)
             return Status.NOT_NOW
 
-    async def _visit_mailbox(self, message: Message, errand: MailboxErrand) -> None:
+    async def _contact_mailbox(self, message: Message, errand: MailboxErrand) -> None:
         """Perform an operation at the recipient's mailbox and update the message's state."""
         status = MailStatus.NOT_SERVED
         if self.mailbox is not None:
             status = await self.mailbox(message, errand)
         match errand, status:
             case _, MailStatus.TAKEN:
-                self._settle(message, "sent")
+                self._set_state(message, "sent")
             case _, MailStatus.REFUSED:
-                self._settle(message, "refused")
+                self._set_state(message, "refused")
             case MailboxErrand.TAKE_BACK, _:
-                held = self._kept.get(message.id)
-                if status in _ERASED and held is not None:
-                    self._kept.drop([held])
+                stored = self._kept.get(message.id)
+                if status in _ERASED and stored is not None:
+                    self._kept.drop([stored])
             case MailboxErrand.LEAVE, MailStatus.HELD:
-                self._settle(message, "held")
+                self._set_state(message, "held")
             case MailboxErrand.ASK, _ if status is not MailStatus.HELD:
                 # The mailbox has lost the message or is unreachable.
-                self._settle(message, "waiting")
+                self._set_state(message, "waiting")
             case _:
                 pass  # the state is unchanged

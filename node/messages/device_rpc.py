@@ -29,7 +29,7 @@ from passby.protocol.limits import ORDER_MAX
 
 Act = Callable[[str, bytes], Awaitable[tuple[int, bytes]]]
 """A function that runs a local API request: (path, JSON body) -> (HTTP status, response body)."""
-_MAY_BE_DONE: Final = (
+_INTERRUPTED_RESPONSE: Final = (
     500,
     msgspec.json.encode(
         {
@@ -65,16 +65,18 @@ class DeviceRpc:
         codes: bytes,
         codes_path: Path | None = None,
     ) -> None:
-        self._talk = talk
+        self._messenger = talk
         self._chains = chains
         self._others = others
-        self._codes = PrivateFile[dict[HexText, HexText]](codes_path, dict[HexText, HexText], {})
+        self._codes_file = PrivateFile[dict[HexText, HexText]](
+            codes_path, dict[HexText, HexText], {}
+        )
         self._own_codes = codes
-        self._news = trio.Event()
-        self._answered: dict[bytes, trio.Event] = {}
-        self._act: Act | None = None
+        self._wakeup = trio.Event()
+        self._result_events: dict[bytes, trio.Event] = {}
+        self._execute: Act | None = None
         talk.know_own_devices(self.is_own)
-        talk.on_heard(self._hear)
+        talk.on_heard(self._on_message)
 
     def is_own(self, author: bytes) -> bool:
         """Return whether `author` is another of the user's devices and is not revoked."""
@@ -99,8 +101,8 @@ class DeviceRpc:
             raise RefusedError("That is no device of yours.", "`passby device list` shows them.")
         if len(body) > ORDER_MAX:
             raise UsageError("This is too much to have another device do.", "Type it there.")
-        said = MessageText(text, order=Order(path, body))
-        return self._talk.say(device, MessageKind.SAY, about, said)
+        content = MessageText(text, order=Order(path, body))
+        return self._messenger.say(device, MessageKind.SAY, about, content)
 
     async def ask(
         self, device: bytes, about: bytes, path: str, body: bytes, text: str, within_s: float
@@ -110,17 +112,17 @@ class DeviceRpc:
         Returns None on timeout. The request then stays queued and may still be executed.
         """
         order = self.send(device, about, path, body, text)
-        answered = self._answered[order.id] = trio.Event()
+        answered = self._result_events[order.id] = trio.Event()
         try:
             with trio.move_on_after(within_s):
                 await answered.wait()
             return self.outcome(order.id)
         finally:
-            del self._answered[order.id]
+            del self._result_events[order.id]
 
     def outcome(self, order: bytes) -> OrderResult | None:
         """Return the result of the request with message id `order`, or None if none has arrived."""
-        for _, body in self._said_by_own():
+        for _, body in self._messages_from_own_devices():
             if body.outcome is not None and body.outcome.order == order:
                 return body.outcome
         return None
@@ -131,73 +133,82 @@ class DeviceRpc:
         Requests that were received but not executed before the last shutdown are executed too.
         """
         while True:
-            self._news = trio.Event()
-            self._keep_codes()
+            self._wakeup = trio.Event()
+            self._save_codes()
             self._share_codes()
-            done = {
+            answered_ids = {
                 body.outcome.order
-                for message in self._talk.said(MessageKind.SAY)
+                for message in self._messenger.said(MessageKind.SAY)
                 if isinstance(body := message.body, MessageText) and body.outcome is not None
             }
-            for message, body in list(self._said_by_own()):
-                if body.order is not None and message.id not in done and self._act is not None:
-                    await self._carry_out(message, body.order)
-            await self._news.wait()
+            for message, body in list(self._messages_from_own_devices()):
+                if (
+                    body.order is not None
+                    and message.id not in answered_ids
+                    and self._execute is not None
+                ):
+                    await self._run_order(message, body.order)
+            await self._wakeup.wait()
 
-    async def _carry_out(self, message: Message, order: Order) -> None:
-        assert self._act is not None
-        me = self._chains.author
+    async def _run_order(self, message: Message, order: Order) -> None:
+        assert self._execute is not None
+        own_author = self._chains.author
         try:
-            before = await self._talk.begin(message, self._chains.head_seq(me))
+            begun_at_seq = await self._messenger.begin(message, self._chains.head_seq(own_author))
         except LocalError as error:
             log.warning("what another device of yours asks for has to wait: %s", error)
             return
-        if before is not None and self._chains.head_seq(me) != before:
+        if begun_at_seq is not None and self._chains.head_seq(own_author) != begun_at_seq:
             # The request was interrupted and the chain has grown since, so it may already have
             # taken effect.
-            status, answer = _MAY_BE_DONE
+            status, response = _INTERRUPTED_RESPONSE
         else:
-            status, answer = await self._act(order.path, order.body)
+            status, response = await self._execute(order.path, order.body)
         log.info("another device of yours asked for %s: %s", order.path, status)
-        said = OrderResult(message.id, status, answer if len(answer) <= ORDER_MAX else b"{}")
-        text = MessageText("done" if status < 400 else "refused", outcome=said)
+        outcome = OrderResult(message.id, status, response if len(response) <= ORDER_MAX else b"{}")
+        reply = MessageText("done" if status < 400 else "refused", outcome=outcome)
         # The reply may be evicted from the store long before the request. Mark the request as done
         # so that it is not executed again then.
-        self._talk.carried_out(message)
+        self._messenger.carried_out(message)
         try:
-            self._talk.say(message.author, MessageKind.SAY, message.about, text)
+            self._messenger.say(message.author, MessageKind.SAY, message.about, reply)
         except LocalError as error:
             log.warning("your other device is not told what came of it: %s", error)
-        await self._talk.try_save()
+        await self._messenger.try_save()
 
     def look(self) -> None:
         """Wake `run`. Call this when another of the user's devices has become known."""
-        self._news.set()
+        self._wakeup.set()
 
     def codes(self) -> dict[bytes, bytes]:
         """Return the known handover secrets of the user's devices, by device key."""
-        return {**self._kept_codes(), **self._told_codes()}
+        return {**self._saved_codes(), **self._received_codes()}
 
-    def _kept_codes(self) -> dict[bytes, bytes]:
-        return {bytes.fromhex(one): bytes.fromhex(key) for one, key in self._codes.read().items()}
+    def _saved_codes(self) -> dict[bytes, bytes]:
+        return {
+            bytes.fromhex(device): bytes.fromhex(secret)
+            for device, secret in self._codes_file.read().items()
+        }
 
-    def _told_codes(self) -> dict[bytes, bytes]:
+    def _received_codes(self) -> dict[bytes, bytes]:
         return {
             message.author: body.codes
-            for message, body in self._said_by_own()
+            for message, body in self._messages_from_own_devices()
             if body.codes is not None
         }
 
-    def _keep_codes(self) -> None:
+    def _save_codes(self) -> None:
         """Save all devices' handover secrets to a file, so that backups include them.
 
         The secrets then outlive the loss of a device.
         """
-        kept = self._kept_codes()
-        known = {**kept, **self._told_codes(), self._chains.author: self._own_codes}
-        if known != kept:
+        saved = self._saved_codes()
+        known = {**saved, **self._received_codes(), self._chains.author: self._own_codes}
+        if known != saved:
             try:
-                self._codes.write({one.hex(): key.hex() for one, key in known.items()})
+                self._codes_file.write(
+                    {device.hex(): secret.hex() for device, secret in known.items()}
+                )
             except LocalError as error:
                 log.warning("a backup would lack the hand-over codes: %s", error)
 
@@ -206,37 +217,37 @@ class DeviceRpc:
 
         Those devices can then show this device's handover codes while it is offline.
         """
-        own = self._chains.reader.record_at(self._chains.author, 1)
-        if own is None:
+        genesis = self._chains.reader.record_at(self._chains.author, 1)
+        if genesis is None:
             return
-        told = {
+        recipients = {
             message.to
-            for message in self._talk.said(MessageKind.SAY)
+            for message in self._messenger.said(MessageKind.SAY)
             if isinstance(message.body, MessageText) and message.body.codes is not None
         }
         for device in self._others():
-            if device not in told:
-                said = MessageText("The codes of this device.", codes=self._own_codes)
+            if device not in recipients:
+                content = MessageText("The codes of this device.", codes=self._own_codes)
                 try:
-                    self._talk.say(device, MessageKind.SAY, own.entry.id, said)
+                    self._messenger.say(device, MessageKind.SAY, genesis.entry.id, content)
                 except RefusedError as error:
                     log.info("%s is not told the codes: %s", device.hex()[:8], error)
 
     def serve(self, act: Act) -> None:
         """Set the function that executes incoming requests. Until it is set, requests are queued."""
-        self._act = act
-        self._news.set()
+        self._execute = act
+        self._wakeup.set()
 
-    def _said_by_own(self) -> Iterator[tuple[Message, MessageText]]:
-        for message in self._talk.heard(MessageKind.SAY):
+    def _messages_from_own_devices(self) -> Iterator[tuple[Message, MessageText]]:
+        for message in self._messenger.heard(MessageKind.SAY):
             if isinstance(message.body, MessageText) and self.is_own(message.author):
                 yield message, message.body
 
-    def _hear(self, message: Message) -> None:
+    def _on_message(self, message: Message) -> None:
         body = message.body
         if not isinstance(body, MessageText) or not self.is_own(message.author):
             return
         if body.order is not None or body.codes is not None:
-            self._news.set()
-        if body.outcome is not None and body.outcome.order in self._answered:
-            self._answered[body.outcome.order].set()
+            self._wakeup.set()
+        if body.outcome is not None and body.outcome.order in self._result_events:
+            self._result_events[body.outcome.order].set()

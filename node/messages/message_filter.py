@@ -89,51 +89,62 @@ class MessageFilter:
         If the storage for strangers' messages is full, accepting a message evicts one from the
         stranger who has the most stored messages.
         """
-        me, author = self._chains.author, message.author
-        if message.to != me or author == me or self._is_blocked(author):
+        own_author, author = self._chains.author, message.author
+        if message.to != own_author or author == own_author or self._is_blocked(author):
             return Status.REFUSED
         if message.at_ms < now_ms - TALK_FOR_S * 1000:
             return Status.REFUSED
         if message.at_ms > now_ms + FUTURE_MAX_S * 1000:
             return Status.NOT_NOW
-        status = self._may_speak(message)
-        return self._has_room(message) if status is Status.TAKEN else status
+        status = self._check_permission(message)
+        return self._check_limits(message) if status is Status.TAKEN else status
 
-    def _has_room(self, message: Message) -> Status:
+    def _check_limits(self, message: Message) -> Status:
         """Apply the per-author limit and the limit for all strangers, evicting a message if needed."""
         author = message.author
         if self.is_own_device(author):
             return Status.TAKEN  # RPC messages about one listing add up over the years
-        heard = [held for held in self._kept if held.state == "in"]
-        same = sum(
-            (each.message.author, each.message.about) == (author, message.about) for each in heard
+        received = [stored for stored in self._kept if stored.state == "in"]
+        same_subject = sum(
+            (stored.message.author, stored.message.about) == (author, message.about)
+            for stored in received
         )
-        if same >= TALK_ABOUT_MAX:
+        if same_subject >= TALK_ABOUT_MAX:
             return Status.REFUSED
         if not self._is_known(author):
-            said = Counter(each.message.author for each in heard)
-            strangers = {each: count for each, count in said.items() if not self._is_known(each)}
+            count_by_author = Counter(sender.message.author for sender in received)
+            strangers = {
+                stored: count
+                for stored, count in count_by_author.items()
+                if not self._is_known(stored)
+            }
             if sum(strangers.values()) >= TALK_STRANGERS_MAX:
-                most = max(strangers.values())
-                if said[author] >= most:
+                highest_count = max(strangers.values())
+                if count_by_author[author] >= highest_count:
                     return Status.NOT_NOW
                 # Evict by order of arrival, because authors choose the dates of their messages.
                 self._kept.drop(
-                    [next(each for each in heard if strangers.get(each.message.author) == most)]
+                    [
+                        next(
+                            stored
+                            for stored in received
+                            if strangers.get(stored.message.author) == highest_count
+                        )
+                    ]
                 )
         return Status.TAKEN
 
-    def _waiting(self, author: bytes) -> int:
+    def _unanswered_count(self, author: bytes) -> int:
         """Return the number of chat messages from `author` since this device last wrote to them."""
-        found = 0
-        for held in self._kept:  # in order of arrival: authors choose the dates
-            if held.message.to == author:
-                found = 0
-            elif held.message.author == author and held.message.kind is MessageKind.SAY:
-                found += 1
-        return found
+        count = 0
+        for stored in self._kept:  # in order of arrival: authors choose the dates
+            if stored.message.to == author:
+                count = 0
+            elif stored.message.author == author and stored.message.kind is MessageKind.SAY:
+                count += 1
+        return count
 
-    def _may_speak(self, message: Message) -> Status:
+    def _check_permission(self, message: Message) -> Status:
         """Check that the author may send this message, by the table in the module docstring."""
         record = self._chains.reader.record(message.about)
         if record is None:
@@ -142,28 +153,28 @@ class MessageFilter:
         if message.kind is MessageKind.SAY and self.is_own_device(message.author):
             return Status.TAKEN
         if isinstance(message.body, Quote):
-            return self._may_quote(message, message.body, subject)
+            return self._check_quote(message, message.body, subject)
         match message.kind:
             case MessageKind.BID:
-                return _VERDICT[self._is_asked(message, subject, EntryType.OFFER)]
+                return _VERDICT[self._responds_to_own_entry(message, subject, EntryType.OFFER)]
             case MessageKind.SEEK:
                 return _VERDICT[self.has_queue(message.about, message.author)]
             case MessageKind.FLOORS:
                 return _VERDICT[self._has_bid(message)]
             case MessageKind.SAY if subject.body.type in PLACED_TYPES:
-                return self._may_talk_of(message, subject)
+                return self._check_listing_chat(message, subject)
             case _:
-                return self._is_party(message)
+                return self._check_trade_party(message)
 
-    def _may_quote(self, message: Message, quote: Quote, subject: Entry) -> Status:
+    def _check_quote(self, message: Message, quote: Quote, subject: Entry) -> Status:
         if message.about == quote.lot:
             # A quote for the offer itself must answer a bid. An unsolicited one would be
             # advertising.
             return _VERDICT[subject.author == message.author and self._has_bid(message)]
-        if self._is_asked(message, subject, EntryType.PROPOSE):
-            if (status := self._is_party(message)) is not Status.TAKEN:
+        if self._responds_to_own_entry(message, subject, EntryType.PROPOSE):
+            if (status := self._check_trade_party(message)) is not Status.TAKEN:
                 return status
-        elif not self._is_asked(message, subject, EntryType.REQUEST):
+        elif not self._responds_to_own_entry(message, subject, EntryType.REQUEST):
             return Status.REFUSED
         lot = self._chains.reader.record(quote.lot)
         if lot is None:
@@ -171,21 +182,23 @@ class MessageFilter:
         is_own_lot = lot.entry.author == message.author and lot.entry.body.type == EntryType.OFFER
         return _VERDICT[is_own_lot]
 
-    def _may_talk_of(self, message: Message, lot: Entry) -> Status:
+    def _check_listing_chat(self, message: Message, listing: Entry) -> Status:
         """Check a chat message about a listing: a question to us, or the answer to our question."""
         chains, author = self._chains, message.author
         if chains.is_frozen(author):
             return Status.REFUSED
-        if speaks_for(chains, chains.author, {lot.author}):
-            is_patient = self._is_known(author) or self._waiting(author) < QUESTIONS_WAITING_MAX
-            return Status.TAKEN if is_patient else Status.NOT_NOW
+        if speaks_for(chains, chains.author, {listing.author}):
+            within_limit = (
+                self._is_known(author) or self._unanswered_count(author) < QUESTIONS_WAITING_MAX
+            )
+            return Status.TAKEN if within_limit else Status.NOT_NOW
         # An unsolicited message from the listing's author would be advertising.
-        written_to = {held.message.to for held in self._kept if held.state != "in"}
+        written_to = {stored.message.to for stored in self._kept if stored.state != "in"}
         return _VERDICT[
-            speaks_for(chains, author, {lot.author}) and speaks_for(chains, author, written_to)
+            speaks_for(chains, author, {listing.author}) and speaks_for(chains, author, written_to)
         ]
 
-    def _is_asked(self, message: Message, subject: Entry, kind: EntryType) -> bool:
+    def _responds_to_own_entry(self, message: Message, subject: Entry, kind: EntryType) -> bool:
         """Return whether `subject` is our entry of type `kind` and the sender is not frozen."""
         return (
             subject.author == self._chains.author
@@ -196,12 +209,12 @@ class MessageFilter:
     def _has_bid(self, message: Message) -> bool:
         """Return whether this device has sent the author a BID or SEEK about the same offer."""
         return any(
-            said.to == message.author and said.about == message.about
+            bid.to == message.author and bid.about == message.about
             for kind in (MessageKind.BID, MessageKind.SEEK)
-            for said in self._kept.said(kind)
+            for bid in self._kept.said(kind)
         )
 
-    def _is_party(self, message: Message) -> Status:
+    def _check_trade_party(self, message: Message) -> Status:
         try:
             parties = parties_of(self._chains, message.about)
         except RefusedError:

@@ -38,7 +38,7 @@ PASSING: Final = frozenset({MessageKind.SEEK, MessageKind.FLOORS})
 
 Nodes exchange these many times an hour, so they are not written to disk.
 """
-_REPLACED: Final = (
+_REPLACEABLE_KINDS: Final = (
     frozenset({MessageKind.QUOTE, MessageKind.PLACE, MessageKind.BID, MessageKind.PAYMENT})
     | PASSING
 )
@@ -54,7 +54,7 @@ MessageState = Literal["in", "done", "waiting", "held", "unsaid", "sent", "refus
     sent       accepted by the recipient
     refused    refused by the recipient, or expired undelivered
 """
-_AT_ONCE: Final = 16
+_EVICTION_DIVISOR: Final = 16
 """When a storage limit is exceeded, messages are evicted until 1/16 of the limit is free."""
 _MessageSlot = tuple[bytes, bytes, MessageKind, bytes, bytes]
 
@@ -100,7 +100,7 @@ def is_between_devices(message: Message) -> bool:
     body = message.body
     if not isinstance(body, MessageText):
         return False
-    return any(said is not None for said in (body.order, body.outcome, body.codes))
+    return any(field is not None for field in (body.order, body.outcome, body.codes))
 
 
 class MessageStore:
@@ -113,14 +113,14 @@ class MessageStore:
     def __init__(self, path: Path | None) -> None:
         self._path = path
         self._log = None if path is None else PrivateLog[MessageLine](path, MessageLine)
-        self._writing = trio.Lock()
-        self._held: dict[bytes, StoredMessage] = {}
+        self._write_lock = trio.Lock()
+        self._messages: dict[bytes, StoredMessage] = {}
         self._slots: dict[_MessageSlot, bytes] = {}
-        self._bytes: Counter[bytes] = Counter()
+        self._bytes_by_author: Counter[bytes] = Counter()
         """Total size in bytes of the stored messages, by author."""
         self._unsaved: dict[bytes, MessageLine] = {}
         """The lines that have yet to be appended to the file, by message id."""
-        self._is_behind = False
+        self._needs_rewrite = False
         """Whether the next save must rewrite the whole file.
 
         Set after a failed write, or when too many changes are pending.
@@ -137,30 +137,32 @@ class MessageStore:
             self._add(StoredMessage(message, line.state, line.unread, line.begun_at))
 
     def __iter__(self) -> Iterator[StoredMessage]:
-        return iter(list(self._held.values()))
+        return iter(list(self._messages.values()))
 
     def get(self, message_id: bytes) -> StoredMessage | None:
-        return self._held.get(message_id)
+        return self._messages.get(message_id)
 
     def heard(self, kind: MessageKind) -> Iterator[Message]:
         """Yield the received messages of the given kind, except RPC requests already executed."""
-        for held in self:
-            if held.state == "in" and held.message.kind is kind:
-                yield held.message
+        for stored in self:
+            if stored.state == "in" and stored.message.kind is kind:
+                yield stored.message
 
     def said(self, kind: MessageKind) -> Iterator[Message]:
         """Yield this device's outgoing messages of the given kind, delivered or not.
 
         Withdrawn messages are left out.
         """
-        for held in self:
-            if held.state not in ("in", "done", "unsaid") and held.message.kind is kind:
-                yield held.message
+        for stored in self:
+            if stored.state not in ("in", "done", "unsaid") and stored.message.kind is kind:
+                yield stored.message
 
     def instead_of(self, message: Message) -> StoredMessage | None:
         """Return the stored message that `message` would replace or be replaced by, or None."""
         slot = _slot(message)
-        return None if slot is None or slot not in self._slots else self._held[self._slots[slot]]
+        return (
+            None if slot is None or slot not in self._slots else self._messages[self._slots[slot]]
+        )
 
     def keep(
         self,
@@ -176,18 +178,18 @@ class MessageStore:
         are evicted first, so that one author cannot push out the messages of others. The change is
         not durable until `save` returns.
         """
-        old = self.instead_of(message)
-        if old is not None and old.message.id != message.id:
-            self.drop([old])
+        replaced = self.instead_of(message)
+        if replaced is not None and replaced.message.id != message.id:
+            self.drop([replaced])
         self._add(StoredMessage(message, state, unread, begun_at))
-        self._note(message)
-        for gone in self._make_room():
-            self._note(gone.message)
+        self._mark_dirty(message)
+        for evicted in self._evict_excess():
+            self._mark_dirty(evicted.message)
 
     def drop(self, gone: Iterable[StoredMessage]) -> None:
-        for each in gone:
-            self._remove(each.message.id)
-            self._note(each.message)
+        for stored in gone:
+            self._remove(stored.message.id)
+            self._mark_dirty(stored.message)
 
     async def save(self) -> None:
         """Write all pending changes to disk. They are durable when this returns.
@@ -198,19 +200,19 @@ class MessageStore:
         """
         if self._log is None:
             return
-        async with self._writing:
-            unsaved, was_behind = self._unsaved, self._is_behind
-            if not unsaved and not was_behind:
+        async with self._write_lock:
+            unsaved, needs_rewrite = self._unsaved, self._needs_rewrite
+            if not unsaved and not needs_rewrite:
                 return
-            self._unsaved, self._is_behind = {}, False
+            self._unsaved, self._needs_rewrite = {}, False
             data = lines_of(unsaved.values())
             try:
-                if was_behind or not self._log.has_room(data):
+                if needs_rewrite or not self._log.has_room(data):
                     await in_thread(self._log.renew, self._every())
                 else:
                     await in_thread(self._log.add, data)
             except OSError as error:
-                self._unsaved, self._is_behind = {}, True
+                self._unsaved, self._needs_rewrite = {}, True
                 assert self._path is not None  # `_log` is only set if there is a path
                 hint = "Make room on the disk: until then no message is sent or received."
                 raise unwritable(self._path, error, hint) from error
@@ -226,56 +228,63 @@ class MessageStore:
 
     def _every(self) -> list[MessageLine]:
         return [
-            MessageLine(held.message.raw, held.state, held.unread, held.begun_at)
-            for held in self._held.values()
-            if held.message.kind not in PASSING
+            MessageLine(stored.message.raw, stored.state, stored.unread, stored.begun_at)
+            for stored in self._messages.values()
+            if stored.message.kind not in PASSING
         ]
 
-    def _note(self, message: Message) -> None:
+    def _mark_dirty(self, message: Message) -> None:
         """Queue a line with the message's current state for the next save."""
-        if message.kind in PASSING or self._log is None or self._is_behind:
+        if message.kind in PASSING or self._log is None or self._needs_rewrite:
             return
-        held = self._held.get(message.id)
+        stored = self._messages.get(message.id)
         self._unsaved[message.id] = (
             MessageLine(message.id, "gone")
-            if held is None
-            else MessageLine(message.raw, held.state, held.unread, held.begun_at)
+            if stored is None
+            else MessageLine(message.raw, stored.state, stored.unread, stored.begun_at)
         )
         if len(self._unsaved) > TALK_HELD_MAX:
-            self._unsaved, self._is_behind = {}, True
+            self._unsaved, self._needs_rewrite = {}, True
 
-    def _make_room(self) -> list[StoredMessage]:
+    def _evict_excess(self) -> list[StoredMessage]:
         """Evict messages if a limit is exceeded, and return them.
 
         More are evicted than strictly necessary, so that eviction is rare.
         """
-        gone: list[StoredMessage] = []
-        many, much = TALK_HELD_MAX, TALK_BYTES_MAX
-        if len(self._held) > many or self._bytes.total() > much:
-            many, much = many - many // _AT_ONCE, much - much // _AT_ONCE
-        while len(self._held) > many or self._bytes.total() > much:
-            most = max(self._bytes, key=lambda author: (self._bytes[author], author))
-            theirs = (each for each in self._held.values() if each.message.author == most)
-            gone.append(min(theirs, key=lambda each: each.message.at_ms))
-            self._remove(gone[-1].message.id)
-        return gone
+        evicted: list[StoredMessage] = []
+        max_count, max_bytes = TALK_HELD_MAX, TALK_BYTES_MAX
+        if len(self._messages) > max_count or self._bytes_by_author.total() > max_bytes:
+            max_count, max_bytes = (
+                max_count - max_count // _EVICTION_DIVISOR,
+                max_bytes - max_bytes // _EVICTION_DIVISOR,
+            )
+        while len(self._messages) > max_count or self._bytes_by_author.total() > max_bytes:
+            top_author = max(
+                self._bytes_by_author, key=lambda author: (self._bytes_by_author[author], author)
+            )
+            candidates = (
+                stored for stored in self._messages.values() if stored.message.author == top_author
+            )
+            evicted.append(min(candidates, key=lambda stored: stored.message.at_ms))
+            self._remove(evicted[-1].message.id)
+        return evicted
 
-    def _add(self, held: StoredMessage) -> None:
-        if held.message.id not in self._held:
-            self._bytes[held.message.author] += len(held.message.raw)
-        self._held[held.message.id] = held
-        slot = _slot(held.message)
+    def _add(self, stored: StoredMessage) -> None:
+        if stored.message.id not in self._messages:
+            self._bytes_by_author[stored.message.author] += len(stored.message.raw)
+        self._messages[stored.message.id] = stored
+        slot = _slot(stored.message)
         if slot is not None:
-            self._slots[slot] = held.message.id
+            self._slots[slot] = stored.message.id
 
     def _remove(self, message_id: bytes) -> None:
-        held = self._held.pop(message_id, None)
-        if held is None:
+        stored = self._messages.pop(message_id, None)
+        if stored is None:
             return
-        message = held.message
-        self._bytes[message.author] -= len(message.raw)
-        if self._bytes[message.author] == 0:
-            del self._bytes[message.author]
+        message = stored.message
+        self._bytes_by_author[message.author] -= len(message.raw)
+        if self._bytes_by_author[message.author] == 0:
+            del self._bytes_by_author[message.author]
         slot = _slot(message)
         if slot is not None and self._slots.get(slot) == message.id:
             del self._slots[slot]
@@ -283,7 +292,7 @@ class MessageStore:
 
 def _slot(message: Message) -> _MessageSlot | None:
     """Return the key shared by messages that replace each other, or None for other kinds."""
-    if message.kind not in _REPLACED:
+    if message.kind not in _REPLACEABLE_KINDS:
         return None
     lot = message.body.lot if isinstance(message.body, Quote) else b""
     return message.author, message.to, message.kind, message.about, lot
