@@ -1,13 +1,13 @@
-"""Messages between devices: sealed, delivered once, and kept for the person.
+"""The interface for sending and reading end-to-end encrypted messages between devices.
 
-This is the one place to write and read messages. The parts behind it can be read by themselves:
+`Messenger` combines three components, each of which can be understood on its own:
 
-    message_store     what was said and heard, and its file
-    delivery          how a message finds its reader
-    message_filter    which messages are taken from others
+    message_store     stores sent and received messages
+    delivery          gets an outgoing message to its recipient
+    message_filter    decides which incoming messages to accept
 
-A message is kept at once and is on disk before it leaves; one that is heard is on disk before its
-sender is told so.
+An outgoing message is written to disk before it is sent. An incoming message is written to disk
+before it is acknowledged, and duplicates are accepted without being stored again.
 """
 
 from __future__ import annotations
@@ -50,28 +50,33 @@ from passby.protocol.limits import TALK_MAX
 from passby.protocol.sealed_box import SEAL_BYTES, BoxKey
 
 TALK_RETRY_S: Final = 20
-"""The longest pause between two tries to deliver what waits; whoever comes is tried at once."""
+"""Maximum seconds between delivery attempts. A peer that connects is tried immediately."""
 TALK_PEER_BURST: Final = 64
-"""Messages taken from a peer at once, as after a night asleep."""
+"""Number of messages that one peer may send in a burst, as after a night offline."""
 TALK_PEER_RATE_PER_S: Final = 1.0
-"""And on average: for each one a file is written."""
+"""Average messages per second accepted from one peer. Each message costs a disk write."""
 TALK_PEERS_METERED_MAX: Final = 1024
-"""Peers whose rate is remembered; the oldest is forgotten first, and begins anew."""
+"""Maximum number of peers tracked by the message rate limiter.
+
+The oldest is evicted first, which resets its limit.
+"""
 
 __all__ = ["TALK_PROTOCOL", "MailboxErrand", "MailboxRoute", "Messenger"]
 
 
 class Messenger:
-    """What this device says to others beside the ledger, and what they say to it.
+    """Sends, receives and stores this device's direct messages, which bypass the ledger.
 
     Args:
-        path: the private file that keeps it; None keeps it in memory.
-        network: carries it; the handler is set at once.
-        sealing: gives the others' box keys.
-        key: signs what is said.
-        box: opens what is heard.
-        is_known: whether an author is vouched for, or has a trade with this device.
-        is_refused: whether the person no longer wants to see an author.
+        path: the private file for the messages, or None to store them in memory only.
+        network: the network on which the messaging protocol handler is registered immediately.
+        chains: the ledger, used to check what incoming messages refer to.
+        sealing: looks up other devices' public box keys.
+        key: the device key, which signs outgoing messages.
+        box: the box key, which decrypts incoming messages.
+        clock: returns the time in Unix milliseconds.
+        is_known: returns whether an author is vouched for or has a trade with this device.
+        is_refused: returns whether the user has blocked an author.
     """
 
     def __init__(
@@ -87,7 +92,7 @@ class Messenger:
         is_refused: Callable[[bytes], bool] = lambda _author: False,
     ) -> None:
         self.has_guests = False
-        """Whether this node passes on what guests' nodes on this machine say."""
+        """Whether this node forwards messages from guest nodes on the same machine."""
         self._kept = MessageStore(path)
         self._network = network
         self._chains = chains
@@ -101,13 +106,13 @@ class Messenger:
             TALK_PEER_RATE_PER_S, TALK_PEER_BURST, TALK_PEERS_METERED_MAX
         )
         self.on_heard = Callbacks[Callable[[Message], None]]()
-        """Called with each message that was taken."""
+        """Callbacks for each newly accepted incoming message."""
         network.handle(TALK_PROTOCOL, self._serve)
         chains.on_heads(self._delivery.heads_moved)
 
     @property
     def post(self) -> MailboxRoute | None:
-        """The way to the mailboxes of readers that are away; None leaves nothing there."""
+        """The client for offline recipients' mailboxes, or None if mailboxes are not used."""
         return self._delivery.mailbox
 
     @post.setter
@@ -116,7 +121,10 @@ class Messenger:
 
     @property
     def has_queue(self) -> Callable[[bytes, bytes], bool]:
-        """Whether an own lot has a queue in which an author may bid."""
+        """A predicate for whether an author may bid in the queue of one of our offers.
+
+        It is called with the offer id and the author's key.
+        """
         return self._filter.has_queue
 
     @has_queue.setter
@@ -124,68 +132,75 @@ class Messenger:
         self._filter.has_queue = has_queue
 
     def know_own_devices(self, is_own: Callable[[bytes], bool]) -> None:
-        """Let other devices of this person, which `is_own` tells, speak of anything."""
+        """Set the predicate that recognises the user's other devices.
+
+        Those devices may send SAY messages about any entry, with no limit per subject.
+        """
         self._filter.is_own_device = is_own
 
     def on_refused(self, tell: Callable[[Message], None]) -> None:
-        """Call `tell` with each own message that its reader does not want."""
+        """Register a callback for each outgoing message that is refused or expires undelivered."""
         self._delivery.on_refused(tell)
 
     def introduced(self, peer: PeerId, author: bytes | None) -> None:
-        """Note whose node a neighbour says it is; None once it has gone."""
+        """Record the device key that a peer claims. Pass None when the peer has disconnected."""
         self._delivery.introduced(peer, author)
 
     def is_here(self, author: bytes) -> bool:
-        """Tell whether a device is awake and connected, as far as it says who it is."""
+        """Return whether a connected peer claims to be the device with key `author`."""
         return self._delivery.is_here(author)
 
     async def run(self) -> None:
-        """Deliver what waits, until cancelled."""
+        """Deliver pending messages until cancelled, then save the store."""
         try:
             await self._delivery.run()
         finally:
-            # What was said just before the end is delivered after the next start.
+            # Save messages queued just before shutdown, so they are delivered after the next start.
             with trio.CancelScope(shield=True):
                 await self._kept.try_save()
 
     def look(self) -> None:
-        """Try at once to deliver what waits: something was said, or somebody has come."""
+        """Trigger a delivery round now, because a message was queued or a peer has connected."""
         self._delivery.look()
 
-    # --- reading ---------------------------------------------------------------------
+    # --- queries ---------------------------------------------------------------------
 
     def about(self, subject: bytes) -> list[StoredMessage]:
-        """Return what was said about a trade, a request or a lot, oldest first."""
+        """Return the stored messages about the trade or listing `subject`, oldest first."""
         found = [held for held in self._kept if held.message.about == subject]
         return sorted(found, key=lambda held: held.message.at_ms)
 
     def every(self) -> Iterator[StoredMessage]:
-        """Yield all that is kept, said and heard."""
+        """Iterate over all stored messages, both sent and received."""
         return iter(self._kept)
 
     def mark_read(self, messages: Iterable[Message]) -> None:
-        """Note that the person has seen what was heard."""
+        """Mark received messages as seen by the user."""
         for message in messages:
             held = self._kept.get(message.id)
             if held is not None and held.unread:
                 self._kept.keep(message, held.state)
 
     def heard(self, kind: MessageKind) -> Iterator[Message]:
-        """Yield what others have said of this kind."""
+        """Yield the received messages of the given kind, except RPC requests already executed."""
         return self._kept.heard(kind)
 
     def said(self, kind: MessageKind) -> Iterator[Message]:
-        """Yield what this device has said of this kind, delivered or not."""
+        """Yield this device's outgoing messages of the given kind, delivered or not."""
         return self._kept.said(kind)
 
     async def begin(self, message: Message, own_seq: int) -> int | None:
-        """Note, on disk, that what a message orders is begun behind the own entry `own_seq`.
+        """Durably record that execution of the RPC request in `message` is starting.
+
+        `own_seq` is the current seq of this device's head. After a crash, it shows whether the
+        interrupted request may have appended entries.
 
         Returns:
-            Behind which it was begun before, if the node stopped before it was carried out.
+            The seq recorded by an earlier, interrupted attempt, or None if this is the first
+            attempt.
 
         Raises:
-            LocalError: the disk; it must not be begun.
+            LocalError: the write failed. The caller must not execute the request.
         """
         held = self._kept.get(message.id)
         before = None if held is None else held.begun_at
@@ -194,11 +209,18 @@ class Messenger:
         return before
 
     def carried_out(self, message: Message) -> None:
-        """Keep what was heard only so that it is not taken again: `heard` leaves it out."""
+        """Mark an RPC request as executed.
+
+        The message stays stored so that a duplicate is recognised, but `heard` no longer yields it.
+        """
         self._kept.keep(message, "done")
 
     def find(self, text: str) -> Message:
-        """Return the message whose id begins with `text`."""
+        """Return the stored message whose hex id starts with `text`.
+
+        Raises:
+            RefusedError: no message matches, or more than one does.
+        """
         every = (held.message for held in self._kept)
         found = [message for message in every if message.id.hex().startswith(text)]
         if len(found) != 1:
@@ -213,16 +235,17 @@ class Messenger:
             )
         return found[0]
 
-    # --- saying ----------------------------------------------------------------------
+    # --- sending ---------------------------------------------------------------------
 
     def say(self, to: bytes, kind: MessageKind, about: bytes, body: MessageBody) -> Message:
-        """Keep a message for the device `to`; it is delivered as soon as both are awake.
+        """Sign a message for the device `to`, queue it for delivery and return it.
 
-        A device that has spoken first is answered though its chain, and with it the key to seal to,
-        is still on its way here.
+        A device that has written to us can be answered even if its chain, which contains its box
+        key, has not arrived yet. The message is then sent once the chain arrives.
 
         Raises:
-            RefusedError: the device publishes no key, or too much waits already.
+            RefusedError: the device has published no box key, or too many messages are undelivered.
+            UsageError: the message is invalid, for example too long.
         """
         if self._sealing.key_of(to) is None and not self._awaits_chain(to):
             raise RefusedError(
@@ -240,7 +263,8 @@ class Messenger:
             message = compose(self._key, to, now_ms, receipt, kind, about, body)
             before = self._kept.instead_of(message)
             if before is not None and before.message.at_ms >= now_ms:
-                # Of two said in one millisecond the reader would keep the first.
+                # The replacement needs a later timestamp, or the recipient would keep the older
+                # message.
                 later_ms = before.message.at_ms + 1
                 message = compose(self._key, to, later_ms, receipt, kind, about, body)
         except RemoteError as error:
@@ -252,13 +276,17 @@ class Messenger:
         return message
 
     def _awaits_chain(self, author: bytes) -> bool:
-        """Tell whether somebody has written whose first entry has not come yet."""
+        """Return whether `author` has written to us but its first entry has not arrived yet."""
         return self._chains.reader.record_at(author, 1) is None and any(
             held.message.author == author for held in self._kept
         )
 
     def take_back(self, kind: MessageKind, about: bytes) -> None:
-        """Do not deliver what was said of this kind about this, if nobody has read it yet."""
+        """Withdraw the undelivered outgoing messages of the given kind and subject.
+
+        A message that is already in the recipient's mailbox is erased there, unless it is fetched
+        first.
+        """
         for held in self._kept:
             if (held.message.kind, held.message.about) != (kind, about):
                 continue
@@ -270,14 +298,18 @@ class Messenger:
                 self.look()
 
     async def try_save(self) -> bool:
-        """Save, and return whether that worked; a failure is logged."""
+        """Call `save` and return whether it succeeded. A failure is logged instead of raised."""
         return await self._kept.try_save()
 
     async def save(self) -> None:
-        """Return when all that was said and heard until now is on disk."""
+        """Write all messages sent and received so far to disk.
+
+        Raises:
+            LocalError: the write failed.
+        """
         await self._kept.save()
 
-    # --- hearing ---------------------------------------------------------------------
+    # --- receiving -------------------------------------------------------------------
 
     async def _serve(self, stream: Stream) -> None:
         with trio.move_on_after(ASK_WITHIN_S):
@@ -292,17 +324,22 @@ class Messenger:
             await stream.send_all(answer)
 
     def _is_near(self, peer: PeerId) -> bool:
-        """Tell whether a peer runs on this machine, as guests' nodes do, who know nobody else."""
+        """Return whether a peer is connected over loopback, as a guest's node is.
+
+        A guest's node has no other peers, so its messages have to be forwarded.
+        """
         found = self._network.peers().get(peer)
         return found is not None and all(one.startswith("/ip4/127.") for one in found.addresses)
 
     async def hear(self, sealed: bytes) -> tuple[Status, bytes]:
-        """Take a sealed message, whoever brings it; return the answer, and the receipt with it.
+        """Decrypt, validate and store an incoming message, from a peer or from a mailbox.
 
-        It is on disk when this says TAKEN.
+        Returns:
+            The status for the sender and the message's receipt. The receipt is empty unless the
+            status is TAKEN or REFUSED. With TAKEN, the message has been saved to disk.
 
         Raises:
-            RemoteError: sealed to this device, and no message.
+            RemoteError: the data is encrypted to this device but is not a valid message.
         """
         message = open_message(sealed, self._box)
         if message is None:

@@ -1,4 +1,7 @@
-"""Texts between the parties of a trade: sealed, so that nobody else can read them in the ledger."""
+"""Encrypts free text in trade entries, so that only the trade's parties can read it.
+
+Trade entries are public in the ledger, so the text is encrypted to each party's box key.
+"""
 
 from __future__ import annotations
 
@@ -22,17 +25,17 @@ from passby.protocol.payloads import (
 from passby.protocol.sealed_box import BoxKey, Sealed, seal, unseal
 
 TERMS_ROOM: Final = 1024
-"""Bytes of a proposal's payload that are left for the terms of as many lots as it may have."""
+"""Bytes of a proposal's payload reserved for its terms, enough for the maximum number of offers."""
 
 
 class TradeEncryption:
-    """Seals what this device says to others, and opens what they sealed for it.
+    """Encrypts text for the parties of a trade, and decrypts text addressed to this device.
 
     Args:
-        chains: holds the others' box keys, in the first entries of their chains.
-        box: the own box key.
-        entropy: gives so many secret random bytes.
-        former: box keys of the person's earlier devices.
+        chains: the ledger. A device's public box key is in the first entry of its chain.
+        box: this device's box key.
+        entropy: returns the given number of cryptographically secure random bytes.
+        former: the box keys of the user's earlier devices, which are also tried for decryption.
     """
 
     def __init__(
@@ -48,10 +51,13 @@ class TradeEncryption:
         self._entropy = entropy
 
     def seal(self, text: str, parties: Iterable[bytes], context: bytes) -> Sealed:
-        """Seal `text` so that only the parties and this device can read it.
+        """Encrypt `text` so that only `parties` and this device can read it.
+
+        `context` binds the ciphertext to one trade (see `context_of`).
 
         Raises:
-            RefusedError: one of them has published no box key.
+            RefusedError: a party has published no usable box key.
+            UsageError: the encrypted text would not fit into one entry.
         """
         me = self._chains.author
         keys = [self._box.public]
@@ -69,7 +75,7 @@ class TradeEncryption:
                 )
             keys.append(key)
         content = encode_payload(Note(plain_text(text)))
-        # 90 bytes for each reader, and the keys of the map.
+        # Overhead: 90 bytes per recipient, plus the keys of the payload map.
         if len(content) + 90 * len(keys) + 64 > PAYLOAD_MAX - TERMS_ROOM:
             raise UsageError("This text is too long for one entry.", "Shorten it.")
         try:
@@ -80,7 +86,7 @@ class TradeEncryption:
             ) from None
 
     def key_of(self, party: bytes) -> bytes | None:
-        """Return the box key that a device has published, None if it has none."""
+        """Return a device's public box key, or None if it has none or its chain is not stored."""
         record = self._chains.reader.record_at(party, 1)
         if record is None or record.payload is None:
             return None
@@ -90,7 +96,11 @@ class TradeEncryption:
             return None
 
     def words(self, record: Record) -> str | None:
-        """Return the text of a trade's entry, None if there is none for this device."""
+        """Return the free text of a trade entry, decrypted if this device is a recipient.
+
+        Falls back to the entry's public text. Returns None if there is no text that this device can
+        read.
+        """
         entry = record.entry
         if record.payload is None or entry.body.type not in TRADE_TYPES:
             return None
@@ -111,7 +121,10 @@ class TradeEncryption:
 
 
 def context_of(entry: Entry) -> bytes:
-    """Return what a text in an entry is bound to: a proposal's terms hash, else the trade's id."""
+    """Return the context to which an entry's encrypted text is bound.
+
+    This is the terms hash for a proposal, and the trade id for any other trade entry.
+    """
     if entry.body.type != EntryType.PROPOSE:
         return entry.body.refs[0]
     fact = entry.body.facts[0]

@@ -1,1 +1,4 @@
-"""What is on disk: the ledger's writing thread, and all that goes through it."""
+"""The node's access to the ledger on disk: the writer thread and everything that uses it.
+
+Start reading at `chains`, through which the rest of the node reads and writes entries.
+"""

@@ -1,12 +1,13 @@
-"""How long news wait to go together: to a neighbour in a frame, and to the disk in a transaction.
+"""Adaptive batching of updates into sync frames and database transactions.
 
-A frame or a transaction costs nearly the same whatever it holds, and an own entry makes the disk
-sync twice besides. So what comes within a tick goes together: TICK_MIN_S while the node keeps up,
-and longer, up to TICK_MAX_S, while others have already waited long each time a transaction is over.
-What a peer waits for goes at once.
+A frame or a transaction costs nearly the same whatever it contains, and a transaction with one of
+this device's entries also costs two disk syncs. Updates that arrive within one batching interval,
+called a tick, are therefore sent or written together. A tick lasts `TICK_MIN_S` while the node
+keeps up. It grows towards `TICK_MAX_S` when writes are already queued up each time a transaction
+finishes. Data that a peer is waiting for is sent immediately.
 
-Measured and no better: eight neighbours instead of four, writing in trio's own thread, and ticks in
-proportion to the last writes.
+These alternatives were measured and were no better: eight peers instead of four, writing in trio's
+own thread, and ticks proportional to the duration of recent writes.
 """
 
 from __future__ import annotations
@@ -21,28 +22,32 @@ from passby.node.storage.limits import SYNC_STALL_S, TICK_MIN_S
 from passby.node.storage.writer_tasks import Judged
 
 TICK_MAX_S: Final = 0.25
-"""As long as that on a machine that is behind; people do not notice."""
+"""Longest batching interval in seconds, used under overload. Users do not notice this delay."""
 HEADS_EVERY_S: Final = 0.5
-"""How long the heads of chains wait that a neighbour knows and follows elsewhere: they only help
-to find what was lost, and one frame names all."""
+"""Minimum seconds to delay announcing the head of a chain that a peer gets from another source.
+
+Such announcements only help the peer to detect lost entries, and one frame can carry all of them.
+"""
 
 _LATE, _GROWS = 1 / 8, 1.3
-"""Where others have waited for more than this part of a tick, the next tick is longer."""
+"""If queued writes waited more than `_LATE` of a tick, the tick is multiplied by `_GROWS`."""
 _IN_TIME, _SHRINKS = 1 / 20, 0.95
-"""And where they have waited for less than this, shorter."""
+"""If they waited less than `_IN_TIME` of a tick, the tick is multiplied by `_SHRINKS`."""
 _BEHIND = 3
-"""A node does not keep up when its tick is longer than so many of the shortest."""
+"""The node counts as overloaded when its tick exceeds this multiple of `TICK_MIN_S`."""
 _RESTED_S = 1.0
-"""After so long without a transaction the load of before says nothing."""
+"""Seconds without a transaction after which the tick resets, because the earlier load is stale."""
 _TICKS_TO_STALL = 16
-"""An entry takes up to two ticks from each neighbour to the next: a busy street is no reason to
-follow its chains elsewhere."""
+"""Ticks to wait for an announced entry before its source counts as stalled.
+
+An entry takes up to two ticks per hop, and a busy network is no reason to switch sources.
+"""
 _TICKS_TO_HEADS = 8
-"""Of the frames to a neighbour one in eight names heads at most."""
+"""Ticks between delayed head announcements, so at most one frame in eight carries them."""
 
 
 class BatchPace:
-    """How long news gather, for all neighbours of a node."""
+    """Adapts the batching interval (tick) to the node's load. Shared by all of its peers."""
 
     def __init__(self) -> None:
         self._tick_s = TICK_MIN_S
@@ -50,31 +55,31 @@ class BatchPace:
 
     @property
     def tick_s(self) -> float:
-        """How long news gather now: after a rest, as short as may be."""
+        """The current batching interval in seconds. It is `TICK_MIN_S` after an idle period."""
         rested = trio.current_time() > self._woke_s + _RESTED_S
         return TICK_MIN_S if rested else self._tick_s
 
     @property
     def is_behind(self) -> bool:
-        """Whether this process does not keep up: what nobody waits for may rest."""
+        """Whether the node is overloaded, so that background work should be deferred."""
         return self.tick_s > _BEHIND * TICK_MIN_S
 
     @property
     def stall_s(self) -> float:
-        """How long to wait for what a neighbour has named, before it is asked of another."""
+        """Seconds to wait for an announced entry before requesting it from another peer."""
         return max(SYNC_STALL_S, _TICKS_TO_STALL * self.tick_s)
 
     @property
     def heads_s(self) -> float:
-        """How long heads wait of chains that a neighbour follows elsewhere: see HEADS_EVERY_S."""
+        """Seconds to delay non-urgent head announcements (see `HEADS_EVERY_S`)."""
         return max(HEADS_EVERY_S, _TICKS_TO_HEADS * self.tick_s)
 
     def began(self) -> None:
-        """Note that something waits to be written: however long that takes, it is no rest."""
+        """Record that a write is pending, so that the time it takes does not count as idle."""
         self._tick_s, self._woke_s = self.tick_s, math.inf
 
     def woke(self, late_s: float) -> None:
-        """Choose the next tick by how long others had waited when a transaction was over."""
+        """Adjust the tick after a transaction, given how long the next batch has waited."""
         tick_s, self._woke_s = self.tick_s, trio.current_time()
         if late_s > _LATE * tick_s:
             self._tick_s = min(TICK_MAX_S, _GROWS * tick_s)
@@ -85,33 +90,33 @@ class BatchPace:
 
 
 class Wakeup:
-    """Wakes the task that writes to one neighbour: at once, or when news have gathered.
+    """Wakes the task that writes to one peer, either immediately or at the next tick.
 
-    The task calls `clear`, looks for what there is to write, writes it, then calls `wait`.
+    The task loops: call `clear`, write whatever is pending, then await `wait`.
     """
 
     def __init__(self, pace: BatchPace) -> None:
         self._pace = pace
         self._at_once = trio.Event()
         self._woken = trio.Event()
-        """Set for news as well, which may wait."""
+        """Set by every wake-up, including those that can wait for the next tick."""
         self._last_s = -math.inf
 
     def wake(self) -> None:
-        """Wake the writer now."""
+        """Wake the writing task immediately."""
         self._at_once.set()
         self._woken.set()
 
     def wake_for_news(self) -> None:
-        """Wake the writer now, or when the tick since the last news is over."""
+        """Wake the writing task once a tick has passed since it last woke, to batch updates."""
         self._woken.set()
 
     def clear(self) -> None:
-        """Forget earlier calls."""
+        """Discard earlier wake-ups."""
         self._at_once, self._woken = trio.Event(), trio.Event()
 
     async def wait(self) -> None:
-        """Return when the writer is woken, or was since `clear`."""
+        """Wait for a wake-up, counting any that happened since the last `clear`."""
         await self._woken.wait()
         if self._at_once.is_set():
             self._last_s = trio.current_time()
@@ -122,25 +127,26 @@ class Wakeup:
                 await self._at_once.wait()
         self._last_s = trio.current_time()
 
-    ring, tell, listen = wake, wake_for_news, clear  # other names for the same
+    ring, tell, listen = wake, wake_for_news, clear  # aliases
 
 
 class _WriteBatch:
-    """Requests that share a transaction."""
+    """Write requests that will share one transaction."""
 
     def __init__(self) -> None:
         self.requests: list[Judged[Any]] = []
         self.since_s = trio.current_time()
         self.over = trio.Event()
-        """Set when each request has its outcome."""
+        """Set when every request in the batch has its outcome."""
 
 
 class WriteBatches:
-    """Lets all that is to be written within a tick share a transaction.
+    """Groups the write requests that arrive within one tick into one transaction.
 
     Args:
-        write: writes requests, and returns when each has its outcome and callbacks were called.
-        pace: how long they gather.
+        write: writes a group of requests. It returns once each has its outcome and the callbacks
+            have run.
+        pace: provides the length of a tick.
     """
 
     def __init__(
@@ -153,9 +159,11 @@ class WriteBatches:
         self._last_s = -math.inf
 
     async def put(self, request: Judged[Any]) -> None:
-        """Return when `request` has its outcome, and every callback has returned.
+        """Add `request` to the current batch and wait until the batch has been written.
 
-        It cannot be cancelled: others' requests may be written with it, and it takes a tick.
+        On return, the request has its outcome and all callbacks have run. The wait is shielded from
+        cancellation, because the batch may contain other tasks' requests and takes only about a
+        tick.
         """
         batch = self._open
         if batch is not None:
@@ -163,12 +171,13 @@ class WriteBatches:
             with trio.CancelScope(shield=True):
                 await batch.over.wait()
             return
-        # The first request takes those with it that come until the tick is over.
+        # The first request opens a batch, and writes it with all that join before the tick ends.
         batch = self._open = _WriteBatch()
         batch.requests.append(request)
         with trio.CancelScope(shield=True):
             try:
-                # A look at the scheduler costs a busy node more than all else here.
+                # Avoid a checkpoint: on a busy node, yielding to the scheduler costs more than
+                # everything else here.
                 self._turn.acquire_nowait()
             except trio.WouldBlock:
                 await self._turn.acquire()

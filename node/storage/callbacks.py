@@ -1,15 +1,15 @@
-"""Who wants to know when chains change.
+"""Callbacks for changes to the stored chains, and a cache of recently appended records.
 
-The parts of a node do not know each other: each gives `Chains` functions to call. Records are on
-disk before anything is called.
+The components of a node do not depend on each other. Each registers callbacks with `Chains`
+instead. Records are always committed before any callback runs.
 
-    on_heads        heads of chains have moved
-    on_records      records are new, or their payloads are
-    on_bulk         the same for what came in bulk: only where it belongs, and it may take its time
-    on_proven       an author is proven false, or from an earlier seq on
-    on_frozen       an author's lots are closed to new trades: it is proven false, or sealed
-    on_freed        an author's fork has been healed
-    on_forgotten    whole chains were let go of
+    on_heads        the heads of chains have changed
+    on_records      records, or their payloads, are newly stored
+    on_bulk         like on_records for a bulk transfer, but async and without the records
+    on_proven       there is a new or earlier misbehaviour proof against an author
+    on_frozen       an author's listings are closed to new trades: frozen or revoked
+    on_freed        an author's fork has been resolved
+    on_forgotten    whole chains were evicted
     on_erased       a payload was erased
 """
 
@@ -27,7 +27,7 @@ from passby.protocol.entry import Entry, Record, encode_record
 from passby.protocol.limits import RUN_MAX
 
 RECENT_BYTES_MAX: Final = 2 * 1024 * 1024
-"""Of records held in memory to pass them on: what 300 entries a second come to in some 15 s."""
+"""Maximum bytes of recent records cached for forwarding: about 15 s at 300 entries per second."""
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")
@@ -35,62 +35,68 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Forgotten:
-    """Chains that were let go of whole."""
+    """The chains that were just evicted from the ledger entirely."""
 
     authors: Sequence[bytes]
     placed: Sequence[bytes]
-    """Ids of their offers and requests."""
+    """The ids of the offers and requests in the evicted chains."""
 
 
 class ChainCallbacks:
-    """The functions to call: each in trio's thread, where it must not take long."""
+    """Registries of callbacks for ledger changes. They run in trio's thread and must be quick."""
 
     def __init__(self) -> None:
         self.on_heads = Callbacks[Callable[[Iterable[bytes]], None]]()
-        """Called with the authors whose heads have moved, after each commit."""
+        """Called after each commit with the authors whose heads have changed."""
         self.on_records = Callbacks[Callable[[Sequence[Record]], None]]()
-        """Called with records that are new on disk, or whose payload is, after each commit."""
+        """Called after each commit with the records that are new or have gained a payload."""
         self.on_bulk = Callbacks[Callable[[Places], Awaitable[None]]]()
-        """Called with where records belong that came in bulk, instead of `on_records`.
+        """Awaited instead of `on_records` after a bulk transfer.
 
-        It reads what it needs, in slices, and the peer waits for it.
+        The argument says where the new records belong, but does not contain them. The callback
+        reads what it needs in small slices, and the sending peer is held back until it returns.
         """
         self.on_proven = Callbacks[Callable[[bytes], None]]()
-        """Called with an author that is now proven false, or from an earlier seq on."""
+        """Called with an author that is newly frozen, or now frozen from an earlier seq."""
         self.on_frozen = Callbacks[Callable[[bytes], None]]()
-        """Called with an author that has just been proven false, or sealed by its root."""
+        """Called with an author that was just frozen by a proof or revoked by its root key."""
         self.on_freed = Callbacks[Callable[[bytes], None]]()
-        """Called with an author whose fork has just been healed."""
+        """Called with an author whose fork has just been resolved."""
         self.on_forgotten = Callbacks[Callable[[Forgotten], None]]()
-        """Called with chains that were just let go of; `on_heads` is not called for them."""
+        """Called with the chains that were just evicted. `on_heads` is not called for them."""
         self.on_erased = Callbacks[Callable[[Entry], None]]()
         """Called with an entry whose payload was just erased."""
 
 
 def call_all(callbacks: Iterable[Callable[[T], None]], news: T) -> None:
-    """Call each with `news`; one that fails is logged, and the others are called all the same."""
+    """Call every callback with `news`. An exception is logged and does not stop the others."""
     for tell in callbacks:
         try:
             tell(news)
-        except Exception:  # logged whole
-            # The records are on disk. Whoever brought them is not to pay for a bug elsewhere.
+        except Exception:  # logged with its traceback
+            # The records are already stored. A bug in a callback must not fail the task that
+            # brought them.
             log.exception("a bug in a function that is called with new records")
 
 
-# The newest records of each chain, in memory for neighbours who follow it.
+# An in-memory cache of the newest records of each chain.
 #
-# What has just come is passed on at once, and would else be read from the disk for each of them.
+# New records are forwarded to subscribed peers immediately. Without the cache, they would be read
+# from disk once per peer.
 
 
 class Recent:
-    """Runs of records up to the heads, as they are stored; the chains longest silent go first."""
+    """Caches the latest consecutive records of each chain, up to `RECENT_BYTES_MAX` in total.
+
+    The chain that was appended to least recently is evicted first.
+    """
 
     def __init__(self) -> None:
         self._runs: OrderedDict[bytes, list[Record]] = OrderedDict()
         self._size = 0
 
     def take(self, record: Record) -> None:
-        """Hold a record that was just appended."""
+        """Add a record that was just appended to its chain."""
         author, seq = record.entry.author, record.entry.seq
         run = self._runs.get(author)
         if run is not None and (run[-1].entry.seq != seq - 1 or len(run) == RUN_MAX):
@@ -105,20 +111,21 @@ class Recent:
             self.drop(next(iter(self._runs)))
 
     def id_at(self, author: bytes, seq: int) -> bytes:
-        """Return the id of an entry that is held here, else b""."""
+        """Return the id of the author's entry at `seq`, or b"" if it is not cached."""
         run = self._runs.get(author)
         if run is None or not run[0].entry.seq <= seq <= run[-1].entry.seq:
             return b""
         return run[seq - run[0].entry.seq].entry.id
 
     def drop(self, author: bytes) -> None:
-        """Hold nothing of a chain: something in it has changed."""
+        """Invalidate the cached records of one chain, because its stored data has changed."""
         self._size -= sum(record.size for record in self._runs.pop(author, ()))
 
     def packed(self, author: bytes, from_seq: int, to_seq: int, max_bytes: int) -> list[bytes]:
-        """Return the records `from_seq` to `to_seq` as they travel, or none if one is not held.
+        """Return the wire encodings of records `from_seq` to `to_seq`, or [] on a cache miss.
 
-        Only where `to_seq` is the last that was appended: there a signature has been checked.
+        `to_seq` must be the last appended record, because a run has to end in a verified signature.
+        The result is also empty if the records exceed `max_bytes`.
         """
         run = self._runs.get(author)
         if run is None or run[-1].entry.seq != to_seq or run[0].entry.seq > from_seq:

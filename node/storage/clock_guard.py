@@ -1,13 +1,13 @@
-"""The clock guard: no own entry is dated by a clock that is probably wrong.
+"""Prevents this device from signing entries while its clock is probably wrong.
 
-A chain's time never decreases, so one entry dated years ahead would silence the chain for
-ever, and entries dated hours off are ignored by everybody. Nobody knows the true time; the
-guard compares the clock with the median of the neighbours' clocks, with the newest own entry,
-and with trio's monotonic clock since the start. The person may say that the clock is right
-all the same.
+Timestamps never decrease along a chain, so one entry dated years ahead would make the chain
+unusable for good. Entries that are hours off are ignored by other nodes. No node knows the true
+time, so the guard compares the clock with three references: the median of the peers' clocks, this
+device's newest entry, and trio's monotonic clock since start-up. The user can override the guard by
+confirming that the clock is right.
 
-Neighbours say their time in HELLO. One liar among three changes nothing. A liar who is the only
-neighbour can make the node ask its person, and no more.
+Peers report their time in HELLO. One lying peer among three has no effect. A liar who is the only
+peer can at worst make the node ask its user for confirmation.
 """
 
 from __future__ import annotations
@@ -23,15 +23,21 @@ from passby.protocol.errors import RefusedError
 from passby.protocol.i18n import gettext as _
 
 CLOCK_SKEW_MAX_S: Final = 60
-"""A node whose clock is further from its peers' median does not append without a yes."""
+"""Maximum seconds by which the clock may differ from the peers' median.
+
+Beyond this, appends need the user's confirmation.
+"""
 CLOCK_JUMP_MAX_S: Final = 24 * 3600
-"""One entry dated years ahead would silence the chain for ever."""
+"""Maximum seconds by which the clock may jump after start-up unless peers confirm it.
+
+One entry dated years ahead would make the chain unusable for good.
+"""
 CLOCK_PEERS_MAX: Final = 64
-"""Peers whose clocks are remembered; a median of more says no more."""
+"""Maximum number of peers whose clocks are remembered. More would not improve the median."""
 
 
 class ClockGuard:
-    """Judges `clock` by what peers said when they met us."""
+    """Checks the local clock against the times that peers reported when they connected."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -40,11 +46,11 @@ class ClockGuard:
         self._accepted = False
 
     def _epoch_ms(self) -> int:
-        """When, by this clock, trio's read 0: it moves only if one of the two jumps."""
+        """Return the wall-clock time at which trio's clock read 0. It changes only on a jump."""
         return self._clock() - round(trio.current_time() * 1000)
 
     def heard(self, peer: str, at_ms: int) -> None:
-        """Note what a peer's clock says now; 0 is no answer."""
+        """Record a peer's current time in Unix milliseconds. 0 means undisclosed and is ignored."""
         if at_ms == 0:
             return
         self._heard.pop(peer, None)
@@ -53,14 +59,14 @@ class ClockGuard:
             self._heard.popitem(last=False)
 
     def accept(self) -> None:
-        """Take the person's word that the clock is right, until the next start."""
+        """Trust the clock on the user's confirmation, until the node restarts."""
         self._accepted = True
 
     def doubt(self, head_ms: int | None) -> str | None:
-        """Say what speaks against the clock, or None.
+        """Return a description of why the clock seems wrong, or None if it seems right.
 
         Args:
-            head_ms: the time of the newest own entry, if there is one.
+            head_ms: the timestamp of this device's newest entry, or None if it has none.
         """
         if self._accepted:
             return None
@@ -70,30 +76,31 @@ class ClockGuard:
         if head_ms is not None and head_ms - self._clock() > CLOCK_SKEW_MAX_S * 1000:
             back_s = (head_ms - self._clock()) / 1000
             return f"this clock is {_span(back_s)} behind the newest own entry"
-        # What a peer said before a jump says nothing about the clock after it.
+        # Times that peers reported before the local clock jumped are no longer comparable.
         ahead_ms = [
             ahead
             for ahead, then_ms in self._heard.values()
             if abs(then_ms - epoch_ms) <= CLOCK_SKEW_MAX_S * 1000
         ]
         if ahead_ms:
-            # Of two in the middle the nearer one: half of the neighbours are no majority.
+            # With an even count, take the median nearer to zero: half of the peers are not a
+            # majority.
             ahead_s = min(median_low(ahead_ms), median_high(ahead_ms), key=abs) / 1000
             if abs(ahead_s) <= CLOCK_SKEW_MAX_S:
                 return None
             way = "behind" if ahead_s > 0 else "ahead of"
             return f"this clock is {_span(abs(ahead_s))} {way} the neighbours'"
         jumped_s = abs(epoch_ms - self._start_ms) / 1000
-        # A laptop that slept for days looks like this too, until a neighbour agrees with it.
+        # A laptop that was suspended for days also looks like this, until a peer confirms its time.
         if jumped_s > CLOCK_JUMP_MAX_S:
             return f"this clock has jumped by {_span(jumped_s)} since the node started"
         return None
 
     def check(self, head_ms: int | None) -> None:
-        """Let an own entry be dated now.
+        """Check that the clock can be trusted to date a new entry. See `doubt`.
 
         Raises:
-            RefusedError: the clock is probably wrong; says how, and how to go on.
+            RefusedError: the clock is probably wrong. The error says why, and how to proceed.
         """
         doubt = self.doubt(head_ms)
         if doubt is not None:

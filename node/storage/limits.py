@@ -1,32 +1,40 @@
-"""How much is written at once, and how long it waits, each with its reason.
+"""Limits on batch sizes and delays in the storage layer, each with its reason.
 
-Sizes are bytes, times carry their unit in the name.
+Sizes are in bytes. Durations have their unit in the name.
 """
 
 from __future__ import annotations
 
 from typing import Final
 
-# --- waiting for others, to be written or sent together ----------------------------------
+# --- batching writes and frames ----------------------------------------------------------
 TICK_MIN_S: Final = 0.02
-"""How long news for a neighbour gather after the first: at 50 frames a second each, forty
-neighbours take the 2,000 that two cores can write."""
+"""Shortest interval in seconds over which updates for a peer are batched.
+
+At 50 frames per second each, 40 peers use up the 2,000 frames per second that two cores can write.
+"""
 SYNC_STALL_S: Final = 1.0
-"""A head that was named and has not come after this is fetched from whoever named it."""
+"""Seconds to wait for an announced entry before fetching it from the peer that announced it."""
 
 
 # --- the writer thread -------------------------------------------------------------------
 WRITE_GROUP_RECORDS_MAX: Final = 5000
-"""Records in a transaction; beyond, a larger one gains little and an own entry waits long."""
+"""Maximum number of records per transaction.
+
+A larger transaction gains little and delays this device's own appends.
+"""
 
 # --- the bulk process --------------------------------------------------------------------
 BULK_MIN: Final = 128 * 1024
-"""Bytes of frames from which a process of its own is worth the way there and back."""
+"""Minimum total size in bytes of frames for which the bulk process is worth the round trip."""
 
 # --- after the commit --------------------------------------------------------------------
 BULK_SLICE: Final = 16
-"""Lots or trades looked at between two looks at the network while bulk comes in."""
+"""Number of listings or trades processed between yields to the event loop during bulk sync."""
 BULK_PAUSE_S: Final = 0.01
-"""Between two slices: the books may follow the ledger seconds later, sync may not wait."""
+"""Seconds to pause between two slices of `BULK_SLICE`.
+
+The order books may lag seconds behind the ledger, but sync must not wait.
+"""
 LOAD_SLICE: Final = 256
-"""Lots or chains read at start between two looks at the network."""
+"""Number of listings or chains loaded at start-up between yields to the event loop."""
